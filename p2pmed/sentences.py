@@ -30,7 +30,7 @@ _BLANK: Final = re.compile(r"\{(?:0|[1-9][0-9]*)\}")
 _JSON: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
 
 
-class Words(Protocol):
+class LanguageCatalogue(Protocol):
     """One language."""
 
     def sentence(self, english: str) -> str:
@@ -69,18 +69,18 @@ class Sentence(str):
     def __radd__(self, other: str) -> str:
         return join_sentences("", (other, self))
 
-    def again(self, words: Words) -> str:
+    def again(self, text: LanguageCatalogue) -> str:
         """In other words."""
-        said = self._said(words)
-        return said.format(*self._values(words)) if self.values else said
+        said = self._said(text)
+        return said.format(*self._values(text)) if self.values else said
 
-    def _said(self, words: Words) -> str:
+    def _said(self, text: LanguageCatalogue) -> str:
         """Without its values; the spaces around it stay."""
         core = self.english.strip()
-        return self.english.replace(core, words.sentence(core)) if core else self.english
+        return self.english.replace(core, text.sentence(core)) if core else self.english
 
-    def _values(self, words: Words) -> list[str]:
-        return [in_words(each, words) for each in self.values]
+    def _values(self, text: LanguageCatalogue) -> list[str]:
+        return [in_words(each, text) for each in self.values]
 
 
 class _Counted(Sentence):
@@ -88,18 +88,18 @@ class _Counted(Sentence):
 
     several: str
 
-    def again(self, words: Words) -> str:
+    def again(self, text: LanguageCatalogue) -> str:
         """As many as there are."""
-        said = words.sentences(self.english, self.several, int(self.values[0]))
+        said = text.sentences(self.english, self.several, int(self.values[0]))
         return said.format(*self.values)
 
 
 class _Joined(Sentence):
     """Several, with one text between them."""
 
-    def again(self, words: Words) -> str:
+    def again(self, text: LanguageCatalogue) -> str:
         """Each, with that text."""
-        return self._said(words).join(self._values(words))
+        return self._said(text).join(self._values(text))
 
 
 class Term(Sentence):
@@ -107,17 +107,17 @@ class Term(Sentence):
 
     kind: str
 
-    def again(self, words: Words) -> str:
+    def again(self, text: LanguageCatalogue) -> str:
         """In the words that the language has for that kind, else as it is."""
-        return words.term(self) or super().again(words)
+        return text.term(self) or super().again(text)
 
 
 class ErrorText(Sentence):
     """An error's message or hint. Its one value is the text as it was raised."""
 
-    def again(self, words: Words) -> str:
+    def again(self, text: LanguageCatalogue) -> str:
         """Translated as errors are: with the names of fields, and without a terminal's flags."""
-        return words.error(self.values[0])
+        return text.error(self.values[0])
 
 
 class Row(Sentence):
@@ -127,9 +127,9 @@ class Row(Sentence):
     """All rows that stand together."""
     place: int
 
-    def again(self, words: Words) -> str:
+    def again(self, text: LanguageCatalogue) -> str:
         """Its cells one after another, where there are no columns."""
-        return " · ".join(each for each in self._values(words) if each.strip("\u2068-\u2069"))
+        return " · ".join(each for each in self._values(text) if each.strip("\u2068-\u2069"))
 
 
 def say(english: str, *values: object) -> str:
@@ -326,10 +326,10 @@ def say_code(code: object) -> str:
     return made
 
 
-def say_instead(code: str, words: str) -> str:
-    """A code, as commands and English pages show it; a translated page shows ``words``."""
+def say_instead(code: str, text: str) -> str:
+    """A code, as commands and English pages show it; a translated page shows ``text``."""
     made = Term(code)
-    made.kind, made.english, made.values = "instead", "{0}", (words,)
+    made.kind, made.english, made.values = "instead", "{0}", (text,)
     return made
 
 
@@ -346,6 +346,6 @@ def join_sentences(between: str, parts: Iterable[object]) -> str:
     return made
 
 
-def in_words(text: object, words: Words) -> str:
+def in_words(text: object, phrase: LanguageCatalogue) -> str:
     """A sentence in another language; anything else is a value, and stays."""
-    return text.again(words) if isinstance(text, Sentence) else words.kept(str(text))
+    return text.again(phrase) if isinstance(text, Sentence) else phrase.kept(str(text))

@@ -187,7 +187,11 @@ def template(*, pages_only: bool = False) -> Catalog:
     for tab in (tab for some in MENU.values() for tab in some):
         for message in filter(None, (tab.label, tab.about)):
             found.add(message)
-    words = (*record_status.WORDS.values(), *record_status.COMPLETED.values(), *LABELS.values())
+    words = (
+        *record_status.STATUS_TEXTS.values(),
+        *record_status.COMPLETED.values(),
+        *LABELS.values(),
+    )
     theatre = (*STEPS, *PHASES)
     told_by_functions = (
         *decisions.SENTENCES,

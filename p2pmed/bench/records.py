@@ -41,7 +41,7 @@ LONG_LIFE: Final = 500
 """Records of the patient whose timeline is asked for."""
 AT_ONCE: Final = 64
 LOOKUPS: Final = 60
-WORDS: Final = 2
+TEXT_PARTS: Final = 2
 """Of a name that is asked for."""
 ROWS: Final = 200_000
 """Of the bare table whose point reads are the limit."""
@@ -117,7 +117,7 @@ async def _time_queries(
             node,
             "lookup by name",
             [partial(by_name, text) for text in full],
-            limit=floor.tokens_ms(WORDS) + floor.body_ms + floor.unwrap_ms,
+            limit=floor.tokens_ms(TEXT_PARTS) + floor.body_ms + floor.unwrap_ms,
             goal=200,
             told=lambda: {"patients_found": median_of(answers)},
         ),

@@ -308,13 +308,13 @@ def _json(typed: str) -> Any:
     return read_json(saved_text(read_given(Path(typed), FILE_BYTES_MAX, "such file"), typed), typed)
 
 
-def _lines(words: str) -> Callable[[Mapping[str, Any]], list[str]] | None:
+def _lines(text: str) -> Callable[[Mapping[str, Any]], list[str]] | None:
     """The function that tells an answer in words, if it has one; loaded when there is an answer."""
-    if not words:
+    if not text:
         return None
 
     def lines(answer: Mapping[str, Any]) -> list[str]:
-        module, _, name = words.partition(":")
+        module, _, name = text.partition(":")
         result: list[str] = getattr(import_module(module), name)(answer)
         return result
 

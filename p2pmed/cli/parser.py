@@ -26,11 +26,11 @@ OWN_PLACE: Final = "application:"
 
 def sentence_translator() -> Callable[[str], str] | None:
     """What says a sentence of ours in the language of this machine; ``None`` for English."""
-    words = machine_words()
+    words = machine_language()
     return words.told if words else None
 
 
-def machine_words() -> Catalogue | None:
+def machine_language() -> Catalogue | None:
     """The language of this machine; ``None`` for English."""
     names = ("LC_ALL", "LC_MESSAGES", "LANG")
     code = next(filter(None, map(os.environ.get, names)), "")[:2].lower()

@@ -10,7 +10,7 @@ from typing import Any
 
 from p2pmed.cli.codes import ask_pin, check_label, check_output, write_code
 from p2pmed.cli.derived_commands import add_function, call_operation, show_operation, values_of
-from p2pmed.cli.parser import machine_words
+from p2pmed.cli.parser import machine_language
 from p2pmed.cli.recovery import NOT_REPORTED
 from p2pmed.cli.session import add_file, add_flag, call_node, can_be_called, confirmed, show_written
 from p2pmed.cli.table import read_table
@@ -172,6 +172,6 @@ def _sheet(answer: Mapping[str, Any], font: Path | None, paper: str) -> bytes:
     printed = print_sheet(sheet, font=font, paper=paper)
     if marked_lines(sheet, font=font):
         warning = say("lines marked [!] have no reliable font here: print from the clinic's pages")
-        words = machine_words()
+        words = machine_language()
         print(*(lines_in([warning], words) if words else [warning]), file=sys.stderr)
     return printed

@@ -27,7 +27,7 @@ A_LINE: Final = 7
 def add(commands: Any) -> None:
     """Declare the commands."""
     verbs = group(commands, "recovery", "read the records of a device that was lost")
-    words = command(verbs, "words", _words, "--home clinic-a", add_home)
+    words = command(verbs, "words", _show_recovery_words, "--home clinic-a", add_home)
     use = command(verbs, "use", _use, "--home clinic-b", add_home)
     use.add_argument("--words-file", type=Path, help="file with the lost device's recovery words")
     for parser in (words, use):
@@ -36,9 +36,9 @@ def add(commands: Any) -> None:
         )
 
 
-def words_lines(words: str) -> list[str]:
+def words_lines(text: str) -> list[str]:
     """The words, and what they are for."""
-    groups = words.split("-")
+    groups = text.split("-")
     return [
         "recovery words of this device:",
         *(
@@ -51,7 +51,7 @@ def words_lines(words: str) -> list[str]:
     ]
 
 
-def _words(parsed: argparse.Namespace) -> int:
+def _show_recovery_words(parsed: argparse.Namespace) -> int:
     """What to write down: without it, records are lost with the device that registered."""
     from p2pmed.node.home.recovery_words import show_recovery_words
 

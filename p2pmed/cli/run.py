@@ -254,7 +254,7 @@ def run_other_program(parsed: argparse.Namespace) -> int | None:
     if trial.standing is Standing.RUNS:
         become([str(program), *sys.argv[1:]])
     parsed.known = asyncio.run(start_passphrase(parsed))
-    status = run_trial(home, program, _words(parsed), parsed.known)
+    status = run_trial(home, program, _run_options(parsed), parsed.known)
     if status is None:
         log = logging.getLogger("p2pmed.update")
         log.error("%s did not start: %s runs again", trial.version, p2pmed.__version__)
@@ -267,10 +267,10 @@ def start_again(parsed: argparse.Namespace, passphrase: str) -> None:
     from p2pmed.system.processes import PASSPHRASE_ON_INPUT, become
 
     program = str(installation().launcher)
-    become([program, "run", *_words(parsed), *PASSPHRASE_ON_INPUT], given=passphrase)
+    become([program, "run", *_run_options(parsed), *PASSPHRASE_ON_INPUT], given=passphrase)
 
 
-def _words(parsed: argparse.Namespace) -> list[str]:
+def _run_options(parsed: argparse.Namespace) -> list[str]:
     """The options of ``run``, but for what opens the home."""
     names = ("locked", "unattended", "verbose", "json")
     flags = [f"--{name}" for name in names if getattr(parsed, name)]

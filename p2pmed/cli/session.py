@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.cli.output import harmless
-from p2pmed.cli.parser import machine_words
+from p2pmed.cli.parser import machine_language
 from p2pmed.errors import ConfigError, InUse, Locked
 from p2pmed.functions.columns import answer_lines, field_lines, lines_in, verdict_lines
 from p2pmed.sentences import say
@@ -357,7 +357,7 @@ def print_answer(
     if parsed.json:
         print(harmless(json.dumps(answer, ensure_ascii=False)))
         return 0
-    result, words = answer_lines(answer, lines or field_lines), machine_words()
+    result, words = answer_lines(answer, lines or field_lines), machine_language()
     for line in lines_in(result, words) if words else result:
         print(harmless(line, document=len(result) == 1 and line in answer.values()))
     if then:

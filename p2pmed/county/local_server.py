@@ -95,21 +95,21 @@ class LocalServer:
         if (said := await self._run("pg_ctl", "promote", "-D", str(self.folder))) is not None:
             raise ConfigError(say("{0} failed: {1}", "pg_ctl", said))
 
-    async def _make(self, program: str, *words: str) -> None:
+    async def _make(self, program: str, *text: str) -> None:
         """Whole or not there."""
         new = self.folder.with_name(f"{self.folder.name}.new")
         shutil.rmtree(new, ignore_errors=True)
         new.mkdir(mode=FOLDER_MODE)
         self._give(new)
-        if (said := await self._run(program, "-D", str(new), *words)) is not None:
+        if (said := await self._run(program, "-D", str(new), *text)) is not None:
             shutil.rmtree(new)
             hint = "as root, name a folder that other users can reach, such as below /srv"
             raise ConfigError(say("{0} failed: {1}", program, said), hint=hint if self._as else "")
         new.rename(self.folder)
 
-    async def _run(self, program: str, *words: str) -> str | None:
+    async def _run(self, program: str, *text: str) -> str | None:
         """What a program said if it failed."""
-        command = [str(programs() / program), *words]
+        command = [str(programs() / program), *text]
         done = await asyncio.to_thread(run, command, wait_s=None, cwd="/", **self._as)
         return done.stderr.strip()[-300:] if done.returncode else None
 

@@ -91,8 +91,8 @@ class Diagnosis(Value):
 Rule = tuple[Callable[[Probe], bool], Cause, str, str]
 
 
-def _failed(*words: str) -> Callable[[Probe], bool]:
-    return lambda probe: any(word in (probe.handshake or "") for word in words)
+def _failed(*text: str) -> Callable[[Probe], bool]:
+    return lambda probe: any(word in (probe.handshake or "") for word in text)
 
 
 def _shown(cause: Cause) -> Callable[[Probe], bool]:

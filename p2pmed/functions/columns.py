@@ -8,7 +8,15 @@ from functools import wraps
 from itertools import zip_longest
 from typing import Any, Final
 
-from p2pmed.sentences import Row, Words, in_words, join_sentences, say, say_check, say_code
+from p2pmed.sentences import (
+    LanguageCatalogue,
+    Row,
+    in_words,
+    join_sentences,
+    say,
+    say_check,
+    say_code,
+)
 from p2pmed.system.local_time import local_datetime, utc_at
 
 DECIMALS: Final = {
@@ -73,15 +81,15 @@ def _padded(row: Sequence[str], widths: Sequence[int]) -> str:
     return (head + last.replace("\n", "\n" + " " * _width(head))).rstrip()
 
 
-def lines_in(lines: Iterable[str], words: Words) -> Iterator[str]:
+def lines_in(lines: Iterable[str], text: LanguageCatalogue) -> Iterator[str]:
     """What an answer says, in another language; columns are as wide as its words need."""
     tables: dict[int, list[str]] = {}
     for line in lines:
         if not isinstance(line, Row):
-            yield in_words(line, words)
+            yield in_words(line, text)
             continue
         if id(line.table) not in tables:
-            table = [[in_words(each, words) for each in row] for row in line.table]
+            table = [[in_words(each, text) for each in row] for row in line.table]
             tables[id(line.table)] = _aligned(table)
         yield tables[id(line.table)][line.place]
 

@@ -48,7 +48,15 @@ from p2pmed.gossip.messages import (
     RequestFrontier,
     mark,
 )
-from p2pmed.gossip.places import Places, Wording, answer, group_names, groups_of, logs_meant, named
+from p2pmed.gossip.places import (
+    GrowthEncoder,
+    Places,
+    answer,
+    group_names,
+    groups_of,
+    logs_meant,
+    named,
+)
 from p2pmed.gossip.progress import Progress
 from p2pmed.gossip.scopes import NO_END, Scopes
 from p2pmed.gossip.wants import Wants
@@ -325,7 +333,7 @@ class AntiEntropy:
             return self.tell(peer, RequestFrontier(message.request, b"", b""))
         return [SendMessage(peer, ends, control=False)]
 
-    def wording(self, peer: bytes) -> Wording:
+    def wording(self, peer: bytes) -> GrowthEncoder:
         """How ``peer`` is told what grew: by places where it said to hold just our lanes."""
         knows = self.mirrors[peer].alike
         return self.places.told if knows and len(self.table) <= PAGE_LOGS_MAX else named

@@ -17,7 +17,7 @@ from typing import Final
 from p2pmed.engine import Instant, earliest
 from p2pmed.gossip.events import SendMessage
 from p2pmed.gossip.messages import Have, HaveAt, Push
-from p2pmed.gossip.places import Wording, named
+from p2pmed.gossip.places import GrowthEncoder, named
 from p2pmed.ledger.transaction import LogKey, batches
 
 HAVE_MS_PER_PEER: Final = 1
@@ -110,7 +110,7 @@ class Broadcast:
         next_seq: Callable[[LogKey], int],
         now: Instant,
         hidden: Callable[[bytes], Container[LogKey]] = lambda peer: (),
-        wording: Callable[[bytes], Wording] = lambda peer: named,
+        wording: Callable[[bytes], GrowthEncoder] = lambda peer: named,
     ) -> list[SendMessage]:
         """Tell all peers of all that grew, but for what they do not want to hear of.
 
@@ -121,7 +121,7 @@ class Broadcast:
         grown = [(log_key, next_seq(log_key)) for log_key in self._grown]
         self._grown.clear()
         self._announced_at, self._due = now, None
-        said: dict[Wording, Sequence[Have | HaveAt]] = {}
+        said: dict[GrowthEncoder, Sequence[Have | HaveAt]] = {}
         effects = []
         for peer in self._pushed:
             words, left_out = wording(peer), hidden(peer)

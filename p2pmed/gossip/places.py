@@ -36,7 +36,7 @@ from p2pmed.ledger.transaction import LogKey
 from p2pmed.wire.hashing import digest
 
 Grown: TypeAlias = Sequence[tuple[LogKey, int]]
-Wording: TypeAlias = Callable[[Grown], Sequence[Have | HaveAt]]
+GrowthEncoder: TypeAlias = Callable[[Grown], Sequence[Have | HaveAt]]
 """Tells which lanes grew, and where they end now."""
 
 LOG_SETS_MAX: Final = 16

@@ -44,7 +44,7 @@ __all__ = [
     "Roles",
     "Validity",
     "check_chain",
-    "check_words",
+    "check_passphrase",
     "common_place",
     "credentials_in",
     "issue_credential",
@@ -133,7 +133,7 @@ def common_place(one: str, other: str) -> str:
     return "/".join(left for left, _ in takewhile(lambda pair: pair[0] == pair[1], parts))
 
 
-def check_words(name: str, place: str) -> None:
+def check_passphrase(name: str, place: str) -> None:
     """Raises ``CredentialError`` unless ``name`` and ``place`` are written as they must be."""
     # Of all white space only the space itself is printable.
     if not is_printable(name) or name != name.strip(" "):
@@ -268,7 +268,7 @@ def _check_statement(credential: Credential) -> None:
     for roles in (credential.roles, credential.delegate):
         if list(roles) != sorted(set(roles)):
             raise CredentialError("roles that are not distinct and in the order of their names")
-    check_words(credential.name, credential.place)
+    check_passphrase(credential.name, credential.place)
     if credential.not_before >= credential.not_after:
         raise CredentialError("a credential that ends before it begins")
     if credential.subject == credential.issuer:

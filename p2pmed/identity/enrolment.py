@@ -37,7 +37,7 @@ from p2pmed.identity.credentials import (
     Role,
     Roles,
     check_chain,
-    check_words,
+    check_passphrase,
     open_credential,
     sort_roles,
 )
@@ -268,7 +268,7 @@ def _check_request(request: Request) -> None:
         raise CredentialError("a request without a role")
     if list(request.roles) != sorted(set(request.roles)):
         raise CredentialError("roles that are not distinct and in the order of their names")
-    check_words(request.name, request.place)
+    check_passphrase(request.name, request.place)
     epochs = [vote.epoch for vote in request.vote_keys]
     if epochs != sorted(set(epochs)):
         raise CredentialError("vote keys that are not in the order of their epochs")

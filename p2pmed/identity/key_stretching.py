@@ -50,14 +50,15 @@ class StretchedKeys(dict[tuple[bytes, bytes, int, int], bytes]):
 _known: ContextVar[list[StretchedKeys]] = ContextVar("stretched")
 
 
-def spellings(words: str, chars_max: int = CHARS_MAX) -> Iterator[str]:
-    """``words``, and what 0.1.0 took for them where an editor had saved them in a file: with its
-    byte order mark, or the bytes of UTF-16. What was locked so opens for whoever types the words.
+def spellings(passphrase: str, chars_max: int = CHARS_MAX) -> Iterator[str]:
+    """``passphrase``, and what 0.1.0 took for them where an editor had saved them in a file: with
+    its byte order mark, or the bytes of UTF-16. What was locked so opens for whoever types the
+    words.
     """
-    yield words
-    marked = [words[1:] if words.startswith(MARK) else MARK + words]
+    yield passphrase
+    marked = [passphrase[1:] if passphrase.startswith(MARK) else MARK + passphrase]
     with contextlib.suppress(UnicodeEncodeError):
-        plain = words.removeprefix(MARK)
+        plain = passphrase.removeprefix(MARK)
         marked += [
             (MARK + plain + end).encode("utf-16-le").decode("utf-8", "replace")
             for end in ("\r\n", "\n", "")
@@ -65,15 +66,15 @@ def spellings(words: str, chars_max: int = CHARS_MAX) -> Iterator[str]:
     yield from (each for each in marked if 0 < len(each) <= chars_max)
 
 
-def stretch(words: str, *, salt: bytes, cost: Cost) -> bytes:
-    """32 bytes from ``words`` (taken as NFC in UTF-8) and ``salt`` (16 bytes).
+def stretch(passphrase: str, *, salt: bytes, cost: Cost) -> bytes:
+    """32 bytes from ``passphrase`` (taken as NFC in UTF-8) and ``salt`` (16 bytes).
 
     Raises ``ConfigError`` if there are no words, too many, or no memory for it.
     """
-    if not words or len(words) > CHARS_MAX:
+    if not passphrase or len(passphrase) > CHARS_MAX:
         raise ConfigError(say("a PIN or passphrase has 1 to {0} characters", CHARS_MAX))
     try:
-        spelled = nfc_text(words).encode()
+        spelled = nfc_text(passphrase).encode()
     except UnicodeEncodeError:
         # The error itself would carry the words.
         raise ConfigError("a PIN or passphrase that is not text") from None

@@ -77,7 +77,7 @@ def top_of(chain: Sequence[bytes]) -> Top:
     return Top(root=signed.signer, page=hash_bytes(chain[0]))
 
 
-def with_word(statement: RetirementSigned, issuer: Issuer) -> RetirementSigned:
+def with_statement(statement: RetirementSigned, issuer: Issuer) -> RetirementSigned:
     """The statement with the word of ``issuer``'s first key, once."""
     says = digest(PURPOSE, codec.encode(statement.says))
     signer = PersonKeys(issuer.seeds[0], issuer.seeds[0])

@@ -103,7 +103,7 @@ def read_staff(raw: bytes) -> StaffFile:
 
 def make_staff(
     name: str,
-    words: str,
+    passphrase: str,
     *,
     boxes: Sequence[bytes],
     device: bytes,
@@ -135,7 +135,7 @@ def make_staff(
         box_key=keys.box_public,
         created_ms=created_ms,
         anonymous=anonymous,
-        words=_under_words(words, keys, pin_pepper, pepper, entropy, cost, salt),
+        words=_under_passphrase(passphrase, keys, pin_pepper, pepper, entropy, cost, salt),
         pin=None,
         boxes=_wrap_boxes(boxes, keys.box_public, keys.person, device),
     )
@@ -145,7 +145,7 @@ def make_staff(
 
 
 def open_staff(
-    raw: bytes, words: str, *, device: bytes, pepper: bytes, by_pin: bool = False
+    raw: bytes, passphrase: str, *, device: bytes, pepper: bytes, by_pin: bool = False
 ) -> OpenedStaff:
     """What is in a file; ``pepper`` is the device's, or for a PIN the one kept in memory.
 
@@ -160,7 +160,9 @@ def open_staff(
             hint="sign in with your passphrase, then set a PIN with `p2pmed staff pin`",
         )
     # Earlier versions kept a PIN as it was typed.
-    spelled = dict.fromkeys((_plain_pin(words), words)) if by_pin else spellings(words)
+    spelled = (
+        dict.fromkeys((_plain_pin(passphrase), passphrase)) if by_pin else spellings(passphrase)
+    )
     plain = _opened(way, spelled, pepper, file.person, by_pin)
     content = codec.decode(plain, _Content)
     keys = PersonKeys.from_secret_bytes(content.keys)
@@ -185,12 +187,12 @@ def _opened(way: _Way, spelled: Iterable[str], pepper: bytes, person: bytes, by_
     raise Locked("wrong PIN" if by_pin else "wrong passphrase")
 
 
-def with_words(
-    raw: bytes, words: str, opened: OpenedStaff, *, pepper: bytes, entropy: Entropy, cost: Cost
+def with_passphrase(
+    raw: bytes, passphrase: str, opened: OpenedStaff, *, pepper: bytes, entropy: Entropy, cost: Cost
 ) -> bytes:
     """The file under another passphrase; the PIN stays. Raises ``ConfigError``."""
     file = read_staff(raw)
-    way = _under_words(words, opened.keys, opened.pin_pepper, pepper, entropy, cost)
+    way = _under_passphrase(passphrase, opened.keys, opened.pin_pepper, pepper, entropy, cost)
     return codec.encode(msgspec.structs.replace(file, words=way))
 
 
@@ -218,8 +220,8 @@ def with_boxes(raw: bytes, boxes: Sequence[bytes], device: bytes) -> bytes:
     return codec.encode(msgspec.structs.replace(file, boxes=wrapped))
 
 
-def _under_words(
-    words: str,
+def _under_passphrase(
+    passphrase: str,
     keys: PersonKeys,
     pin_pepper: bytes,
     pepper: bytes,
@@ -227,16 +229,18 @@ def _under_words(
     cost: Cost,
     salt: bytes = b"",
 ) -> _Way:
-    if len(words) < WORDS_CHARS_MIN:
+    if len(passphrase) < WORDS_CHARS_MIN:
         raise ConfigError(
             say("a passphrase must have at least {0} characters", WORDS_CHARS_MIN),
             hint="six random words are easy to remember and hard to guess",
         )
-    return _way(words, keys, pin_pepper, salt or entropy.token(16), pepper, False, entropy, cost)
+    return _way(
+        passphrase, keys, pin_pepper, salt or entropy.token(16), pepper, False, entropy, cost
+    )
 
 
 def _way(
-    words: str,
+    passphrase: str,
     keys: PersonKeys,
     pin_pepper: bytes,
     salt: bytes,
@@ -246,7 +250,7 @@ def _way(
     cost: Cost,
 ) -> _Way:
     way = _Way(cost=cost, salt=salt, sealed=bytes(40))
-    key = _key(words, way, pepper, _label(by_pin, keys.person))
+    key = _key(passphrase, way, pepper, _label(by_pin, keys.person))
     nonce = entropy.token(24)
     content = codec.encode(_Content(keys.to_secret_bytes(), pin_pepper))
     sealed = nonce + sealing.seal(key, nonce, content, keys.person)
@@ -257,8 +261,8 @@ def _label(by_pin: bool, person: bytes) -> bytes:
     return cbor.encode([sealing.PROTOCOL, "staff", "pin" if by_pin else "words", person])
 
 
-def _key(words: str, way: _Way, pepper: bytes, label: bytes) -> bytes:
-    stretched = stretch(words, salt=way.salt, cost=way.cost)
+def _key(passphrase: str, way: _Way, pepper: bytes, label: bytes) -> bytes:
+    stretched = stretch(passphrase, salt=way.salt, cost=way.cost)
     return sealing.derive(stretched, salt=pepper, info=label)[:32]
 
 

@@ -496,7 +496,7 @@ def _kinds_of(applications: Iterable[Application]) -> Iterator[Kind[Any]]:
         yield from (kind for function in each.functions() for kind in function.transaction_types())
 
 
-def _words(folder: Path, given: str | None) -> str:
+def _passphrase_for(folder: Path, given: str | None) -> str:
     if (words := open_passphrase(folder) if given is None else given) is None:
         raise ConfigError("a passphrase is needed")
     return words
@@ -551,7 +551,11 @@ async def open_node(
     Raises ``ConfigError`` (no data folder, in use, a port taken, a wrong setting), ``Locked`` (the
     passphrase), ``CredentialError``, ``StorageError``. Cancelling closes everything in order.
     """
-    folder, chosen, passphrase = Path(home), Options(**options), _words(Path(home), passphrase)
+    folder, chosen, passphrase = (
+        Path(home),
+        Options(**options),
+        _passphrase_for(Path(home), passphrase),
+    )
     async with AsyncExitStack() as stack:
         forget_stretched = stack.enter_context(key_stretching.once(recent_keys.take(folder)))
         keys = await asyncio.to_thread(load_keys, folder, passphrase)

@@ -413,22 +413,24 @@ class Sessions:
 
     # --- beginning and ending ---------------------------------------------------------------
 
-    async def unlock(self, words: str, *, name: str = "", by_pin: bool = False) -> dict[str, Any]:
+    async def unlock(
+        self, passphrase: str, *, name: str = "", by_pin: bool = False
+    ) -> dict[str, Any]:
         """Sign in ``name`` as the staff member for commands, replacing any other.
 
         Users of the web pages stay signed in. Takes 0.1 to 0.5 s. Raises ``Locked`` (a wrong
         passphrase or too many, a PIN that is blocked or needs the passphrase first),
         ``ConfigError`` (nobody of that name). A failed or cancelled call only counts as a try.
         """
-        return await self._unlock(words, name, by_pin=by_pin)
+        return await self._unlock(passphrase, name, by_pin=by_pin)
 
     async def _unlock(
-        self, words: str, name: str, *, by_pin: bool = False, is_start: bool = False
+        self, passphrase: str, name: str, *, by_pin: bool = False, is_start: bool = False
     ) -> dict[str, Any]:
         async with self._changing:
             staff = self._device_staff
             opening = staff.open_vault if is_start else staff.log_in
-            vault, begun = await opening(words, name, by_pin=by_pin)
+            vault, begun = await opening(passphrase, name, by_pin=by_pin)
             if (before := self._terminal) and not before.on_pages:
                 self.sign_out(before, "another person takes over")
             who = self._terminal = self._joined(vault, begun)
@@ -436,7 +438,7 @@ class Sessions:
             await self._confirm(who)
         return self._status_of(who)
 
-    async def sign_in(self, words: str, name: str) -> SignedIn:
+    async def sign_in(self, passphrase: str, name: str) -> SignedIn:
         """Sign a person in by PIN or passphrase, for pages and ``node.request(by=...)``.
 
         Others stay signed in. If the node was locked, commands run as this person too. Raises as
@@ -445,7 +447,7 @@ class Sessions:
         self._refuse_if_closed()
         async with self._changing:
             try:
-                vault, begun = await self._device_staff.open_typed(words, name)
+                vault, begun = await self._device_staff.open_typed(passphrase, name)
             except (NotFound, ConfigError) as error:
                 if error.field != "name":
                     raise

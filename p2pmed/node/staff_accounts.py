@@ -16,15 +16,15 @@ class StaffAccounts(Protocol):
     """Opens a person's keys by her secret, knows her roles, and keeps the security log."""
 
     async def open_vault(
-        self, words: str, name: str, *, by_pin: bool
+        self, text: str, name: str, *, by_pin: bool
     ) -> tuple[SessionVault, VaultHolder]: ...
 
     async def log_in(
-        self, words: str, name: str, *, by_pin: bool
+        self, text: str, name: str, *, by_pin: bool
     ) -> tuple[SessionVault, VaultHolder]:
         """As ``open_vault``, with an event in the security log."""
 
-    async def open_typed(self, words: str, name: str) -> tuple[SessionVault, VaultHolder]:
+    async def open_typed(self, text: str, name: str) -> tuple[SessionVault, VaultHolder]:
         """As ``log_in``, for a secret that may be a PIN or a passphrase."""
 
     async def open_key_file(self, path: Path, passphrase: str) -> PersonKeys: ...

@@ -41,7 +41,7 @@ class SessionVault(Protocol):
     """Keeps one session's secret keys, and uses them on request."""
 
     def begin(
-        self, file: bytes, words: str, *, device: bytes, pepper: bytes, by_pin: bool = False
+        self, file: bytes, passphrase: str, *, device: bytes, pepper: bytes, by_pin: bool = False
     ) -> VaultHolder:
         """Open a staff member's file. Raises ``Locked`` or ``ConfigError``."""
 
@@ -58,11 +58,11 @@ class SessionVault(Protocol):
         """Sign as the person whose session it is."""
 
     def add_staff(
-        self, name: str, words: str, *, pepper: bytes, created_ms: int, cost: Cost
+        self, name: str, passphrase: str, *, pepper: bytes, created_ms: int, cost: Cost
     ) -> bytes:
         """Make a new person's file for this device. Raises ``ConfigError``."""
 
-    def new_words(self, words: str, *, pepper: bytes, cost: Cost) -> bytes:
+    def new_passphrase(self, passphrase: str, *, pepper: bytes, cost: Cost) -> bytes:
         """This person's file under another passphrase. Raises ``ConfigError``."""
 
     def new_pin(self, pin: str, *, cost: Cost) -> bytes:

@@ -20,11 +20,11 @@ _PAIRS: Final = array("Q", (high | low for high in _BITS for low in _BITS))
 class KeyFilter:
     """Four bits of one 64-bit word for each key, chosen by Python's own keyed hash."""
 
-    __slots__ = ("_added", "_count", "_words")
+    __slots__ = ("_added", "_bits", "_count")
 
     def __init__(self, keys: int) -> None:
         self._count = min(WORDS_MAX, keys // KEYS_A_WORD + 1) | 1
-        self._words = array("Q", [0]) * self._count
+        self._bits = array("Q", [0]) * self._count
         self._added = 0
 
     @property
@@ -36,16 +36,16 @@ class KeyFilter:
         """``False`` only if ``key`` was never added."""
         mixed = hash(key)
         bits = _PAIRS[mixed & 4_095] | _PAIRS[mixed >> 12 & 4_095]
-        return self._words[mixed % self._count] & bits == bits
+        return self._bits[mixed % self._count] & bits == bits
 
     def add(self, key: bytes) -> bool:
         """Add ``key``; returns what ``may_hold`` said before."""
         mixed = hash(key)
         bits = _PAIRS[mixed & 4_095] | _PAIRS[mixed >> 12 & 4_095]
         at = mixed % self._count
-        word = self._words[at]
+        word = self._bits[at]
         if word & bits == bits:
             return True
-        self._words[at] = word | bits
+        self._bits[at] = word | bits
         self._added += 1
         return False

@@ -49,7 +49,7 @@ def missing_rules(port: int) -> list[tuple[str, ...]]:
     return missing
 
 
-def _said(*words: str) -> str:
+def _said(*text: str) -> str:
     """What a program prints, in English; empty if it is not there or fails."""
-    done = run(words, variables={"LC_ALL": "C", "LANGUAGE": "C"})  # gettext asks LANGUAGE first
+    done = run(text, variables={"LC_ALL": "C", "LANGUAGE": "C"})  # gettext asks LANGUAGE first
     return done.stdout if done.returncode == 0 else ""

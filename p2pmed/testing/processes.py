@@ -108,7 +108,7 @@ class RealNode:
                 ready = json.loads(await self._process.stdout.readline())
         except TimeoutError, ValueError:
             await self.kill()
-            raise P2pmedError(f"{self.name} did not start: {self.last_words()}") from None
+            raise P2pmedError(f"{self.name} did not start: {self.last_output()}") from None
         if "device" not in ready:
             await self.kill()
             raise P2pmedError(f"{self.name} did not start: {ready}")
@@ -127,7 +127,7 @@ class RealNode:
         """Whether it ended although nobody told it to."""
         return self._process is not None and self._process.returncode is not None
 
-    def last_words(self) -> str:
+    def last_output(self) -> str:
         """The end of its log."""
         return (self.home / "node.log").read_text(encoding="utf-8", errors="replace")[-400:]
 

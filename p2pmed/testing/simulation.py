@@ -944,8 +944,8 @@ class Simulation:
         county = any(n.replica and ledger in n.replica.anchoring.watches for n in homes)
         for entry in self.truths.too_early(ledger):
             if (county or entry.author in lives) and entry.author not in self.suspects:
-                words = f"{entry.kind} {entry.id.hex()[:12]} before what it refers to"
-                self.violated("nothing is judged too early", words)
+                text = f"{entry.kind} {entry.id.hex()[:12]} before what it refers to"
+                self.violated("nothing is judged too early", text)
 
     def _check_rows(
         self, node: SimNode, home: LocalLedger, first: dict[bytes, list[tuple[bytes, bytes]]]

@@ -201,7 +201,7 @@ class Ordeal:
         await FAULTS[name](self)
         for node in self.mesh.nodes:
             if node.has_died():
-                self.report.violations.append(f"{node.name} ended by itself: {node.last_words()}")
+                self.report.violations.append(f"{node.name} ended by itself: {node.last_output()}")
                 await node.kill()
                 await node.start()
 

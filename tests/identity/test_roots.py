@@ -15,7 +15,7 @@ from p2pmed.identity.roots import (
     check_retirement,
     top_of,
     votes_needed,
-    with_word,
+    with_statement,
 )
 from p2pmed.wire import codec
 from p2pmed.wire.hashing import hash_bytes
@@ -54,15 +54,15 @@ def test_two_of_three_and_never_one() -> None:
 
 def test_a_majority_retires_and_one_alone_does_not(desks: tuple[Issuer, ...]) -> None:
     """Words of two roots suffice, whichever; one that signs twice is one."""
-    one = with_word(with_word(says(desks), desks[1]), desks[1])
+    one = with_statement(with_statement(says(desks), desks[1]), desks[1])
     with pytest.raises(CredentialError, match="1 roots said it where 2 are needed"):
         judge(desks, one)
-    judge(desks, with_word(one, desks[2]))
+    judge(desks, with_statement(one, desks[2]))
 
 
 def test_a_word_is_for_what_was_said(desks: tuple[Issuer, ...]) -> None:
     """Another root, list or turn under the same words is refused, and so is a stranger's word."""
-    good = with_word(with_word(says(desks), desks[1]), desks[2])
+    good = with_statement(with_statement(says(desks), desks[1]), desks[2])
     for change in ({"retired": desks[1].key}, {"kept": (bytes(32),)}):
         changed = msgspec.structs.replace(good.says, **change)
         with pytest.raises(CredentialError, match="does not hold"):
@@ -70,7 +70,9 @@ def test_a_word_is_for_what_was_said(desks: tuple[Issuer, ...]) -> None:
     with pytest.raises(CredentialError, match="out of its turn"):
         judge(desks, good, number=1)
     stranger = Issuer.create_network("Kayah", created_ms=0, entropy=Counted()).split()[0]
-    other = msgspec.structs.replace(good, words=(*good.words[:1], *with_word(good, stranger).words))
+    other = msgspec.structs.replace(
+        good, words=(*good.words[:1], *with_statement(good, stranger).words)
+    )
     with pytest.raises(CredentialError, match="distinct roots"):
         judge(desks, other)
 
@@ -87,7 +89,7 @@ def test_who_is_no_root_cannot_be_retired(desks: tuple[Issuer, ...]) -> None:
 
 def test_the_bytes_are_frozen(desks: tuple[Issuer, ...]) -> None:
     """A statement that two roots signed in 2026 holds for ever."""
-    signed = with_word(with_word(says(desks, kept=(b"k" * 32,)), desks[1]), desks[2])
+    signed = with_statement(with_statement(says(desks, kept=(b"k" * 32,)), desks[1]), desks[2])
     assert hash_bytes(codec.encode(signed)).hex() == (
         "83b78e7801e598a7239d89ad9bdea1ae9ba099608e61f185566cba2d5cbf9559"
     )

@@ -15,8 +15,8 @@ from p2pmed.identity.staff import (
     open_staff,
     read_staff,
     with_boxes,
+    with_passphrase,
     with_pin,
-    with_words,
     without_pin,
 )
 from p2pmed.wire import codec
@@ -84,12 +84,14 @@ def test_a_pin_needs_the_pepper_that_is_under_the_passphrase(raw: bytes, entropy
 def test_new_words_end_the_old_ones(raw: bytes, entropy: Any) -> None:
     """After a change the old passphrase opens nothing, and the keys are the same."""
     held = opened(raw)
-    new = with_words(raw, "eight other words", held, pepper=PEPPER, entropy=entropy, cost=CHEAP)
+    new = with_passphrase(
+        raw, "eight other words", held, pepper=PEPPER, entropy=entropy, cost=CHEAP
+    )
     assert opened(new, "eight other words").keys.person == held.keys.person
     with pytest.raises(Locked):
         opened(new)
     with pytest.raises(ConfigError, match="passphrase must have at least"):
-        with_words(raw, "short", held, pepper=PEPPER, entropy=entropy, cost=CHEAP)
+        with_passphrase(raw, "short", held, pepper=PEPPER, entropy=entropy, cost=CHEAP)
 
 
 def test_boxes_are_wrapped_anew_without_the_person(raw: bytes) -> None:

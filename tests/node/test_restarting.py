@@ -205,8 +205,8 @@ def test_last_words_that_fail_are_logged_without_a_word_of_theirs(
 
     broken: Any = Broken()
     lives = Lives(broken, disk=Still(), clock=SystemClock(), renew=lambda former: former)  # type: ignore[arg-type]
-    assert lives._last_words(broken, Instant(0)) == []
-    assert "KeyError at _last_words" in caplog.text
+    assert lives._final_effects(broken, Instant(0)) == []
+    assert "KeyError at _final_effects" in caplog.text
     assert "Wang" not in caplog.text
 
 

@@ -96,10 +96,10 @@ async def kill(victim: Client, others: Sequence[Client], dice: Random) -> None:
     async with asyncio.TaskGroup() as group:
         for client in others:
             group.create_task(client.write_some())
-        assert await victim.write(), victim.node.last_words()
+        assert await victim.write(), victim.node.last_output()
         group.create_task(victim.write_until_killed())
         await asyncio.sleep(dice.uniform(0, MOMENT_S))
-        assert not victim.node.has_died(), victim.node.last_words()
+        assert not victim.node.has_died(), victim.node.last_output()
         await victim.node.kill()
 
 

@@ -90,7 +90,7 @@ async def test_a_node_among_linux_nodes_is_killed_and_loses_nothing(laptop, tmp_
                 writers.create_task(keep_writing())
             await enough.wait()
             await windows.kill()
-        assert len(stored) >= 50, windows.last_words()
+        assert len(stored) >= 50, windows.last_output()
         assert not await lacking(shutil.copytree(windows.home, tmp_path / "as it was left"), stored)
         await mesh.settle()
         await third.stop()

@@ -16,7 +16,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from p2pmed.errors import CredentialError, InvalidTransaction
-from p2pmed.identity.credentials import check_words
+from p2pmed.identity.credentials import check_passphrase
 from p2pmed.wire import cbor, text
 
 VECTORS = json.loads((Path(__file__).parents[1] / "vectors" / "text.json").read_text("utf-8"))
@@ -58,7 +58,7 @@ def test_what_an_older_python_signed_is_read(case: dict[str, Any]) -> None:
 def test_a_name_is_one_line_by_unicode_16(case: dict[str, Any]) -> None:
     """A clinic whose name one member accepts is accepted by all."""
     try:
-        check_words(case["text"], "")
+        check_passphrase(case["text"], "")
     except CredentialError:
         assert not case["one_line"]
     else:

@@ -27,7 +27,7 @@ from p2pmed.identity.staff import (
     make_staff,
     open_staff,
     read_staff,
-    with_words,
+    with_passphrase,
 )
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.enrolled_people import enrolled_at, keep_enrolled
@@ -95,14 +95,14 @@ class SpareKeys:
             opened = OpenedStaff(keys=keys, boxes=spare.boxes, pin_pepper=spare.pin_pepper)
             pepper, entropy = files.pepper_of(self._home), SystemEntropy()
             for raw in [raw for e, raw in files.every_staff(self._home) if e.person == keys.person]:
-                made = with_words(
+                made = with_passphrase(
                     raw, passphrase, opened, pepper=pepper, entropy=entropy, cost=USUAL
                 )
                 files.keep_staff(self._home, made)
         # Last: while the keystore has the old passphrase, the next start does all this again.
         replace_file(self._home / HomeFile.KEYSTORE, seal_secret(spare.device, passphrase))
 
-    def words_for(self, person: bytes) -> str:
+    def passphrase_for(self, person: bytes) -> str:
         """What opens the staff file that stands for one of the county's people."""
         return sealing.derive(self._key, salt=person, info=b"p2pmed/1 county staff")[:32].hex()
 
@@ -112,7 +112,7 @@ class SpareKeys:
             raise ConfigError("this computer has only its own staff")
         made = make_staff(
             person.name,
-            self.words_for(person.person),
+            self.passphrase_for(person.person),
             boxes=spare.boxes,
             device=DeviceKeys.from_secret_bytes(spare.device).node_id,
             pepper=files.pepper_of(self._home),
@@ -143,7 +143,7 @@ class CountyStaff:
         """Whether a name, or a key in hex, is that of one of the home's own staff."""
         return any(name in (each.name, each.person.hex()) for each in own_staff(self._own.folder))
 
-    async def admit(self, words: str, name: str) -> str:
+    async def admit(self, passphrase: str, name: str) -> str:
         """Check a secret at the county; returns what opens that person's file here.
 
         Empty for one of the home's own staff. Raises ``Locked`` or ``Conflict``.
@@ -152,7 +152,9 @@ class CountyStaff:
             return ""
         name = next((e.name for e in self._own._staff() if e.person.hex() == name), name)
         person, _ = files.file_of(self._county.folder, name)
-        async with staff_of(self._county).signing(words, person.person.hex(), may_be_given=True):
+        async with staff_of(self._county).signing(
+            passphrase, person.person.hex(), may_be_given=True
+        ):
             if staff_of(self._county).people.must_change(person.person):
                 raise Locked("change your passphrase at the county's pages first")
         if person.anonymous:
@@ -161,7 +163,7 @@ class CountyStaff:
         if all(each.name != person.name for each in self._own._staff()):
             await asyncio.to_thread(self._spare.add, person)
             self.follow()
-        return self._spare.words_for(person.person)
+        return self._spare.passphrase_for(person.person)
 
     def follow(self, changed: str = "") -> None:
         """Take over the county's removals and roles, and lock the browsers of who ``changed``."""

@@ -143,13 +143,15 @@ class DeviceStaff:
         )
 
     async def open_typed(
-        self, words: str, name: str, *, signs_in: bool = True
+        self, passphrase: str, name: str, *, signs_in: bool = True
     ) -> tuple[SessionVault, VaultHolder]:
         """A new vault, opened by the PIN or passphrase that a person typed."""
-        if self.county is not None and (own := await self.county.admit(words, name)):
+        if self.county is not None and (own := await self.county.admit(passphrase, name)):
             self.note(SecurityEvent.SIGNED_IN, "county", who=name)
             return await self.open_vault(own, name, by_pin=False)
-        return await self.log_in(words, name, by_pin=self._is_pin(words, name), signs_in=signs_in)
+        return await self.log_in(
+            passphrase, name, by_pin=self._is_pin(passphrase, name), signs_in=signs_in
+        )
 
     def _signing_in(self, name: str) -> StaffFile:
         """The file of somebody who signs in. An unknown name is not logged: it may be a secret."""
@@ -169,12 +171,12 @@ class DeviceStaff:
             raise
 
     async def log_in(
-        self, words: str, name: str, *, by_pin: bool, signs_in: bool = True
+        self, passphrase: str, name: str, *, by_pin: bool, signs_in: bool = True
     ) -> tuple[SessionVault, VaultHolder]:
         how = "PIN" if by_pin else "passphrase"
         known = self._signing_in(name).name
         try:
-            opened = await self.open_vault(words, known, by_pin=by_pin)
+            opened = await self.open_vault(passphrase, known, by_pin=by_pin)
         except (*INPUT_ERRORS, Locked):
             self.note(SecurityEvent.SIGN_IN_FAILED, how, who=known)
             raise
@@ -183,7 +185,7 @@ class DeviceStaff:
         return opened
 
     async def open_vault(
-        self, words: str, name: str, *, by_pin: bool
+        self, passphrase: str, name: str, *, by_pin: bool
     ) -> tuple[SessionVault, VaultHolder]:
         """A new vault, opened by somebody's words."""
         self._sessions._refuse_if_closed()
@@ -204,8 +206,8 @@ class DeviceStaff:
                 )
             pepper = held
         async with self.guesses.staff(home, file.person, by_pin=by_pin):
-            is_weak = await asyncio.to_thread(chosen_secrets.is_weak, words, by_pin, file.name)
-            vault, begun = await asyncio.to_thread(self._open, raw, words, pepper, by_pin)
+            is_weak = await asyncio.to_thread(chosen_secrets.is_weak, passphrase, by_pin, file.name)
+            vault, begun = await asyncio.to_thread(self._open, raw, passphrase, pepper, by_pin)
         if is_weak:
             self.weak[file.person, by_pin] = file.name
         if begun.pin_pepper:
@@ -214,7 +216,7 @@ class DeviceStaff:
 
     @contextlib.asynccontextmanager
     async def signing(
-        self, words: str, name: str, *, may_be_given: bool = False
+        self, passphrase: str, name: str, *, may_be_given: bool = False
     ) -> AsyncIterator[StaffSigner]:
         """Let a second staff member sign within the block, by PIN or passphrase, without changing
         who is signed in. Raises as ``unlock``, and ``Denied`` for a passphrase that somebody else
@@ -222,7 +224,9 @@ class DeviceStaff:
         """
         async with self._sessions._changing:
             # Whoever repeats her own secret is signed in already.
-            vault, begun = await self.open_typed(words, name, signs_in=name != self._sessions.name)
+            vault, begun = await self.open_typed(
+                passphrase, name, signs_in=name != self._sessions.name
+            )
         try:
             if not may_be_given:
                 self.people.refuse_given(begun.person)
@@ -231,14 +235,14 @@ class DeviceStaff:
             vault.end()
 
     @contextlib.asynccontextmanager
-    async def visiting(self, words: str, name: str) -> AsyncIterator[None]:
+    async def visiting(self, passphrase: str, name: str) -> AsyncIterator[None]:
         """Within the block, act as a colleague who has typed their PIN at this screen.
 
         Raises as ``unlock``.
         """
         self._sessions.must_be_open()
         async with self._sessions._changing:
-            who = self._sessions._joined(*await self.open_typed(words, name))
+            who = self._sessions._joined(*await self.open_typed(passphrase, name))
         try:
             with self._sessions._serving(who):
                 yield
@@ -246,20 +250,22 @@ class DeviceStaff:
             if not who.on_pages and who is not self._sessions._terminal:
                 self._sessions.sign_out(who)
 
-    def _is_pin(self, words: str, name: str) -> bool:
+    def _is_pin(self, passphrase: str, name: str) -> bool:
         """Whether the typed secret is to be read as a PIN: it is all digits, and the person has
         one.
         """
-        return self._signing_in(name).pin is not None and words.strip().isdecimal()
+        return self._signing_in(name).pin is not None and passphrase.strip().isdecimal()
 
     def _open(
-        self, raw: bytes, words: str, pepper: bytes, by_pin: bool
+        self, raw: bytes, passphrase: str, pepper: bytes, by_pin: bool
     ) -> tuple[SessionVault, VaultHolder]:
         if self._sessions._vault_of is None:
             raise ConfigError("this node runs without medicine")
         vault = self._sessions._vault_of()
         try:
-            begun = vault.begin(raw, words, device=self._node.key, pepper=pepper, by_pin=by_pin)
+            begun = vault.begin(
+                raw, passphrase, device=self._node.key, pepper=pepper, by_pin=by_pin
+            )
         except BaseException:
             vault.end()
             raise
@@ -392,32 +398,32 @@ class DeviceStaff:
         self._node.desk.disk.stage(Space.LOCAL, FORMER + person, name.encode())
         return ended_with(self._sessions.folder, person)
 
-    async def change_passphrase(self, words: str) -> None:
+    async def change_passphrase(self, passphrase: str) -> None:
         """Change the passphrase of the person who is signed in, and lock that person's browsers.
 
         Raises ``Invalid``, ``Locked``, ``NotFound`` or ``Conflict``.
         """
         who = self._sessions._own()
-        await self.judge_secret(words, who.begun.name)
+        await self.judge_secret(passphrase, who.begun.name)
         home = self._sessions.folder
         raw, pepper = files.file_of(home, who.begun.name)[1], files.pepper_of(home)
         with contextlib.suppress(Locked):  # other words do not open her file
-            (await asyncio.to_thread(self._open, raw, words, pepper, False))[0].end()
+            (await asyncio.to_thread(self._open, raw, passphrase, pepper, False))[0].end()
             raise Invalid(
                 "the new passphrase must differ from your current one",
                 code="same-secret",
                 field="words",
             )
-        await self.set_passphrase(who, words)
+        await self.set_passphrase(who, passphrase)
         self.people.set_given(who.begun.person, is_given=False)
         self.note_change(SecurityEvent.SECRET_CHANGED, who.begun.name, "passphrase")
 
-    async def set_passphrase(self, who: SignedIn, words: str) -> None:
+    async def set_passphrase(self, who: SignedIn, passphrase: str) -> None:
         """Give somebody who is signed in another passphrase, without judging it."""
         async with self._sessions._changing:
             raw = await asyncio.to_thread(
-                who.vault.new_words,
-                words,
+                who.vault.new_passphrase,
+                passphrase,
                 pepper=files.pepper_of(self._sessions.folder),
                 cost=self._sessions._cost,
             )

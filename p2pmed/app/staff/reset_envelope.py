@@ -32,7 +32,7 @@ from p2pmed.functions.roles import NO_ROLE
 from p2pmed.identity.key_stretching import CHEAP, USUAL, Cost
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.keystore import open_keystore
-from p2pmed.identity.staff import StaffFile, make_staff, open_staff, read_staff, with_words
+from p2pmed.identity.staff import StaffFile, make_staff, open_staff, read_staff, with_passphrase
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.device_secret import is_device_secret
 from p2pmed.node.home.setup import load_keys, seal_secret
@@ -133,7 +133,7 @@ async def _change_default(node: NodePort, old: str, new: str) -> None:
             await staff_of(node.sessions).set_passphrase(here[0], new)
             continue
         made = await asyncio.to_thread(
-            with_words, raw, new, opened, pepper=pepper, entropy=SystemEntropy(), cost=USUAL
+            with_passphrase, raw, new, opened, pepper=pepper, entropy=SystemEntropy(), cost=USUAL
         )
         files.keep_staff(home, made)
 
@@ -169,14 +169,14 @@ def _draw(entropy: Entropy) -> str:
     return "-".join(drawn[at : at + 4] for at in range(0, len(drawn), 4))
 
 
-def _keep_keys(node: NodePort, name: str, words: str) -> None:
-    """The running node's keys under ``words``, as the home's file ``name``."""
-    sealed = seal_secret(node.keys.apart().to_secret_bytes(), words)
+def _keep_keys(node: NodePort, name: str, passphrase: str) -> None:
+    """The running node's keys under ``passphrase``, as the home's file ``name``."""
+    sealed = seal_secret(node.keys.apart().to_secret_bytes(), passphrase)
     replace_file(node.sessions.folder / name, sealed)
 
 
 def open_envelope(
-    home: Path, words: str, passphrase: str, *, name: str = "", cost: Cost = USUAL
+    home: Path, secret: str, passphrase: str, *, name: str = "", cost: Cost = USUAL
 ) -> str:
     """Give a stopped home, and its staff member ``name``, a new passphrase; who that was.
 
@@ -186,8 +186,8 @@ def open_envelope(
     or while a node runs.
     """
     with lock_home(home):
-        words, keys = _unsealed(home, words)
-        made = None if only_starts(home) else _new_file(home, words, keys, passphrase, name, cost)
+        secret, keys = _unsealed(home, secret)
+        made = None if only_starts(home) else _new_file(home, secret, keys, passphrase, name, cost)
         replace_file(home / HomeFile.KEYSTORE, seal_secret(keys.to_secret_bytes(), passphrase))
         log = SecurityLog(home, lambda: keys.signing_seed, SystemClock().wall_ms)
         if made is None:
@@ -201,7 +201,7 @@ def open_envelope(
 
 
 async def use_envelope(
-    node: NodePort, words: str, passphrase: str, name: str, *, start: bool = False, code: str = ""
+    node: NodePort, secret: str, passphrase: str, name: str, *, start: bool = False, code: str = ""
 ) -> None:
     """Give ``name`` a new passphrase at a running node; the envelope is used up.
 
@@ -216,9 +216,9 @@ async def use_envelope(
         async with staff_of(sessions).guesses.passphrase(
             ENVELOPE
         ):  # one at a time, so they work once
-            words, keys = await asyncio.to_thread(_unsealed, sessions.folder, words)
+            secret, keys = await asyncio.to_thread(_unsealed, sessions.folder, secret)
             made = await asyncio.to_thread(
-                _new_file, sessions.folder, words, keys, passphrase, name, USUAL, coming
+                _new_file, sessions.folder, secret, keys, passphrase, name, USUAL, coming
             )
             if start:  # first, so that a power cut leaves the envelope valid
                 await _set_start(node, passphrase, ENVELOPE)
@@ -260,7 +260,7 @@ def _unsealed(home: Path, typed: str) -> tuple[str, DeviceKeys]:
 
 def _new_file(
     home: Path,
-    words: str,
+    secret: str,
     keys: DeviceKeys,
     passphrase: str,
     name: str,
@@ -270,7 +270,7 @@ def _new_file(
     """A staff file with new keys for the person; nothing is written."""
     _, raw = files.file_of(home, ENVELOPE)
     pepper = files.pepper_of(home)
-    opened = open_staff(raw, words, device=keys.node_id, pepper=pepper)
+    opened = open_staff(raw, secret, device=keys.node_id, pepper=pepper)
     others = {each.name: each for each, _ in files.every_staff(home) if each.name != ENVELOPE}
     # Nobody beside the paper: an earlier version was cut short in this very act.
     who = name or (next(iter(others)) if len(others) == 1 else "" if others else files.DEFAULT_NAME)

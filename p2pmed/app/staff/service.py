@@ -96,7 +96,7 @@ class TakeOverCode(Value):
     """For ``staff take-over`` on that laptop. It works once."""
 
 
-class Words(Value):
+class OneTimePassphrase(Value):
     """Words that are told once."""
 
     words: str
@@ -104,7 +104,7 @@ class Words(Value):
 
 
 Name: TypeAlias = Annotated[str, Says(help="the person's name", limit=64)]
-NewWords: TypeAlias = Annotated[
+NewPassphrase: TypeAlias = Annotated[
     str,
     Says(
         name="words",
@@ -201,7 +201,7 @@ class Staff:
 
     @act(ADMINISTRATOR, example="Aye --role nurse")
     async def add(
-        self, name: Name, *, words: NewWords, roles: Roles = (), given: Given = None
+        self, name: Name, *, words: NewPassphrase, roles: Roles = (), given: Given = None
     ) -> Person:
         """Let another person unlock this device.
 
@@ -237,7 +237,7 @@ class Staff:
         name: Name,
         code: Annotated[str, Says(help="from `staff code` on another laptop", limit=64)],
         *,
-        words: NewWords,
+        words: NewPassphrase,
     ) -> Person:
         """Give an administrator of the clinic an account on this laptop, which has none left."""
         sessions = self._node.sessions
@@ -300,7 +300,7 @@ class Staff:
         return Safeguards(tuple(row for each in applications for row in each.safeguards(file)))
 
     @act(ADMINISTRATOR, example="Aye", words=words.ended, confirm="safeguards")
-    async def reset(self, name: Name, *, words: NewWords) -> Ended:
+    async def reset(self, name: Name, *, words: NewPassphrase) -> Ended:
         """New keys for a person who forgot the passphrase, who must change the new one at once."""
         hanging = self.safeguards(name).safeguards
         file, _ = files.file_of(self._node.sessions.folder, name)
@@ -347,7 +347,7 @@ class Staff:
     async def passwd(
         self,
         *,
-        words: NewWords,
+        words: NewPassphrase,
         start: Annotated[bool, Says(help="the one that starts the node, instead")] = False,
     ) -> SessionStatus:
         """Change the passphrase of whoever is unlocked."""
@@ -365,6 +365,6 @@ class Staff:
         return SessionStatus(self._node.sessions._status())
 
     @act(ADMINISTRATOR, words=words.envelope)
-    async def envelope(self) -> Words:
+    async def envelope(self) -> OneTimePassphrase:
         """Words for a sealed envelope: the way back when nobody remembers a passphrase."""
-        return Words(await make_envelope(self._node))
+        return OneTimePassphrase(await make_envelope(self._node))

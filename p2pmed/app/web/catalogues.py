@@ -49,7 +49,7 @@ LINE: Final = re.compile(r'(?:(msg\w+)(?:\[(\d)\])? )?(".*")')
 """Of a catalogue: what is said, or how it goes on."""
 
 
-class _Words(gettext.GNUTranslations):
+class _CatalogueLanguage(gettext.GNUTranslations):
     """Read from the ``.po`` file itself, so that nothing has to be compiled.
 
     A compiled catalogue loses the ``fuzzy`` marks, by which a page shows the English beside a
@@ -112,7 +112,7 @@ class Catalogue:
         path = LOCALE / code / "LC_MESSAGES" / "p2pmed.po"
         if path.exists():
             with path.open(encoding="utf-8") as file:
-                self.words = read = _Words(file)  # type: ignore[arg-type]
+                self.words = read = _CatalogueLanguage(file)  # type: ignore[arg-type]
             self.confirmed = frozenset(read.confirmed)
             self._singulars = read.singulars
 

@@ -47,7 +47,7 @@ class Lan:
     def __init__(self, node: Node, pages: web.BaseRunner, words: web.BaseRunner) -> None:
         self._node = node
         self._pages = pages
-        self._words = words
+        self._site_runner = words
         self._context, self._own_context = _context(), _context()
         self._context.sni_callback = self._choose
         self._own: OwnCertificate | None = None
@@ -109,10 +109,10 @@ class Lan:
     async def _listen(self, port: int) -> None:
         if not all(self._ports):
             pages = web.TCPSite(self._pages, HOST, 0, ssl_context=self._context)
-            words = web.TCPSite(self._words, HOST, 0)
+            words = web.TCPSite(self._site_runner, HOST, 0)
             await pages.start()
             await words.start()
-            self._ports = (self._pages.addresses[-1][1], self._words.addresses[-1][1])
+            self._ports = (self._pages.addresses[-1][1], self._site_runner.addresses[-1][1])
         # A node without network, as tests and tools open it, stays on this machine.
         host = self._node.desk.settings.host if self._node.port else HOST
         try:

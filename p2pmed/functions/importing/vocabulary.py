@@ -27,13 +27,13 @@ class Vocabulary:
     """One kind of table in one language; it leaves what it has no word for as it is."""
 
     def __init__(self, rows: Iterable[tuple[str, str, str]] = ()) -> None:
-        self._words: dict[str, dict[str, str]] = {}
+        self._terms: dict[str, dict[str, str]] = {}
         for column, english, said in rows:
-            self._words.setdefault(column, {})[english] = said
-        self.headings = self._words.pop("head", {})
-        examples = [each for each in self._words if each.startswith("example ")]
-        self._examples = {e.removeprefix("example "): self._words.pop(e) for e in examples}
-        self.shipped = self._words.pop("shipped", {})
+            self._terms.setdefault(column, {})[english] = said
+        self.headings = self._terms.pop("head", {})
+        examples = [each for each in self._terms if each.startswith("example ")]
+        self._examples = {e.removeprefix("example "): self._terms.pop(e) for e in examples}
+        self.shipped = self._terms.pop("shipped", {})
 
     def heading(self, column: str) -> str:
         """What a column is called."""
@@ -41,7 +41,7 @@ class Vocabulary:
 
     def cell(self, column: str, text: str) -> str:
         """A cell with its fixed words in this language."""
-        return _replaced(text, self._words.get(column, {}))
+        return _replaced(text, self._terms.get(column, {}))
 
     def example(self, column: str, text: str) -> str:
         """A cell of the template's example."""
@@ -54,7 +54,7 @@ class Vocabulary:
 
     def in_english(self, column: str, cells: Iterable[str]) -> dict[str, str]:
         """Those of a column's cells that have fixed words, each as the table's reader knows it."""
-        english = {said: word for word, said in self._words.get(column, {}).items()}
+        english = {said: word for word, said in self._terms.get(column, {}).items()}
         english |= {said.replace(":", "："): word for said, word in english.items()}
         return {cell: read for cell in cells if (read := _replaced(cell, english)) != cell}
 
@@ -86,7 +86,7 @@ class Vocabulary:
     def _listed(self, text: str) -> str:
         """One or several headings, or words of one column; any other text stays."""
         names = re.split(r", ?| / ", text)
-        lists = (self.headings, *self._words.values())
+        lists = (self.headings, *self._terms.values())
         known = max(lists, key=lambda words: sum(each in words for each in names))
         is_ours = 2 * sum(each in known for each in names) > len(names)
         return "、".join(known.get(each, each) for each in names) if is_ours else text

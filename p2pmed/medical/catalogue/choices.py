@@ -206,7 +206,7 @@ def _parts(own: LabResult, meant: LabResult) -> tuple[str, str]:
     return f"{_completed(own.words, meant.row)} (#{meant.row.id})", said.strip()
 
 
-def _completed(words: str, row: ConceptRow | None) -> str:
+def _completed(text: str, row: ConceptRow | None) -> str:
     """Whoever types ``chol`` and picks the row has written ``Cholera``."""
-    begun = (e for e in (row.every_name if row else ()) if spelled(e).startswith(spelled(words)))
-    return next((each for each in begun if "#" not in each), words)
+    begun = (e for e in (row.every_name if row else ()) if spelled(e).startswith(spelled(text)))
+    return next((each for each in begun if "#" not in each), text)

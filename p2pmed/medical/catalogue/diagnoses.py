@@ -125,25 +125,25 @@ def typed_diagnosis(catalogue: Catalogue, text: str) -> Diagnosis:
 
 
 def diagnosis_with(
-    catalogue: Catalogue, words: str, code: str = "", certainty: Certainty | None = None
+    catalogue: Catalogue, text: str, code: str = "", certainty: Certainty | None = None
 ) -> Diagnosis:
     """What words mean beside a code of ICD-10, or ``#`` and a row's id. They are never split.
 
     With an unknown code, it waits.
     """
-    words, match = " ".join(words.split()), _CHOICE.fullmatch(code)
+    text, match = " ".join(text.split()), _CHOICE.fullmatch(code)
     if not code:
-        named = _named(catalogue, words)
+        named = _named(catalogue, text)
         return replace(named, certainty=certainty or named.certainty)
     _, row, icd, _ = match.groups("") if match else ("",) * 4
-    return _coded(catalogue, words, row, icd.upper(), certainty) or Diagnosis(words=words)
+    return _coded(catalogue, text, row, icd.upper(), certainty) or Diagnosis(words=text)
 
 
 def _coded(
-    catalogue: Catalogue, words: str, chosen: str, code: str, sure: Certainty | None
+    catalogue: Catalogue, text: str, chosen: str, code: str, sure: Certainty | None
 ) -> Diagnosis | None:
     """``None`` if the code, or the ``chosen`` row's id, is not that of a problem."""
-    named, row = _named(catalogue, words), catalogue.rows.get(chosen) or catalogue.by_code(code)
+    named, row = _named(catalogue, text), catalogue.rows.get(chosen) or catalogue.by_code(code)
     own = named.row.code if named.row else None
     row = named.row if code and own == code else row
     # "Fever (T39.5)" is a temperature: the words name a row, and the code is of another chapter.
@@ -218,19 +218,19 @@ def _codes(row: ConceptRow | None) -> tuple[str, ...]:
     return (row.code,) if row and row.code else ()
 
 
-def _named(catalogue: Catalogue, words: str) -> Diagnosis:
+def _named(catalogue: Catalogue, text: str) -> Diagnosis:
     """A row's name, alone or beside a certainty's. Of other words only a doubt is kept."""
     sure = Certainty.DIAGNOSED
-    for name, certainty in _readings(words):
+    for name, certainty in _readings(text):
         if row := catalogue.named(name, PROBLEMS) or catalogue.named(_SIDE.sub("", name), PROBLEMS):
-            return Diagnosis(words=words, row=row, codes=_codes(row), certainty=certainty)
+            return Diagnosis(words=text, row=row, codes=_codes(row), certainty=certainty)
         sure = certainty if certainty is Certainty.SUSPECTED else sure
-    return Diagnosis(words=words, certainty=sure)
+    return Diagnosis(words=text, certainty=sure)
 
 
-def _readings(words: str) -> Iterator[tuple[str, Certainty]]:
-    yield words, Certainty.DIAGNOSED
-    text = spelled(words)
+def _readings(phrase: str) -> Iterator[tuple[str, Certainty]]:
+    yield phrase, Certainty.DIAGNOSED
+    text = spelled(phrase)
     for certainty, pattern in _certainties():
         if (name := pattern.sub("", text)) != text:
             yield name, certainty

@@ -172,12 +172,12 @@ class Catalogue:
         rows = (*map(self.rows.get, ids), agreed, *map(self.by_code, codes), named)
         return next((row for row in rows if row and row.kind in kinds), None)
 
-    def concept(self, row: ConceptRow | None, words: str) -> dict[str, Any]:
+    def concept(self, row: ConceptRow | None, text: str) -> dict[str, Any]:
         """A FHIR concept with the writer's words, and the row's codes if there is a row."""
         if row is None:
-            return {"text": words}
-        bare = words.strip("?？؟¿ ")
-        is_plain = row in self.called(bare, [row.kind]) or spelled(row.name()) in spelled(words)
+            return {"text": text}
+        bare = text.strip("?？؟¿ ")
+        is_plain = row in self.called(bare, [row.kind]) or spelled(row.name()) in spelled(text)
         # Timelines show such a name beside the words.
         display = {} if is_plain else {"display": row.name(), "userSelected": True}
         system, first = system_of(row.code), shipped_catalogue().by_code(row.code)
@@ -185,7 +185,7 @@ class Catalogue:
         # The standard code alone may not tell the row.
         if first is None or first.id != row.id or row.id in shipped_catalogue().defaults:
             codings.append({"system": OWN, "code": row.id, **display})
-        return {"coding": codings, "text": words}
+        return {"coding": codings, "text": text}
 
     def suggest(
         self, text: str, kinds: Collection[str], count: int = 8, who: Who = ANYONE

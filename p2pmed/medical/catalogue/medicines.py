@@ -52,11 +52,11 @@ class ProductCode(Redacted, kw_only=True):
         """As a record keeps it."""
         return f"{self.base}|{self.strength}|{self.form}"
 
-    def concept(self, words: str) -> dict[str, Any]:
+    def concept(self, text: str) -> dict[str, Any]:
         """A FHIR concept with the writer's words, and the codes unless it waits."""
         codings = [{"system": SUBSTANCE, "code": each} for each in self.substances]
         coding = [*codings, {"system": PRODUCT, "code": self.code}]
-        return {"coding": coding, "text": words} if codings else {"text": words}
+        return {"coding": coding, "text": text} if codings else {"text": text}
 
     def stops(self, taken: ProductCode) -> bool:
         """Whether a stop of this ends ``taken``: no other strength, and no other form."""

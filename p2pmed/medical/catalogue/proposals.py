@@ -105,14 +105,14 @@ class _Mention(Redacted, kw_only=True):
 
 
 def proposed_problems(
-    catalogue: Catalogue, words: str, *, is_reason: bool = False, in_any_sense: bool = False
+    catalogue: Catalogue, text: str, *, is_reason: bool = False, in_any_sense: bool = False
 ) -> list[ConceptRow]:
     """The illnesses that words name; for a reason, or without any illness, the complaints too.
 
     ``in_any_sense`` also takes the names that may mean something else there, to ask about them.
     """
-    named = [*_mentions(catalogue, words, ("illness", "complaint"))]
-    others = () if in_any_sense else _only_of_others(catalogue, words)
+    named = [*_mentions(catalogue, text, ("illness", "complaint"))]
+    others = () if in_any_sense else _only_of_others(catalogue, text)
     held = (each.row for each in named if in_any_sense or _is_meant(each, is_reason))
     rows = [*{row.id: row for row in held if row.id not in ("other", *others)}.values()]
     return rows if is_reason else [row for row in rows if row.kind == "illness"] or rows
@@ -165,15 +165,15 @@ def _experiencers() -> tuple[re.Pattern[str], ...]:
     )
 
 
-def allergies_named(words: str) -> list[str]:
+def allergies_named(phrase: str) -> list[str]:
     """Return the clauses of a text that mention an allergy or anaphylaxis without denying it."""
-    if not _MAY_BE_ALLERGY.search(words):
+    if not _MAY_BE_ALLERGY.search(phrase):
         return []
 
     def names_one(text: str) -> bool:
-        return any(e.row.id == "allergy" for e in _mentions(_allergy_words(), text, ("illness",)))
+        return any(e.row.id == "allergy" for e in _mentions(_allergy_texts(), text, ("illness",)))
 
-    clauses = map(str.strip, _CLAUSE.split(words[:CHARS_MAX])) if names_one(words) else ()
+    clauses = map(str.strip, _CLAUSE.split(phrase[:CHARS_MAX])) if names_one(phrase) else ()
     return [each for each in clauses if names_one(each) and not _begins_with_denial(each)]
 
 
@@ -184,7 +184,7 @@ def _begins_with_denial(clause: str) -> bool:
 
 
 @cache
-def _allergy_words() -> Catalogue:
+def _allergy_texts() -> Catalogue:
     """A catalogue of words for an allergy. The longest match wins: *allergic* rhinitis is none."""
     names = ("allergy", "allergies", "allergic to", "allergie", "allergique à", "allergique au")
     more = ("alergia", "alérgico a", "alérgica a", "过敏", "حساسية")

@@ -55,13 +55,13 @@ class Index:
         for number, (words, _) in enumerate(self._names):
             for word in words:
                 self._having[word].append(number)
-        self._words = sorted(self._having)
+        self._sorted_terms = sorted(self._having)
         self._weights = {w: log(1 + len(self._names) / len(e)) for w, e in self._having.items()}
-        for word in self._words:  # "of" and "de" say little, but "TB" is a name
+        for word in self._sorted_terms:  # "of" and "de" say little, but "TB" is a name
             if word.isascii() and len(word) < 3 and len(self._names[self._having[word][0]][0]) > 1:
                 self._weights[word] /= 4
         self._alike: dict[str, list[str]] = defaultdict(list)
-        for word in self._words:
+        for word in self._sorted_terms:
             for key in keys(word):
                 self._alike[key].append(word)
 
@@ -94,8 +94,8 @@ class Index:
         return list({row.id: row for row in rows}.values())[:count]
 
     def _meant(self, word: str, *, may_go_on: bool) -> Iterator[tuple[str, float]]:
-        at = bisect_left(self._words, word)
-        begun = [each for each in self._words[at : at + NAMES_MAX] if each.startswith(word)]
+        at = bisect_left(self._sorted_terms, word)
+        begun = [each for each in self._sorted_terms[at : at + NAMES_MAX] if each.startswith(word)]
         yield from ((e, 1 if e == word else BEGUN) for e in begun if may_go_on or e == word)
         if not begun and len(word) > KEYED_MIN:
             near = dict.fromkeys(each for key in keys(word) for each in self._alike.get(key, ()))

@@ -15,7 +15,7 @@ from p2pmed.medical.catalogue.name_spelling import CHARS_MAX
 from p2pmed.medical.catalogue.proposals import names_and_rest, proposed_problems
 from p2pmed.medical.catalogue.rows import ConceptRow
 
-_WORDS: Final = {
+_TOPIC_TERMS: Final = {
     "": """in on at to from by both bilateral upper lower lt rt sided minor small simple early
         uncomplicated superficial controlled uncontrolled poorly well stable improving improved
         resolving resolved healing healed better newly diagnosed routine check visit symptom
@@ -40,7 +40,9 @@ _WORDS: Final = {
     "N3": "dipstick nitrite leucocyte leukocyte burning",
 }
 """By the beginnings of the ICD-10 codes that they may point to. Inner organs are left unknown."""
-_CODES: Final = {word: codes.split() for codes, words in _WORDS.items() for word in words.split()}
+_CODES: Final = {
+    word: codes.split() for codes, words in _TOPIC_TERMS.items() for word in words.split()
+}
 _MEASURED: Final = re.compile(r"\d(?!\+)")
 _SPECIMEN: Final = re.compile(r"(?i)\burine(?= (?:dipstick|nitrite|leu[ck]ocyte))")
 OF_PREGNANCY: Final = ("O", "Z32", "Z33", "Z34", "Z37")

@@ -84,20 +84,20 @@ def coded(
     catalogue: Catalogue,
     members: Mapping[str, Any],
     kind: str,
-    words: str,
+    text: str,
     picks: Sequence[str],
     certainty: str,
 ) -> Iterator[dict[str, Any]]:
     """The record's next version, and a further record for each further diagnosis in its words."""
     if kind in SUBSTANCES:
-        yield from _substances(catalogue, members, words, picks)
+        yield from _substances(catalogue, members, text, picks)
         return
-    texts = chosen(catalogue, kind, words, picks, certainty)
+    texts = chosen(catalogue, kind, text, picks, certainty)
     bare = {name: value for name, value in members.items() if not name.startswith("value")}
     if kind == "test":
         test, before = typed_result(catalogue, texts[0]), result_in(catalogue, members)
         if before.is_foreign and test.row:  # each record keeps its own result
-            code = _joined(members.get("code"), _chosen(test.row, words))
+            code = _joined(members.get("code"), _chosen(test.row, text))
             yield _restricted({**members, "code": code}, test.row)
             return
         if test.waits:
@@ -107,7 +107,7 @@ def coded(
         new["code"] = _joined(members.get("code"), said["code"] | {"text": before.words})
         if test.value is not None:
             new["valueQuantity"]["value"] = Number(f"{test.value:f}")
-            new["note"] = [*json_objects(members.get("note")), {"text": words}]
+            new["note"] = [*json_objects(members.get("note")), {"text": text}]
         if test.said and members.get("status") == "registered":
             new["status"] = "final"
         yield _restricted(new, test.row)
@@ -116,7 +116,7 @@ def coded(
     meant.sort(key=lambda each: not (each.row and each.row.secret))  # it closes the old version
     if members["resourceType"] == "Encounter":
         others = [
-            each for each in json_objects(members.get("reasonCode")) if words_of(each) != words
+            each for each in json_objects(members.get("reasonCode")) if words_of(each) != text
         ]
         reasons = [*others, *(each.as_reason(catalogue) for each in meant)]
         yield _restricted(bare | {"reasonCode": reasons}, meant[0].row)
@@ -133,7 +133,7 @@ def coded(
 
 
 def _substances(
-    catalogue: Catalogue, members: Mapping[str, Any], words: str, picks: Sequence[str]
+    catalogue: Catalogue, members: Mapping[str, Any], text: str, picks: Sequence[str]
 ) -> Iterator[dict[str, Any]]:
     """A medicine with all its substances; of an allergy, one entry for each."""
     rows = [
@@ -146,14 +146,14 @@ def _substances(
         yield {**members, MEDICINE: medicine | {"coding": [*codings_of(medicine), *codings]}}
         return
     for row in rows:
-        code = _joined(members.get("code"), catalogue.concept(row, f"{row.name()} ({words})"))
+        code = _joined(members.get("code"), catalogue.concept(row, f"{row.name()} ({text})"))
         yield {**members, "code": code}
         members = {k: v for k, v in members.items() if k not in ("id", "identifier", "code")}
 
 
-def _chosen(row: ConceptRow, words: str) -> dict[str, Any]:
+def _chosen(row: ConceptRow, text: str) -> dict[str, Any]:
     """By the row's id alone: the sender's code of LOINC stays the only one."""
-    return {"coding": [{"system": OWN, "code": row.id, "display": row.name()}], "text": words}
+    return {"coding": [{"system": OWN, "code": row.id, "display": row.name()}], "text": text}
 
 
 def _joined(old: Any, new: dict[str, Any]) -> dict[str, Any]:

@@ -65,7 +65,7 @@ def read_stored_sentence(text: str, kind: str, depth: int = 0) -> str:
         return join_sentences(
             "".join(parts[1:2]), (_value(each, item, depth) for each in parts[::2])
         )
-    for pattern, english, kinds in _wordings()[kind]:
+    for pattern, english, kinds in _sentence_patterns()[kind]:
         if found := pattern.fullmatch(text):
             values = [_value(*each, depth) for each in zip(found.groups(), kinds, strict=True)]
             return values[0] if english == "{0}" else say(english, *values)
@@ -79,14 +79,14 @@ def _value(text: str, kind: str, depth: int) -> str:
         return say(text) if kind == "words" else text
     said = (
         read_stored_sentence(text, kind, depth + 1)
-        if kind in _LISTS or kind in _wordings()
+        if kind in _LISTS or kind in _sentence_patterns()
         else text
     )
     return say_as("day" if kind == "date" else kind, said)
 
 
 @cache
-def _wordings() -> dict[str, list[tuple[re.Pattern[str], str, list[str]]]]:
+def _sentence_patterns() -> dict[str, list[tuple[re.Pattern[str], str, list[str]]]]:
     """By kind: each wording's pattern, its template, and the kinds of its blanks."""
     found: dict[str, list[tuple[re.Pattern[str], str, list[str]]]] = {}
     text = files("p2pmed.medical.earlier").joinpath("stored_english.txt").read_text("utf-8")
@@ -102,7 +102,7 @@ def _wordings() -> dict[str, list[tuple[re.Pattern[str], str, list[str]]]]:
 
 def templates() -> list[str]:
     """Of all wordings, for translators."""
-    return [english for some in _wordings().values() for _, english, _ in some]
+    return [english for some in _sentence_patterns().values() for _, english, _ in some]
 
 
 def value_in(text: str, kind: str, blank: str) -> str:

@@ -25,7 +25,7 @@ from p2pmed.sentences import say
 FINDINGS: Final = frozenset({"Observation", "DiagnosticReport"})
 """Types that any department writes."""
 
-WORDS: Final = (
+CATEGORY_PATTERNS: Final = (
     (
         re.compile(
             r"\b(?:in|of) (?:Blood|Serum|Plasma|Urine|Stool|Sputum|Saliva|Semen|Tissue|Isolate"
@@ -116,4 +116,4 @@ def _class_of(coding: Any) -> Category | None:
     if str(coding.get("code")) in LABORATORY_TESTS:
         return Category.LABORATORY
     display = str(coding.get("display"))
-    return next((category for words, category in WORDS if words.search(display)), None)
+    return next((category for words, category in CATEGORY_PATTERNS if words.search(display)), None)

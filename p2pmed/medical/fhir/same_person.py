@@ -63,7 +63,7 @@ def are_namesakes(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
 
 def _are_called_otherwise(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
     """By given names; where nobody says which these are, by more than a family's name."""
-    first, second = (_words(_names(each), ("given",)) for each in (one, other))
+    first, second = (_name_parts(_names(each), ("given",)) for each in (one, other))
     if first and second:
         return first.isdisjoint(second)
     reported = [name for each in (one, other) for name in _names(each)]
@@ -98,10 +98,10 @@ def who(patient: Mapping[str, Any]) -> str:
 
 def name_words(patient: Mapping[str, Any]) -> frozenset[str]:
     """The words of a person's names."""
-    return _words(_names(patient), ("text", "family", "given"))
+    return _name_parts(_names(patient), ("text", "family", "given"))
 
 
-def _words(names: list[dict[str, Any]], members: tuple[str, ...]) -> frozenset[str]:
+def _name_parts(names: list[dict[str, Any]], members: tuple[str, ...]) -> frozenset[str]:
     parts = [part for name in names for part in _parts(name, members)]
     return frozenset(word for part in parts for word in part.casefold().split())
 

@@ -65,7 +65,7 @@ _PRIMITIVES: Final[dict[str, Any]] = {
     "positiveInt": Annotated[int, Meta(ge=1, le=_INTEGER_MAX)],
     "unsignedInt": Annotated[int, Meta(ge=0, le=_INTEGER_MAX)],
 }
-_WORDS: Final = (
+_ERROR_TEXTS: Final = (
     (re.compile(r"^Expected `array` of length >= 1$"), "an empty array"),
     (re.compile(r"^Expected `str` of length >= 1$"), "an empty text"),
     (re.compile(r"^Invalid enum value .*$", re.DOTALL), "not one of its codes"),
@@ -371,7 +371,7 @@ def _complaint(text: str, name: str, path: str) -> InvalidTransaction:
         named = _ELEMENT_NAME.fullmatch(unknown[1])
         place = ".".join(filter(None, (place, unknown[1] if named else "")))
         what = "no element that FHIR R4 has there" if named else "it has a member of no FHIR name"
-    for pattern, words in _WORDS:
+    for pattern, words in _ERROR_TEXTS:
         if pattern.match(what):
             what = words
     if what == "not one of its codes":

@@ -176,10 +176,10 @@ class RestrictedWords(Redacted):
         """
         if members.get("resourceType") in (*STAY_OPEN, *_PEOPLE_AND_PLACES):
             return False
-        phrases = (_words(_plain(each)).split() for each in self.words)
+        phrases = (_padded_text(_plain(each)).split() for each in self.words)
         sought = [re.compile(f" {' '.join(map(_with_any_ending, e))} ") for e in phrases if e]
         with with_restriction_choices():
-            texts = (_words(_plain(each)) for each in windows(_joined(_said(members)[0])))
+            texts = (_padded_text(_plain(each)) for each in windows(_joined(_said(members)[0])))
             return any(each.search(text) for text in texts for each in sought)
 
 
@@ -222,9 +222,9 @@ def hints_at(text: str, codes: Iterable[str] = ()) -> Category | None:
     return _judged([text], codes, medicines=True)
 
 
-def is_delicate(words: str, members: Mapping[str, Any]) -> bool:
+def is_delicate(text: str, members: Mapping[str, Any]) -> bool:
     """Whether a record stays off sheets: by its label, or as a medicine that tells an illness."""
-    return bool(labelled_category(labels_in(members)) or (is_medicine(members) and hints_at(words)))
+    return bool(labelled_category(labels_in(members)) or (is_medicine(members) and hints_at(text)))
 
 
 def is_medicine(members: Mapping[str, Any]) -> bool:
@@ -366,25 +366,27 @@ def is_opened(text: Any) -> bool:
         return False
     if len(text) > WINDOW + max(map(len, choices.opened)):
         return False
-    words = _words(_plain(text))
-    is_part = any(words in _words(each) for each in choices.opened)
+    words = _padded_text(_plain(text))
+    is_part = any(words in _padded_text(each) for each in choices.opened)
     return is_part and bool(words.strip()) and not _is_shut(words)
 
 
-def _is_shut(words: str) -> bool:
+def _is_shut(phrase: str) -> bool:
     choices = _choices()
     if choices is None or not (choices.closed or choices.earlier):
         return False
-    words = _stems(words)
-    earlier = (each for each in choices.earlier if each in words)
-    kept = (e for e in earlier if not any(e in _stems(_words(text)) for text in choices.opened))
-    choices.matched.update(found := [each for each in choices.closed if each in words])
+    phrase = _stems(phrase)
+    earlier = (each for each in choices.earlier if each in phrase)
+    kept = (
+        e for e in earlier if not any(e in _stems(_padded_text(text)) for text in choices.opened)
+    )
+    choices.matched.update(found := [each for each in choices.closed if each in phrase])
     return bool(found) or any(kept)
 
 
-def _stems(words: str) -> str:
-    """``_words`` without the endings of Latin plurals and possessives."""
-    return _ENDING.sub("", words)
+def _stems(text: str) -> str:
+    """``_padded_text`` without the endings of Latin plurals and possessives."""
+    return _ENDING.sub("", text)
 
 
 def _sought(text: str) -> str:
@@ -393,7 +395,7 @@ def _sought(text: str) -> str:
     Other scripts than Latin join a word to its neighbours, or to an article, so there it needs no
     space beside it.
     """
-    stems = _stems(_words(_plain(text))).strip()
+    stems = _stems(_padded_text(_plain(text))).strip()
     stems = stems.removeprefix(_ARTICLE) if len(stems) > 4 else stems
     return f"{' ' * stems[:1].isascii()}{stems}{' ' * stems[-1:].isascii()}"
 
@@ -409,7 +411,7 @@ def _judged(pieces: Iterable[str], codes: Iterable[str], *, medicines: bool) -> 
 
 def _judged_window(text: str, codes: Iterable[str], *, medicines: bool) -> Category | None:
     plain, choices = _plain(text), _choices()
-    words = _words(plain)
+    words = _padded_text(plain)
     is_shut = _is_shut(words)
     if choices and choices.opened and not is_shut:
         rest = f"; {' '.join(plain.split())}; "  # callers join several texts so
@@ -417,7 +419,7 @@ def _judged_window(text: str, codes: Iterable[str], *, medicines: bool) -> Categ
             rest = rest.replace(f"; {each}; ", "; ").replace(f"; {each};; ", "; ")
         if plain and not (plain := rest.strip("; ")):
             return None
-        words = _words(plain)
+        words = _padded_text(plain)
     written = []
     if _TWO_DIGITS.search(plain):
         written = ["".join(groups) for groups in _ICD.findall(plain)] + _LOINC.findall(plain)
@@ -427,7 +429,7 @@ def _judged_window(text: str, codes: Iterable[str], *, medicines: bool) -> Categ
     is_shut = is_shut or bool(choices and not found.isdisjoint(choices.earlier_codes))
     return (
         _coded(found)
-        or _named(words, lists.WORDS)
+        or _named(words, lists.RESTRICTED_TERMS)
         or lists.ALONE.get(head[0].strip() if head else "")
         or (_named(words, lists.MEDICINES) if medicines else None)
         or (NARROWEST if is_shut else None)
@@ -455,7 +457,7 @@ def is_of_pregnancy(text: str) -> bool:
 
 def names_any(text: str, terms: str) -> bool:
     """Whether ``text`` has one of some ``terms``, written as those of ``secrecy_lists.py`` are."""
-    words = _words(_plain(text))
+    words = _padded_text(_plain(text))
     return any(each in words for each in _terms(terms))
 
 
@@ -467,19 +469,19 @@ def _plain(text: str) -> str:
     return _UNWRITTEN.sub("", parts).translate(_SAME_LETTERS).strip()
 
 
-def _words(plain: str) -> str:
+def _padded_text(plain: str) -> str:
     """With one space around each word, and without phrases that only look like a secret."""
-    words = f" {' '.join(_PIECE.findall(plain))} "
+    text = f" {' '.join(_PIECE.findall(plain))} "
     for phrase in _terms(lists.HARMLESS):
-        words = words.replace(phrase, " - ")
-    return words
+        text = text.replace(phrase, " - ")
+    return text
 
 
-def _named(words: str, table: Mapping[Category, str]) -> Category | None:
-    beginnings = {word[:3] for word in set(words.split())} | (set() if words.isascii() else {""})
+def _named(text: str, table: Mapping[Category, str]) -> Category | None:
+    beginnings = {word[:3] for word in set(text.split())} | (set() if text.isascii() else {""})
     for category, listed in table.items():
         terms = _by_beginning(listed)
-        if any(term in words for each in beginnings & terms.keys() for term in terms[each]):
+        if any(term in text for each in beginnings & terms.keys() for term in terms[each]):
             return category
     return None
 
@@ -500,8 +502,8 @@ def _terms(listed: str) -> tuple[str, ...]:
     """
     terms = []
     for term in map(str.strip, listed.split(",")):
-        words = " ".join(_PIECE.findall(_plain(term)))
-        terms.append(f" {words}{'' if term.endswith('*') else ' '}" if words.isascii() else words)
+        text = " ".join(_PIECE.findall(_plain(term)))
+        terms.append(f" {text}{'' if term.endswith('*') else ' '}" if text.isascii() else text)
     return tuple(terms)
 
 

@@ -42,7 +42,7 @@ SNOMED: Final = {
 }
 """The commonest concepts of SNOMED CT; others are found by their words."""
 
-WORDS: Final = {
+RESTRICTED_TERMS: Final = {
     Category.HIV_STI: (
         "hiv, h i v, hivab, plhiv, plwha, aids, human immunodeficiency, "
         "acquired immunodeficiency, acquired immune deficiency, retroviral, antiretroviral*, "

@@ -16,7 +16,7 @@ from p2pmed.medical.patient.chart import BarReason, ChartItem, ChartItems
 from p2pmed.medical.patient.chart.allergies import (
     ALLERGIES,
     RESTRICTED,
-    reaction_words,
+    reaction_texts,
     standing_denials,
 )
 from p2pmed.values import Redacted, replace
@@ -130,7 +130,7 @@ def _not_outdated(found: ChartItems) -> list[ChartItem]:
 def _said(item: ChartItem, record: ResourceDescription) -> ResourceDescription:
     """Describe an item for the allergy strip; of a finding, only the allergy is shown."""
     if item.ground is BarReason.REACTION:
-        said = reaction_words(item)
+        said = reaction_texts(item)
         return ResourceDescription(what=str(said), about=said, marks=record.marks)
     if item.ground is BarReason.ORDER:
         return ResourceDescription(what=record.what, about=record.about, marks=record.marks)

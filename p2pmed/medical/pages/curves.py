@@ -64,8 +64,8 @@ def _curve(name: str, data: Mapping[str, Any]) -> Curve | None:
     try:
         period_s = float(data["period"]) / 1_000
         factor, zero = float(data.get("factor", 1)), float(origin.get("value", 0))
-        words = text_or_empty(data.get("data")).split()
-        values = [None if word in "EUL" else zero + factor * float(word) for word in words]
+        text = text_or_empty(data.get("data")).split()
+        values = [None if word in "EUL" else zero + factor * float(word) for word in text]
     except KeyError, ValueError, TypeError:
         return None
     known = [value for value in values[:POINTS_MAX] if value is not None]
@@ -85,7 +85,7 @@ def _curve(name: str, data: Mapping[str, Any]) -> Curve | None:
         height=height,
         unit=unit,
         is_paper=is_paper,
-        seconds=f"{len(words) * period_s:g}",
+        seconds=f"{len(text) * period_s:g}",
         is_cut=len(values) > POINTS_MAX,
     )
 

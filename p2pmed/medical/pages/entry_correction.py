@@ -89,10 +89,10 @@ async def objections_to(node: Node, item: TimelineItem) -> list[Dispute]:
     return [each for each in found if each.record == item.id]
 
 
-async def answer_objections(node: Node, item: TimelineItem, words: str) -> None:
+async def answer_objections(node: Node, item: TimelineItem, text: str) -> None:
     """Answer in words what is open of them. Raises ``Conflict``."""
     for each in await objections_to(node, item):
         if each.is_open:
-            receipt = await node.disputes.answer(each.id, words)
+            receipt = await node.disputes.answer(each.id, text)
             if not receipt.verdict.applied:
                 raise Conflict(receipt.meaning, code="refused")

@@ -267,10 +267,10 @@ class ClinicLanguage(Language):
         whole = self._complaint(text)  # a name may have a comma of its own
         return whole if whole != text else ", ".join(map(self._complaint, text.split(", ")))
 
-    def suggested(self, words: str) -> str:
+    def suggested(self, text: str) -> str:
         """A usual complaint as it is put into a field: translated, if that can be read back."""
-        said = self._complaint(words)
-        return said if self.usual_words(said) == words else words
+        said = self._complaint(text)
+        return said if self.usual_words(said) == text else text
 
     def usual_words(self, typed: str) -> str:
         """A typed reason with its usual complaints in English, by which codes and plans go."""
@@ -284,9 +284,9 @@ class ClinicLanguage(Language):
         pairs = zip(said, every, strict=True)
         return {own: words for own, words in pairs if said.count(own) == 1 and own not in every}
 
-    def _complaint(self, words: str) -> str:
-        said = self._words.pgettext(COMPLAINT, words)
-        return said if said != words else self.medicine(words)
+    def _complaint(self, text: str) -> str:
+        said = self._words.pgettext(COMPLAINT, text)
+        return said if said != text else self.medicine(text)
 
     def _said_as(self, kind: str, text: str) -> str:
         return in_words(say_as(kind, text), self) if text else ""

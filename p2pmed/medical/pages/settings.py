@@ -127,12 +127,12 @@ async def _change_staff(page: FormPage) -> None:
         case "role":
             staff.role(name, roles=roles)
         case "reset":
-            await staff.reset(name, words=_new_words(page))
+            await staff.reset(name, words=_new_passphrase(page))
         case "remove":
             staff.remove(name)
             await page.node.desk.flush()
         case "start":
-            await staff.passwd(words=_new_words(page), start=True)
+            await staff.passwd(words=_new_passphrase(page), start=True)
         case "envelope":
             page.done(envelope=(await staff.envelope()).words)
             return
@@ -164,7 +164,7 @@ async def _add(page: FormPage, staff: Staff, roles: tuple[StaffRole, ...]) -> No
     if _is_further(page.typed) and (known is None or known.is_removed):
         raise Conflict("this person was removed in the meantime")
     made = await staff.add(
-        name, words=_new_words(page), roles=roles, given=bool(page.typed["given"])
+        name, words=_new_passphrase(page), roles=roles, given=bool(page.typed["given"])
     )
     page.done(done="add", name=name, keeps_roles=made.kept_her_roles)
 
@@ -182,7 +182,7 @@ async def _take_over_form(page: FormPage) -> web.StreamResponse:
 
 async def _take_over(page: FormPage) -> None:
     staff: Staff = page.node.services.built_in_named("staff")
-    await staff.take_over(page.typed["name"], page.typed["secret"], words=_new_words(page))
+    await staff.take_over(page.typed["name"], page.typed["secret"], words=_new_passphrase(page))
     if not page.site.visitors.knows(page.request):  # a removed person had unlocked it
         raise web.HTTPSeeOther("/signin?changed=1&to=/staff")
     page.done(done=page.typed["name"])
@@ -197,7 +197,7 @@ async def _me(page: FormPage) -> web.StreamResponse:
 
 async def _change_me(page: FormPage) -> None:
     staff: Staff = page.node.services.built_in_named("staff")
-    sessions, words = page.node.sessions, _new_words(page)
+    sessions, words = page.node.sessions, _new_passphrase(page)
     if sessions._device_staff.county is not None and not sessions._device_staff.county.is_own(
         sessions.name
     ):
@@ -238,7 +238,7 @@ async def _end_session(page: FormPage) -> None:
         raise web.HTTPSeeOther("/signin")
 
 
-def _new_words(page: FormPage) -> str:
+def _new_passphrase(page: FormPage) -> str:
     if page.typed["words"].strip() != page.typed["words_again"]:
         raise Invalid(
             "the two entries do not match, so nothing was changed", hint="type it once more"

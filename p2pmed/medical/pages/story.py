@@ -406,11 +406,13 @@ def _versions(
     are_details = item.kind == "Patient" and len(found) > 1
     now, *before = with_changes(found) if are_details else [each for each, _ in found]
     # A visit gets a version at each step and correction, mostly with the same words.
-    changed = (old for new, old in pairwise([now, *before]) if _words(old) != _words(new))
+    changed = (
+        old for new, old in pairwise([now, *before]) if _title_and_text(old) != _title_and_text(new)
+    )
     return now, tuple(changed)
 
 
-def _words(described: ResourceDescription) -> tuple[str, str]:
+def _title_and_text(described: ResourceDescription) -> tuple[str, str]:
     return described.what, described.value
 
 

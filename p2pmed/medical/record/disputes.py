@@ -60,7 +60,7 @@ class DisputeAnswer(Wire):
     sealed: SealedContent
 
 
-def check_words(text: str) -> bytes:
+def check_passphrase(text: str) -> bytes:
     """``text`` as the bytes to seal. Raises ``InvalidTransaction`` if empty or too long."""
     raw = text.strip().encode("utf-8", "replace")
     if not 0 < len(raw) <= WORDS_BYTES_MAX:

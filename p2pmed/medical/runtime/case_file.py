@@ -9,7 +9,7 @@ from typing import Any
 from p2pmed.functions.typed_lookups import moment_text as when
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.medical.care.surgery.report import note_words
+from p2pmed.medical.care.surgery.report import note_texts
 from p2pmed.medical.fhir.display.stored_summary import describe_resource
 from p2pmed.medical.oversight.cases.check import CheckedCase, Line, check_case
 from p2pmed.medical.oversight.cases.file import CASE_BYTES_MAX, open_sealed_case
@@ -71,7 +71,7 @@ def _line(line: Line, contents: Mapping[bytes, bytes]) -> dict[str, Any]:
         "kind": line.entry.kind,
         "number": getattr(body, "number", None),
         "step": getattr(body, "step", "") or (phase.name.lower() if phase is not None else ""),
-        "words": note_words(content) or describe_resource(content),
+        "words": note_texts(content) or describe_resource(content),
         "content": content.decode("utf-8", "replace") or None,
         "occurred": when(occurred) if occurred is not None else None,
         "written_at": when(envelope.wall),

@@ -32,7 +32,7 @@ from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.keystore import open_keystore, salt_of, seal_keystore
 from p2pmed.identity.manifest import PRACTICE, open_manifest
 from p2pmed.identity.retired_roots import Roots, unwrap, wrap
-from p2pmed.identity.roots import RetirementSigned, with_word
+from p2pmed.identity.roots import RetirementSigned, with_statement
 from p2pmed.node.home.config import Config, write_config
 from p2pmed.node.home.device_secret import is_device_secret, read_device_secret
 from p2pmed.node.home.enrolled_people import begin_enrolled
@@ -261,7 +261,7 @@ def sign_retirement(folder: Path, statement: bytes, passphrase: str) -> tuple[by
         raise ConfigError("not a statement of the roots", hint="copy the file again") from None
     if known.says.network != issuer.network_id:
         raise ConfigError("the statement is about another network's roots")
-    signed = with_word(known, issuer)
+    signed = with_statement(known, issuer)
     return codec.encode(signed), len(signed.words)
 
 

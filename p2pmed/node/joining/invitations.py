@@ -227,13 +227,13 @@ def _founder(home: Path, own: Credential | None, wanted: Role, place: str) -> by
     return ANYBODY if has_own_ledger else village.founder if village else own.subject
 
 
-def _issuer(home: Path, own: Credential | None, words: str) -> Issuer:
+def _issuer(home: Path, own: Credential | None, text: str) -> Issuer:
     if (home / ROOT).is_dir():
-        return load_issuer(home / ROOT, words)
+        return load_issuer(home / ROOT, text)
     if own is None or (own.delegate and len(read_chain(home)) == 1):
-        return load_issuer(home, words)
+        return load_issuer(home, text)
     if issuing_keys.public_half(home):
-        return issuing_keys.open_key(home, words)
+        return issuing_keys.open_key(home, text)
     raise ConfigError(
         say("only a network's first home can invite, and {0} is none", home),
         hint="if it was restored, copy the folder `root` back into it: no backup has that",
@@ -247,10 +247,10 @@ def _open_ones(home: Path) -> list[_Open]:
     return [_Open(raw[:32], None, raw[32:])] if raw else []
 
 
-def _opened(kept: _Open, words: str) -> _Open:
+def _opened(kept: _Open, phrase: str) -> _Open:
     if kept.credential is not None:
         return kept
-    text = open_keystore(kept.sealed, words).decode()
+    text = open_keystore(kept.sealed, phrase).decode()
     return _Open(kept.key, read_invitation(text).credential, kept.sealed)
 
 
@@ -346,7 +346,7 @@ def _first_home(home: Path, role: Role, place: str, passphrase: str | None) -> N
     roles = [Role.AUTHORITY, role, *[Role.HOSPITAL] * (role is Role.COUNTY)]
     with building(home) as new:
         root, name = new.with_name(ROOT), _name(home)
-        words = _words(roles, passphrase)
+        words = _invitation_passphrase(roles, passphrase)
         create_network(root, f"network of {name}", words, cheap=passphrase is None)
         _enrolled(new, load_issuer(root, words), name, roles, place, passphrase)
         belong(new, village_at(place, own_credential(new).subject))
@@ -356,7 +356,7 @@ def _first_home(home: Path, role: Role, place: str, passphrase: str | None) -> N
 def _enrolled(
     new: Path, issuer: Issuer, name: str, roles: Sequence[Role], place: str, passphrase: str | None
 ) -> None:
-    words = _words(roles, passphrase)
+    words = _invitation_passphrase(roles, passphrase)
     request = init_home(
         new,
         name=name,
@@ -380,7 +380,7 @@ def _first_settings(roles: Sequence[Role]) -> Config:
     return Config(port=port, mesh=MeshPolicy(own_part=is_village))
 
 
-def _words(roles: Sequence[Role], passphrase: str | None) -> str:
+def _invitation_passphrase(roles: Sequence[Role], passphrase: str | None) -> str:
     if passphrase is None and Role.DEVICE not in roles:
         raise ConfigError("a passphrase is needed")
     return OPEN_PASSPHRASE if passphrase is None else passphrase

@@ -121,10 +121,10 @@ async def join(
 
 @asynccontextmanager
 async def _opened(
-    home: Path, words: str, config: Config, more: dict[str, Any], *, may_move: bool
+    home: Path, text: str, config: Config, more: dict[str, Any], *, may_move: bool
 ) -> AsyncIterator[Node]:
     """The running node; with ``may_move``, on any port if the usual one is taken."""
-    opening = partial(open_node, home, passphrase=words, config=config, **more)
+    opening = partial(open_node, home, passphrase=text, config=config, **more)
     async with AsyncExitStack() as stack:
         try:
             node = await stack.enter_async_context(opening())

@@ -179,7 +179,7 @@ class Lives:
         if isinstance(ended.event, Frame) and ended.event.peer == blamed:
             self._fatal.append(hash_bytes(ended.event.message))
         await self._disk.commit()
-        words = self._last_words(former, now)
+        words = self._final_effects(former, now)
         self.replica = self._renew(former)
         self.replica.flushes.last = former.flushes.last  # some may still be reported
         self.replica.trust.faults = former.trust.faults
@@ -199,7 +199,7 @@ class Lives:
         self._unblamed.append(now)
         return not is_often
 
-    def _last_words(self, former: Replica, now: Instant) -> list[NodeEffect]:
+    def _final_effects(self, former: Replica, now: Instant) -> list[NodeEffect]:
         """What the old replica says of what just became durable; nothing that it does counts."""
         self._disk.mark()
         try:

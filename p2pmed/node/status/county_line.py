@@ -29,7 +29,7 @@ TRYING_MS: Final = 60_000
 """After a start or a sleep the times are old, and the line gets this long to come up. Until then
 only a warning that stood before goes on."""
 
-_WORDS: Final = {
+_LINE_TEXTS: Final = {
     "line_down": (
         say("the line is down, or the county's computer is off"),
         say(
@@ -80,7 +80,7 @@ def line_findings(node: NodePort) -> Iterator[NodeFinding]:
     is_waking = shell.finder.awake_ms < TRYING_MS
     own = _reported_code(node, [node.key], since) if is_waking else _own_code(node)
     if code := own or _colleagues_code(node, since, is_waking=is_waking):
-        why, do = _WORDS[code]
+        why, do = _LINE_TEXTS[code]
         says = say("nothing has reached the county since {0}: {1}", minute_text(since), why)
         yield NodeFinding("county" if own else "line", code, "warn", says, do)
 
@@ -128,7 +128,7 @@ def _reported_code(node: NodePort, devices: Iterable[bytes], since: int) -> str:
     """The cause that one of these devices has reported of its own line in this outage."""
     reports = filter(None, (last_report(node.state(), each) for each in devices))
     troubles = (e for each in reports if each.written_ms > since for e in each.health.findings)
-    return next((e.code for e in troubles if e.check == "county" and e.code in _WORDS), "")
+    return next((e.code for e in troubles if e.check == "county" and e.code in _LINE_TEXTS), "")
 
 
 def _colleagues_code(node: NodePort, since: int, *, is_waking: bool) -> str:

@@ -373,7 +373,7 @@ class SyncTimes(Component):
             self._gossip.note_far(peer)
         _, since = self._requests.get(peer, (request, effects.now))
         self._requests[peer] = request, since
-        if self._shared_logs.owes_word(peer, effects.now):  # its timer brings us back
+        if self._shared_logs.owes_announcement(peer, effects.now):  # its timer brings us back
             return
         is_by_need = self._filter_server.is_by_need(peer)
         if is_by_need and not self._copy_server.has_announced_all(peer, since):

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from p2pmed.testing.core.plots_bft import laggard_amnesia, leader_amnesia, lonely_amnesia
 from p2pmed.testing.core.plots_raft import (
     figure_8,
-    late_words,
+    late_messages,
     newcomer_leads,
     torn_leaders,
     unannounced_decision,
@@ -46,7 +46,7 @@ AIMED: Final = MappingProxyType[str, Callable[["CoreMischief", Random], bool]](
         "torn leaders": torn_leaders,
         "figure 8": figure_8,
         "newcomer leads": newcomer_leads,
-        "late words": late_words,
+        "late words": late_messages,
         "untold decision": unannounced_decision,
         "lonely amnesia": lonely_amnesia,
         "amnesia of the next leader": leader_amnesia,

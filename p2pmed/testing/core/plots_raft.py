@@ -76,7 +76,7 @@ def newcomer_leads(mischief: CoreMischief, dice: Random) -> bool:
     return True
 
 
-def late_words(mischief: CoreMischief, dice: Random) -> bool:
+def late_messages(mischief: CoreMischief, dice: Random) -> bool:
     """What was said in one term is heard in another."""
     return (_late_votes if dice.random() < 0.5 else _late_entries)(mischief, dice)
 

@@ -298,5 +298,5 @@ class Large:
         if tally.missed:
             self._violated(f"reaches all: {tally.missed} deliveries missed, {phase}")
 
-    def _violated(self, words: str) -> None:
-        self.world.violations.append(f"at {self.world.now} ms: {words}")
+    def _violated(self, text: str) -> None:
+        self.world.violations.append(f"at {self.world.now} ms: {text}")

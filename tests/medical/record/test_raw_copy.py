@@ -309,8 +309,8 @@ async def test_a_passphrase_closes_a_category_to_grantees_too(village: Village) 
     copy = village.copy()
     for node in (clinic, county):
         assert village.letters(copy.plunder([box_of(node)])) == "A"
-        with_words = copy.plunder([box_of(node)], passphrases=[words])
-        assert village.letters(with_words) == "ABC"
+        with_passphrase = copy.plunder([box_of(node)], passphrases=[words])
+        assert village.letters(with_passphrase) == "ABC"
     assert [item.resource is None for item in await county.patients.timeline(patient)] == [
         False,
         False,

@@ -8,7 +8,7 @@ from proof_story import ROOT, Land, full_proof, hash_bytes, public
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.identity.authority import Issuer
 from p2pmed.identity.retired_roots import unwrap, wrap
-from p2pmed.identity.roots import Retirement, RetirementSigned, with_word
+from p2pmed.identity.roots import Retirement, RetirementSigned, with_statement
 from p2pmed.medical.oversight.cases.proof import check_proof
 from p2pmed.wire import codec
 
@@ -28,7 +28,7 @@ def retired(*kept: bytes, words: int = 2) -> RetirementSigned:
     )
     statement = RetirementSigned(says=says, words=())
     for seed in SPARES[:words]:
-        statement = with_word(statement, Issuer(seeds=(seed,), manifest_raw=LAND.manifest_raw))
+        statement = with_statement(statement, Issuer(seeds=(seed,), manifest_raw=LAND.manifest_raw))
     return statement
 
 

@@ -23,7 +23,7 @@ from p2pmed.medical.care.visits.measurements.danger_signs import find_danger
 from p2pmed.medical.care.visits.measurements.number_checks import read_numbers
 from p2pmed.medical.care.visits.privacy import flag_text
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
-from p2pmed.medical.fhir.display.parts import worded
+from p2pmed.medical.fhir.display.parts import member_text
 from p2pmed.medical.pages.record_translation import ClinicLanguage
 from p2pmed.medical.record.typed.fields import fhir_json
 from p2pmed.medical.supply.medicines.checks import Checked, SafetyFinding
@@ -255,6 +255,6 @@ def test_parts_that_do_not_say_the_english_are_left_aside(parts: str) -> None:
     """Another program may change a record's text, or write anything beside it."""
     stored = json.loads(fhir_json(text=say("{0} twice a day", say_amount(2, "tablets", " "))))
     assert stored["text"] == "2 tablets twice a day"
-    assert ClinicLanguage("zh").amount(worded(stored, "text")) == "每天2次，每次2片"
+    assert ClinicLanguage("zh").amount(member_text(stored, "text")) == "每天2次，每次2片"
     stored["_text"]["extension"][0]["valueString"] = parts
-    assert (type(said := worded(stored, "text")), said) == (str, "2 tablets twice a day")
+    assert (type(said := member_text(stored, "text")), said) == (str, "2 tablets twice a day")

@@ -302,7 +302,7 @@ def readings(patients):
 )
 async def test_a_busy_clinics_pages_are_all_chinese(clinic, monkeypatch, tmp_path, forms):
     for kind in IN_FHIR:
-        monkeypatch.setitem(stored_english._wordings(), kind, [])
+        monkeypatch.setitem(stored_english._sentence_patterns(), kind, [])
     left, seen, links, unseen = {}, set(), [], {*COVERED, *IN_FORMS * forms}
 
     def look(at, page):

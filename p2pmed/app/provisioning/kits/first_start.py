@@ -155,19 +155,19 @@ async def start_from_kit(
     )
 
 
-def use_lost_words(home: Path, words: str, passphrase: str) -> None:
+def use_lost_words(home: Path, secret: str, passphrase: str) -> None:
     """Give a replacement laptop the lost laptop's read access, using its recovery words.
 
     The words of a later laptop, of which the county never heard, include those and will do.
     Raises ``ConfigError`` for the words of any other device, which would open nothing.
     """
     lost = own_replacement(home).lost_keys
-    if lost and all(box_id(box_public(each)) not in lost for each in read_secrets(words)):
+    if lost and all(box_id(box_public(each)) not in lost for each in read_secrets(secret)):
         raise ConfigError(
             "those are the recovery words of another computer",
             hint="find the paper with the recovery words of the laptop that this one replaces",
         )
-    take_over(home, words, passphrase)
+    take_over(home, secret, passphrase)
 
 
 async def set_up(

@@ -94,7 +94,7 @@ class FirstRun:
         """The file that ``back_up`` wrote."""
         self._config = config
         self._cheap = cheap
-        self._words: tuple[str, str] | None = None
+        self._passphrases: tuple[str, str] | None = None
         self._envelope = b""
         """The file that the envelope's words open."""
 
@@ -183,10 +183,10 @@ class FirstRun:
         setup.load_keys(self.home, passphrase)
         self.passphrase = passphrase
 
-    def regain(self, words: str, passphrase: str, person: str) -> None:
+    def regain(self, secret: str, passphrase: str, person: str) -> None:
         """Open it by the envelope's words; the home and ``person`` get a new passphrase."""
         chosen_secrets.check(passphrase, field="passphrase")
-        open_envelope(self.home, words, passphrase, name=person)
+        open_envelope(self.home, secret, passphrase, name=person)
         self.passphrase = passphrase
 
     def people(self) -> list[str]:
@@ -225,14 +225,14 @@ class FirstRun:
 
     def words(self) -> tuple[str, str]:
         """The recovery words, and the envelope's; a new process makes a new envelope."""
-        if self._words is None or self._is_replaced():
+        if self._passphrases is None or self._is_replaced():
             for file, _ in list(staff_files.every_staff(self.home)):
                 if file.name == staff_files.ENVELOPE:
                     staff_files.remove_staff(self.home, file.person)
             envelope = first_envelope(self.home, self.passphrase, cheap=self._cheap)
-            self._words = show_recovery_words(self.home, self.passphrase), envelope
+            self._passphrases = show_recovery_words(self.home, self.passphrase), envelope
             self._envelope = read_file(self.home / staff_files.ENVELOPE) or b""
-        return self._words
+        return self._passphrases
 
     def words_written(self) -> None:
         """Go on, unless a second ``p2pmed start`` has made another envelope since ``words``."""
@@ -279,7 +279,7 @@ class FirstRun:
             flush_folder(self.home)
         else:
             self._save(replace(progress, done=(*progress.done, step)))
-        self._words = None
+        self._passphrases = None
 
     def _progress(self) -> _Progress:
         return codec.decode(read_file(self.home / FILE) or b"", _Progress)

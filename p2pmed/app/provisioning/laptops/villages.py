@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.identity.credentials import Role, check_words
+from p2pmed.identity.credentials import Role, check_passphrase
 from p2pmed.mesh.membership import member
 from p2pmed.node.joining.mesh_settlement import NAME_CHARS_MAX, Village
 from p2pmed.storage.files import read_file, replace_file
@@ -39,7 +39,7 @@ def place_name(typed: str) -> str:
         raise ConfigError(
             "choose a village or county, or type its name: at most 64 characters, without /"
         )
-    check_words(name, name)
+    check_passphrase(name, name)
     return name
 
 

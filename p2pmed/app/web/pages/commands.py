@@ -106,6 +106,6 @@ def _label(operation: DeclaredOperation, result: Callable[[str], str]) -> str:
 
 
 @lru_cache(256)
-def _operation_typed_as(words: str) -> DeclaredOperation | None:
-    named = (name for name, each in listed_operations().items() if each.typed_as == words)
+def _operation_typed_as(text: str) -> DeclaredOperation | None:
+    named = (name for name, each in listed_operations().items() if each.typed_as == text)
     return next((found[1] for name in named if (found := operation_named(name, functions()))), None)

@@ -79,13 +79,13 @@ class Language:
         """Between values that stand on a line without words."""
         self._calendar = calendar
         self._catalogue = catalogue(code).reworded(FOR_STAFF)
-        self._words, self._confirmed = self._catalogue.words, self._catalogue.confirmed
+        self._translations, self._confirmed = self._catalogue.words, self._catalogue.confirmed
 
     # --- words ------------------------------------------------------------------------------
 
     def gettext(self, english: str) -> str:
         """A sentence."""
-        return self._with_direction(self._words.gettext(english)) if english else ""
+        return self._with_direction(self._translations.gettext(english)) if english else ""
 
     def told(self, english: object) -> str:
         """A finished sentence, such as an error or how an act is explained."""
@@ -157,7 +157,10 @@ class Language:
     def _own_words(self, text: str) -> str:
         """A code or a title, wherever the catalogue has it; empty if it has not."""
         for english in (text, text.replace("-", " ").replace("_", " ")):
-            for said in (self._catalogue.sentence(english), self._words.pgettext(NAME, english)):
+            for said in (
+                self._catalogue.sentence(english),
+                self._translations.pgettext(NAME, english),
+            ):
                 if said != english:
                     return said
         return ""
@@ -177,13 +180,13 @@ class Language:
 
     def ngettext(self, one: str, many: str, count: int) -> str:
         """A sentence with a number in it."""
-        return self._with_direction(self._words.ngettext(one, many, count))
+        return self._with_direction(self._translations.ngettext(one, many, count))
 
     def pgettext(self, context: str, english: str) -> str:
         """A sentence in a context; in that of care the English stands beside what no person has
         confirmed.
         """
-        said = self._with_direction(self._words.pgettext(context, english))
+        said = self._with_direction(self._translations.pgettext(context, english))
         if context != CARE or self.code == "en" or english in self._confirmed:
             return said
         if said == english:
@@ -192,7 +195,7 @@ class Language:
 
     def npgettext(self, context: str, one: str, many: str, count: int) -> str:
         """Both of it."""
-        return self._with_direction(self._words.npgettext(context, one, many, count))
+        return self._with_direction(self._translations.npgettext(context, one, many, count))
 
     def _with_direction(self, said: str) -> str:
         """The sentence, with its values set as the script needs: apart, or without spaces."""
@@ -293,9 +296,9 @@ class Language:
         """What a field of an act is called."""
         return self.pgettext(FIELD, name)
 
-    def choice(self, words: str) -> str:
+    def choice(self, text: str) -> str:
         """What one can choose in it, or what its button says."""
-        return self.pgettext(CHOICE, words)
+        return self.pgettext(CHOICE, text)
 
     def filters(self) -> Iterator[tuple[str, Any]]:
         """What templates write behind a bar. Text that came from anywhere else than a template is

@@ -46,27 +46,28 @@ _TITLE: Final = re.compile(r'{% block title %}{{ _\("([^"]+)"\)')
 _SAID: Final = re.compile(r'<(?:button|h[123]|summary|legend)\b[^>]*>{{ _\("([^"%]+)"\)')
 
 
-def tasks(site: Site[Node], request: web.Request, words: str, handle: str = "") -> list[Tab]:
-    """The reader's pages and forms that ``words`` describe, in their language; the likeliest first.
+def tasks(site: Site[Node], request: web.Request, phrase: str, handle: str = "") -> list[Tab]:
+    """The reader's pages and forms that ``phrase`` describe, in their language; the likeliest
+    first.
 
     ``handle`` keeps to those about one patient. Without words it is the pages, or that patient's.
     """
     language, said, found = site.words(request), _said_in(site.folders), []
-    for each in _offered(site, handle, has_words=bool(words)):
+    for each in _offered(site, handle, has_words=bool(phrase)):
         is_form = each.path.startswith("/acts/")
         own = Tab(each.path, language.told(each.label), about=language.told(each.about))
         address = each.path.partition("?")[0].rpartition("/")[2]
         english = () if is_form else (*said.get(each.label, ()), *said.get(address, ()))
         inside = {language.gettext(text): text for text in english}
-        if _fits(words, own.label, each.label, address):
+        if _fits(phrase, own.label, each.label, address):
             rank = 2 * is_form
-        elif text := next((e for e in inside if _fits(words, e, inside[e])), ""):
+        elif text := next((e for e in inside if _fits(phrase, e, inside[e])), ""):
             rank, own = 1, own._replace(about=text)
-        elif _fits(words, own.label, each.label, own.about, each.about):
+        elif _fits(phrase, own.label, each.label, own.about, each.about):
             rank = 3 if is_form else 1
-        elif alike := _alike(words, [own.label] if is_form else [own.label, own.about, *inside]):
+        elif alike := _alike(phrase, [own.label] if is_form else [own.label, own.about, *inside]):
             shared, text = alike
-            rank, own = 4 + len(words) - shared, own._replace(about=text * (text != own.label))
+            rank, own = 4 + len(phrase) - shared, own._replace(about=text * (text != own.label))
         else:
             continue
         if ANYONE in each.path:
@@ -117,25 +118,25 @@ def _said_in(folders: tuple[Path, ...]) -> Mapping[str, Sequence[str]]:
     return found
 
 
-def _alike(words: str, texts: Sequence[str]) -> tuple[int, str] | None:
-    """For a script without spaces: the text that shares most pairs of neighbours with ``words``,
+def _alike(text: str, texts: Sequence[str]) -> tuple[int, str] | None:
+    """For a script without spaces: the text that shares most pairs of neighbours with ``text``,
     and how many. One that they abbreviate, as 改价 does 修改价格, shares all.
     """
-    is_wide = len(words) > 1 and all(unicodedata.east_asian_width(e) == "W" for e in words)
-    short = ".{0,2}".join(map(re.escape, words))
+    is_wide = len(text) > 1 and all(unicodedata.east_asian_width(e) == "W" for e in text)
+    short = ".{0,2}".join(map(re.escape, text))
     shared = (
-        (len(words) if is_wide and re.search(short, e) else sum(_pairs(words, e)), e) for e in texts
+        (len(text) if is_wide and re.search(short, e) else sum(_pairs(text, e)), e) for e in texts
     )
     return max((each for each in shared if each[0]), key=itemgetter(0), default=None)
 
 
-def _fits(words: str, *texts: str) -> bool:
-    """Whether each of ``words`` stands in one of ``texts``: in English, at a word's beginning."""
+def _fits(text: str, *texts: str) -> bool:
+    """Whether each of ``text`` stands in one of ``texts``: in English, at a word's beginning."""
     whole = " ".join(texts).casefold()
     return all(
         re.search(f"(?<![a-z]){re.escape(each)}", whole)
         or all(map(any, pairwise([False, *_pairs(each, whole), False])))
-        for each in words.casefold().split()
+        for each in text.casefold().split()
     )
 
 

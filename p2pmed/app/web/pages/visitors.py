@@ -119,10 +119,10 @@ class Visitors:
         return abs(self._node.desk.clock.wall_ms() - int.from_bytes(raw[:8], "big")) >= KEPT_MS
 
     async def sign_in(
-        self, request: web.Request, answer: web.StreamResponse, person: str, words: str
+        self, request: web.Request, answer: web.StreamResponse, person: str, text: str
     ) -> None:
         """Let ``person`` in, by PIN or passphrase. Raises ``Locked``."""
-        who = await self._node.sessions.sign_in(words.strip(), person)
+        who = await self._node.sessions.sign_in(text.strip(), person)
         key = self._renew(request, answer, _Browser(who, for_patients=False))
         desk = self._node.desk
         for old, raw in list(rows_under(desk.disk, Space.LOCAL, BROWSERS)):

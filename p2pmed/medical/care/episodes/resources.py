@@ -10,7 +10,7 @@ from p2pmed.medical.catalogue import Catalogue, Diagnosis
 from p2pmed.medical.catalogue.diagnoses import CAUSE_OF_DEATH
 from p2pmed.medical.catalogue.medicines import PRODUCT
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.display.parts import json_objects, worded
+from p2pmed.medical.fhir.display.parts import json_objects, member_text
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.patient.chart import ChartItem
 from p2pmed.medical.patient.chart.family import RELATIVE, ROLES
@@ -65,7 +65,7 @@ def stopped(
 ) -> bytes:
     """That the patient no longer takes a medicine, with the dose that it had."""
     doses = [
-        without_empty(text=worded(e, "text"), route=e.get("route"))
+        without_empty(text=member_text(e, "text"), route=e.get("route"))
         for e in dosages_of(medicine.resource)
     ]
     named = _named(medicine, "medicationCodeableConcept")

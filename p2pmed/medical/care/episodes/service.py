@@ -274,10 +274,10 @@ class Episodes:
         is_day = at_ms is not None and at_ms == days.begins_ms(days.begun(at_ms))
         return text[:10] if is_day else text
 
-    async def _taken(self, opened: OpenedChart, words: str) -> list[ChartItem]:
+    async def _taken(self, opened: OpenedChart, text: str) -> list[ChartItem]:
         """What the patient takes, or may take despite an allergy or a guessed end."""
         medicines = (await self._node.charts._build(opened)).medicines
-        return medicines_named(medicines, words)
+        return medicines_named(medicines, text)
 
     async def _stopping(
         self, patient: bytes, opened: OpenedChart, found: Sequence[ChartItem], moment: str, why: str

@@ -160,8 +160,8 @@ async def notice_in_full(node: InboxContext, found: Found, before: str) -> Inbox
     if fate.line and fate.outcome is not EntryOutcome.WITHHELD:
         with suppress(Denied, NotFound):  # the new line is as closed as the letter
             lines = (await node.hooks.referral_text(letter.id)).split("\n")
-            before = _words([each for each in lines if line_digest(each) == fate.line][:1])
-            text = text or _words(fate.text.splitlines())
+            before = _letter_lines([each for each in lines if line_digest(each) == fate.line][:1])
+            text = text or _letter_lines(fate.text.splitlines())
     if found.change is Change.WITHDRAWN:
         text, before = before, ""
     return InboxItem(
@@ -186,7 +186,7 @@ async def notice_in_full(node: InboxContext, found: Found, before: str) -> Inbox
     )
 
 
-def _words(lines: list[str]) -> str:
+def _letter_lines(lines: list[str]) -> str:
     """Lines of a letter without their headings."""
     return join_sentences(
         "; ", (read_stored_sentence(each.partition(": ")[2], "quoted") for each in lines)

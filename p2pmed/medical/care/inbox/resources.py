@@ -139,10 +139,10 @@ def reported_first(members: Members, line: str) -> str:
     return say("{0}: {1}", line, more) if more else line
 
 
-def shortened(words: str) -> str:
+def shortened(text: str) -> str:
     """Words that fit into a line; a number is not cut in two."""
-    words = " ".join(words.split())
-    return words if len(words) <= WORDS_MAX else words[:WORDS_MAX].rstrip("0123456789.,") + "…"
+    text = " ".join(text.split())
+    return text if len(text) <= WORDS_MAX else text[:WORDS_MAX].rstrip("0123456789.,") + "…"
 
 
 def is_own_item(members: Members) -> bool:

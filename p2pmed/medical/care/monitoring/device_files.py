@@ -136,7 +136,7 @@ class _RowReader:
     """Makes lines of a table's rows. A meter repeats its values, so equal cells are read once."""
 
     def __init__(self, table: MappedSheet, units: dict[int, str], words: dict[str, str]) -> None:
-        self._table, self._units, self._words = table, units, words
+        self._table, self._units, self._vocabulary = table, units, words
         self._measures = [(e, *each) for e in _MEASURES for each in enumerate(table.places[e])]
         self._places = table.columns(*_MEASURES, "unit", "measure", "note", "warning")
         unread = table.columns("note", SKIP) if table.grid.separator == "," else []
@@ -157,7 +157,7 @@ class _RowReader:
         return [MeterLine(row.number, _zoned(table, row, zone), typed, note) for typed in found]
 
     def _typed(self, row: Row, note: str, split: list[int]) -> list[dict[str, str]]:
-        table, words, found = self._table, self._words, dict[int, dict[str, str]]()
+        table, words, found = self._table, self._vocabulary, dict[int, dict[str, str]]()
         own = table.cell(row, "unit")
         own = own if words.get(own, AS_WRITTEN) == AS_WRITTEN else words[own]
         owners = [name for name in NAMES if own and table.cell(row, name) and _is_unit(name, own)]

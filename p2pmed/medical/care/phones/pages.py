@@ -112,8 +112,8 @@ async def _page(
     node, chosen = site.node, texts_of(typed, "patient")
     due = dict(await node.phones.round())
     round_ = {site.handles.handle(who): why for who, why in due.items()}
-    words = texts_of(typed, "who")
-    found = (await search(node, name=words[0])).patients if words else ()
+    text = texts_of(typed, "who")
+    found = (await search(node, name=text[0])).patients if text else ()
     rows = await _choices(site, due, [*map(site.handles.patient, chosen)], found)
     waiting = (await node.phones.waiting()).waiting
     return site.show(
@@ -124,7 +124,7 @@ async def _page(
         why=round_,
         chosen=chosen or tuple(round_),
         typed=typed,
-        searched="" if found else "".join(words),
+        searched="" if found else "".join(text),
         fault=fault,
         waiting=waiting,
         saved=saved,

@@ -41,7 +41,7 @@ from p2pmed.medical.supply.medicines.dosing.dosage import (
     order_from,
 )
 from p2pmed.medical.supply.medicines.earlier import old_records
-from p2pmed.medical.supply.medicines.fhir import LIST, LOT, order_extensions, pack_words
+from p2pmed.medical.supply.medicines.fhir import LIST, LOT, order_extensions, pack_text
 from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.repeats import marks_json
 from p2pmed.medical.supply.medicines.rules import Medicine
@@ -120,7 +120,7 @@ def label_doubts(other: Substitute) -> list[str]:
 def _further(other: Substitute) -> tuple[str, str]:
     said, order = other.prescribed, other.order
     if order is None:
-        return label_words(said, prescribed_order(said, None))
+        return label_text(said, prescribed_order(said, None))
     return _apart(after_doses(said, order), join_parts(", ", order.remarks()))
 
 
@@ -230,7 +230,7 @@ def _handed_members(
     packs = after_goods(handed)[:-1] if count_in(handed) else after_goods(handed)
     text = handed.medicine or said.medicine
     text = (
-        pack_words(text, *(read_stored_sentence(each, "packed") for each in packs))
+        pack_text(text, *(read_stored_sentence(each, "packed") for each in packs))
         if packs
         else text
     )
@@ -282,12 +282,12 @@ def _dosages(said: PrescriptionContent, noted: NotedOrder | None) -> list[dict[s
     dosages = dosages_json(order) if order.dose or noted else None
     if noted or not dosages:
         return dosages or [{"text": said.full_directions}]
-    words = label_words(said, order)[1].replace("\u00a0", " ")
-    dosages[-1]["text"] = join_parts(", ", (dosages[-1]["text"], words))
+    text = label_text(said, order)[1].replace("\u00a0", " ")
+    dosages[-1]["text"] = join_parts(", ", (dosages[-1]["text"], text))
     return dosages
 
 
-def label_words(said: PrescriptionContent, order: MedicineOrder) -> tuple[str, str]:
+def label_text(said: PrescriptionContent, order: MedicineOrder) -> tuple[str, str]:
     """What a label's directions say of its order, as a sentence to translate; and the rest."""
     known = join_parts(", ", order.remarks()) if said.dose else order.directions()
     return _apart(said.full_directions, known)

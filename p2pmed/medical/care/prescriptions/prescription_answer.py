@@ -20,7 +20,7 @@ from p2pmed.medical.care.prescriptions.contents import (
     open_handed,
     unwrapped_key,
 )
-from p2pmed.medical.care.prescriptions.fhir import NotedOrder, label_words, prescribed_order
+from p2pmed.medical.care.prescriptions.fhir import NotedOrder, label_text, prescribed_order
 from p2pmed.medical.care.prescriptions.prescribers import prescriber_faults
 from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescription, as_of, opened
 from p2pmed.medical.care.prescriptions.questions import (
@@ -97,7 +97,7 @@ def shown(
         medicine=said.medicine,
         unit=said.unit if found.prescribed else None,
         dose=how_taken(said),
-        directions=join_parts(", ", label_words(said, prescribed_order(said, noted))),
+        directions=join_parts(", ", label_text(said, prescribed_order(said, noted))),
         fixed=said.fixed,
         controlled=terms.controlled,
         quantity=terms.quantity,

@@ -9,7 +9,7 @@ from p2pmed.medical.care.referrals.contents import Contents
 from p2pmed.medical.fhir.display import resource_description
 from p2pmed.medical.fhir.display.sections import SECTIONS
 from p2pmed.medical.patient.chart import BarReason, Chart, ChartItem
-from p2pmed.medical.patient.chart.allergies import RESTRICTED, reaction_words
+from p2pmed.medical.patient.chart.allergies import RESTRICTED, reaction_texts
 from p2pmed.medical.patient.chart.service import OpenedChart
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.values import replace
@@ -48,7 +48,7 @@ def without_denials(
     if not behind and all(map(goes, barred.doubts)):
         return contents, ()
     closed = {each.id for each in opened.items if each.is_restricted}
-    said = (RESTRICTED if record in closed else _words(each) for record, each in behind.items())
+    said = (RESTRICTED if record in closed else _text_of(each) for record, each in behind.items())
     lines = (f"{TITLE}: {each}" for each in dict.fromkeys(said))
     kept = tuple(each for each in contents.records if each not in denials)
     return replace(contents, records=kept), tuple(lines)
@@ -65,6 +65,6 @@ def _of_linked(
             yield item.record
 
 
-def _words(item: ChartItem) -> str:
+def _text_of(item: ChartItem) -> str:
     is_reaction = item.ground is BarReason.REACTION
-    return reaction_words(item) if is_reaction else resource_description(item.resource).line()
+    return reaction_texts(item) if is_reaction else resource_description(item.resource).line()

@@ -482,12 +482,12 @@ async def _one(
     site: Site,
     request: web.Request,
     lines: Iterable[str] = (),
-    words: str = "",
+    text: str = "",
     status: int = 200,
     *,
     closing: str = "",
 ) -> web.StreamResponse:
-    """The referral; ``lines`` say why nothing was done, and ``words`` were typed as its answer.
+    """The referral; ``lines`` say why nothing was done, and ``text`` were typed as its answer.
 
     ``closing`` is the button that ends it, whose result is shown first.
     """
@@ -527,7 +527,7 @@ async def _one(
         lacks_number=found.row.to == _own_place(node) and node.intake.lacks_number(found.patient),
         other_place=found.row.to if _is_ours(node, found) else _place_of(node, found.row.author),
         lines=tuple(lines),
-        words=words,
+        words=text,
     )
 
 
@@ -558,23 +558,23 @@ async def _answer(site: Site, request: web.Request) -> web.StreamResponse:
 
 
 async def _apply_button(
-    node: Node, found: Referral, action: str, words: str
+    node: Node, found: Referral, action: str, text: str
 ) -> tuple[Receipt | None, str]:
     """Do what a button says: the last receipt, and the typed answer if that was not sent."""
     receipt = await node.referrals.accept(found.id) if action == "accept" else None
-    if words and action in ("answer", *ENDS):
-        receipt = await node.referrals.return_result(found.id, _report(node, found, words))
-        words = "" if receipt.verdict.applied else words
-    if action in ENDS and not words:
+    if text and action in ("answer", *ENDS):
+        receipt = await node.referrals.return_result(found.id, _report(node, found, text))
+        text = "" if receipt.verdict.applied else text
+    if action in ENDS and not text:
         receipt = await node.referrals.close(found.id, reason=ENDS[action])
-    return receipt, words
+    return receipt, text
 
 
-def _report(node: Node, referral: Referral, words: str) -> DiagnosticReport:
+def _report(node: Node, referral: Referral, text: str) -> DiagnosticReport:
     return DiagnosticReport(
         patient=referral.patient,
         code=ANSWER,
         effective=today(node).isoformat(),
-        conclusion=words,
+        conclusion=text,
         service="OTH",
     )

@@ -260,9 +260,9 @@ class Referrals:
         self._island.refuse_withdrawn(entry)
         letter, kind = await self._read(entry, body)
         if self._needs_own_keys(entry, body):
-            words = f"{letter.reason}; {letter.text}"
+            text = f"{letter.reason}; {letter.text}"
             secret = await in_thread_if_large(
-                len(words), sealed_category, kind, partial(hints_at, words)
+                len(text), sealed_category, kind, partial(hints_at, text)
             )
             patient, along = entry.envelope.subject, map(self._node.find, letter.records)
             is_closed = any(each and is_closed_now(self._node, each, [patient]) for each in along)
@@ -306,8 +306,8 @@ class Referrals:
         if (found := self._unshown(patient, referral)) is None:
             return None
         letter, kind = found
-        words = f"{letter.reason}; {letter.text}"
-        return sealed_category(kind, partial(hints_at, words)) or self._since(patient, letter)
+        text = f"{letter.reason}; {letter.text}"
+        return sealed_category(kind, partial(hints_at, text)) or self._since(patient, letter)
 
     def _shared_categories(self, patient: bytes, referral: bytes) -> tuple[Category, ...]:
         """Internal: the categories that a referral shares whole."""

@@ -11,7 +11,7 @@ from p2pmed.identity.roles import Role
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.care.surgery.checklist import SCOPE_OF_ROLE
-    from p2pmed.medical.care.surgery.report import is_cancelled, note_words
+    from p2pmed.medical.care.surgery.report import is_cancelled, note_texts
     from p2pmed.medical.care.surgery.rules import SurgeryNote, SurgeryPlan, surgery_row
 
 __all__ = [
@@ -20,7 +20,7 @@ __all__ = [
     "SurgeryNote",
     "SurgeryPlan",
     "is_cancelled",
-    "note_words",
+    "note_texts",
     "surgery_row",
 ]
 if not TYPE_CHECKING:

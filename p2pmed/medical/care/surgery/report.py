@@ -33,7 +33,7 @@ def says_died(outcome: str) -> bool:
     return bool(re.fullmatch(r"(?:patient-)?(?:died(?:-.*)?|dead|death|deceased|fatal)", outcome))
 
 
-def note_words(raw: bytes) -> str:
+def note_texts(raw: bytes) -> str:
     """What a note of an operation says, from its opened body; empty for what is none."""
     try:
         content = msgspec.json.decode(raw)

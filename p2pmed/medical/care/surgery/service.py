@@ -76,7 +76,7 @@ from p2pmed.medical.care.surgery.formatters import RECALLED_IMPLANT, implant_lin
 from p2pmed.medical.care.surgery.loose_implants import take_loose
 from p2pmed.medical.care.surgery.report import (
     is_still_planned,
-    note_words,
+    note_texts,
     operation_report,
     says_died,
 )
@@ -327,7 +327,7 @@ class Surgery:
             step=getattr(body, "step", "") or getattr(phase, "name", "").lower(),
             occurred=moment_text(getattr(body, "occurred", entry.envelope.wall)),
             recorded=moment_text(entry.envelope.hlc >> 16),
-            words=note_words(raw) or describe_resource(raw),
+            words=note_texts(raw) or describe_resource(raw),
             sealed=hasattr(body, "sealed") and entry.id not in opened,
             applied=each.applied,
             status=each.status,
@@ -393,7 +393,7 @@ class Surgery:
     ) -> bytes:
         written = self._written(surgery)
         notes = [
-            (each.body.occurred, note_words(opened[each.entry.id].resource))
+            (each.body.occurred, note_texts(opened[each.entry.id].resource))
             for each in written
             if isinstance(each.body, SurgeryNote) and each.entry.id in opened
         ]

@@ -348,16 +348,16 @@ def bare_codings(members: Any, systems: Container[str]) -> Iterator[dict[str, An
                 wanted = [
                     each for each in codings_of(one) if text_or_empty(each.get("system")) in systems
                 ]
-                words = concept_text(one) if wanted else ""
-                yield from (each for each in wanted if _is_bare(each, words))
+                text = concept_text(one) if wanted else ""
+                yield from (each for each in wanted if _is_bare(each, text))
             waiting += one.values()
         elif isinstance(one, list):
             waiting += one
 
 
-def _is_bare(coding: dict[str, Any], words: str) -> bool:
+def _is_bare(coding: dict[str, Any], text: str) -> bool:
     code = text_or_empty(coding.get("code"))
-    return bool(code and text_or_empty(coding.get("system"))) and words.startswith(code)
+    return bool(code and text_or_empty(coding.get("system"))) and text.startswith(code)
 
 
 def name_codings(rows: Rows, codings: Iterable[dict[str, Any]]) -> None:

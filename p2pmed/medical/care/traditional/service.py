@@ -44,7 +44,7 @@ from p2pmed.medical.record.access.manual_restrictions import by_hand
 from p2pmed.medical.supply.medicines.argument_types import Because, Happened, Second
 from p2pmed.medical.supply.medicines.forms import DoseUnit
 from p2pmed.medical.supply.medicines.gate import Against, CheckedMedicine, quoted
-from p2pmed.medical.supply.medicines.ingredients import portion_words
+from p2pmed.medical.supply.medicines.ingredients import portion_text
 from p2pmed.medical.supply.medicines.name_spelling import herb_key
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.stockbook import own_place
@@ -320,7 +320,7 @@ def _formula_check(name: str, judged: Sequence[CheckedMedicine]) -> FormulaCheck
     parts = (
         IngredientCheck(
             name=each.text,
-            amount=portion_words(each.ordered.portion) if each.ordered.portion else "",
+            amount=portion_text(each.ordered.portion) if each.ordered.portion else "",
             known=bool(each.whole.checked),
             against=each.against,
             grave=each.grave,

@@ -20,7 +20,7 @@ from p2pmed.medical.care.vaccines.event_service import open_reaction, secret_in_
 from p2pmed.medical.care.vaccines.events import Reaction, VaccineEvent, events_in, voided_by
 from p2pmed.medical.care.vaccines.schedule_service import VaccineStore, usual_vaccines
 from p2pmed.medical.fhir.labels import meta_of
-from p2pmed.medical.patient.chart.allergies import event_words
+from p2pmed.medical.patient.chart.allergies import event_texts
 from p2pmed.medical.record.access.ended_access import revoking, under_no
 from p2pmed.medical.record.access.medicine_names import closed_keys, open_category_keys
 from p2pmed.medical.record.access.record_category import decide_entry
@@ -231,7 +231,7 @@ def _adverse(node: Records, patient: bytes, body: VaccineEvent, report: Report |
         resourceType="AdverseEvent",
         meta=meta_of(report.closed_as if report else None),
         actuality="actual",
-        event={"text": event_words(symptoms, vaccine, body.lot)},
+        event={"text": event_texts(symptoms, vaccine, body.lot)},
         subject=patient_reference(patient),
         date=day_text(body.day),
         seriousness={"text": body.serious.replace("-", " ") or "not serious"},

@@ -178,8 +178,8 @@ def charges_in(
         if is_from_its_order(members):
             continue
         if charge := _charge(record, members, catalogue):
-            words = concept_text(charge.concept)
-            yield replace(charge, is_restricted=record in restricted or is_delicate(words, members))
+            text = concept_text(charge.concept)
+            yield replace(charge, is_restricted=record in restricted or is_delicate(text, members))
 
 
 def _charge(record: bytes, members: Mapping[str, Any], catalogue: Catalogue) -> Charge | None:

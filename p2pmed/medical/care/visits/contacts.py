@@ -16,7 +16,7 @@ from p2pmed.medical.record.typed.fields import (
 )
 
 
-def message(about: VisitSubject, words: str, *, answers: bytes = b"") -> bytes:
+def message(about: VisitSubject, text: str, *, answers: bytes = b"") -> bytes:
     """A question of the patient's; an answer, where it ``answers`` one, the record that asked."""
     patient = patient_reference(about.patient)
     return fhir_json(
@@ -27,7 +27,7 @@ def message(about: VisitSubject, words: str, *, answers: bytes = b"") -> bytes:
         recipient=[patient] if answers else None,
         inResponseTo=[record_named(answers)] if answers else None,
         sent=about.at,
-        payload=[{"contentString": words}],
+        payload=[{"contentString": text}],
     )
 
 

@@ -22,7 +22,7 @@ from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display import resource_description
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record import flag_words
+from p2pmed.medical.fhir.display.record import flag_texts
 from p2pmed.medical.fhir.display.record_status import is_only_planned
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import Chart, ChartItem, FactState
@@ -115,7 +115,7 @@ def danger_signs(resources: Iterable[Mapping[str, Any]], today: date) -> tuple[s
         kinds = [code for each in json_objects(members.get("category")) for code in codes_in(each)]
         if members.get("resourceType") != "Flag" or "safety" not in kinds:
             continue
-        text = flag_words(members)
+        text = flag_texts(members)
         if status_of(members) == "active":
             ours = any(each.get("system") == DANGER for each in codings_of(members.get("code")))
             recent = occurred_day(members) >= (today - timedelta(days=1)).isoformat()
@@ -127,7 +127,7 @@ def danger_signs(resources: Iterable[Mapping[str, Any]], today: date) -> tuple[s
 
 def day_sent_on(flag: Mapping[str, Any]) -> str:
     """The day on which a danger sign was answered by sending the patient to hospital, if it was."""
-    if first_term(flag_words(flag), "done") != say(Ended.SENT.words):
+    if first_term(flag_texts(flag), "done") != say(Ended.SENT.words):
         return ""
     return "".join(
         text_or_empty(each.get("end"))[:10] for each in json_objects([flag.get("period")])

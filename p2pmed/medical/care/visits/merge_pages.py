@@ -66,7 +66,7 @@ def _merged_list(
         found[name] = []
         both.append(name)
     entries = tuple(each for some in found.values() for each in some)
-    return entries, [(name, _words(now[name], row_of)) for name in both]
+    return entries, [(name, _text_of(now[name], row_of)) for name in both]
 
 
 def _rivals(*versions: dict[str, list[Any]]) -> list[str]:
@@ -81,7 +81,7 @@ def _name(entry: Any) -> str:
     return entry if isinstance(entry, str) else str(entry.name).partition(":")[0]
 
 
-def _words(entries: Iterable[Any], row_of: RowOf) -> str:
+def _text_of(entries: Iterable[Any], row_of: RowOf) -> str:
     return "; ".join(
         read_order(each, row_of).order.directions() or each.medicine
         if isinstance(each, MedicationOrder)

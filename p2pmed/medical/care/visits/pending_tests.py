@@ -49,8 +49,8 @@ def with_result(
 ) -> ClinicVisit:
     """The visit with the result of its pending test ``name``, or else of its only one."""
 
-    def meaning(words: str) -> object:
-        return read_test(catalogue, LabTest(words, literal=True)).row or words.strip().casefold()
+    def meaning(text: str) -> object:
+        return read_test(catalogue, LabTest(text, literal=True)).row or text.strip().casefold()
 
     pending = [each for each in visit.tests if each.result == ""]
     named = [each for each in pending if not name or meaning(each.name) == meaning(name)]

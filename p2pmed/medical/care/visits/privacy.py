@@ -23,11 +23,11 @@ IN_THE_RECORD: Final = "Read it in the record"
 _NO_WORDS: Final = RestrictedWords()
 
 
-def is_secret_sign(words: str, restricted: RestrictedWords = _NO_WORDS) -> bool:
+def is_secret_sign(text: str, restricted: RestrictedWords = _NO_WORDS) -> bool:
     """Whether a sign is closed: one that somebody typed, and that names a secret."""
-    is_usual = any(words in each.words for each in usual_clinic_values().signs)
+    is_usual = any(text in each.words for each in usual_clinic_values().signs)
     with restricted.in_force():
-        return not is_usual and bool(usual_clinic_values().secret_of(words))
+        return not is_usual and bool(usual_clinic_values().secret_of(text))
 
 
 def flag_text(danger: Danger, restricted: RestrictedWords = _NO_WORDS) -> str:

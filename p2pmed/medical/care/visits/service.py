@@ -146,7 +146,7 @@ if TYPE_CHECKING:
 
 
 SEEN_MAX: Final = 64
-Words: TypeAlias = Annotated[str, Says(help="in plain words", limit=2_000)]
+PlainText: TypeAlias = Annotated[str, Says(help="in plain words", limit=2_000)]
 
 Texts: TypeAlias = OneOrMore[str]
 Reasons: TypeAlias = Annotated[
@@ -315,7 +315,7 @@ class Visits:
     async def question(
         self,
         patient: Patient,
-        words: Words,
+        words: PlainText,
         *,
         close: OneOrMore[str] = (),
         leave_open: OneOrMore[str] = (),
@@ -328,7 +328,7 @@ class Visits:
     async def answer(
         self,
         question: Record,
-        words: Words,
+        words: PlainText,
         *,
         close: OneOrMore[str] = (),
         leave_open: OneOrMore[str] = (),
@@ -414,14 +414,14 @@ class Visits:
             )
         return (await node.submit_drafts(notes))[-1]
 
-    async def _write_note(self, patient: bytes, words: str, *, answers: bytes = b"") -> Receipt:
-        if not words.strip():
+    async def _write_note(self, patient: bytes, text: str, *, answers: bytes = b"") -> Receipt:
+        if not text.strip():
             raise Invalid.of("words", "nothing is written", hint="in your own words")
         now, written = (
             await standing_of(self._node, patient, None),
             RecordBatch(self._node, patient),
         )
-        written.add(message(now.about, words.strip(), answers=answers), about=answers)
+        written.add(message(now.about, text.strip(), answers=answers), about=answers)
         return (await written.write())[-1]
 
     withheld = delegate("_withheld", WithheldEntries.withheld)

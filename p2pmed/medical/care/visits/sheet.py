@@ -21,7 +21,7 @@ from p2pmed.medical.clinic_time import clock_time, if_timed, today
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.codes import concept_sentence, concept_text
-from p2pmed.medical.fhir.display.parts import join_parts, json_objects, text_or_empty, worded
+from p2pmed.medical.fhir.display.parts import join_parts, json_objects, member_text, text_or_empty
 from p2pmed.medical.fhir.display.record_status import is_empty, stands_in_summary
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import (
@@ -272,6 +272,8 @@ def line_of_given(node: VisitsContext, members: Mapping[str, Any]) -> PaperLine:
 
 def _formulas(resources: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, str]]:
     plans = (each for each in resources if each.get("resourceType") == "CarePlan")
-    for name, said in ((text_or_empty(e.get("title")), worded(e, "description")) for e in plans):
+    for name, said in (
+        (text_or_empty(e.get("title")), member_text(e, "description")) for e in plans
+    ):
         if said:  # an earlier version's is one text, with the amounts
             yield name, str(first_term(said, "preparation")) if first_term(said, "amount") else said

@@ -9,7 +9,7 @@ from p2pmed.medical.care.visits.orders.course_doses import first_dose, orders_by
 from p2pmed.medical.care.visits.sheet import VisitSheet, visit_sheet
 from p2pmed.medical.catalogue import diagnosis_in
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.fhir.display.parts import json_objects, worded
+from p2pmed.medical.fhir.display.parts import json_objects, member_text
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import Chart, FactState, origins_of
 from p2pmed.medical.record.origins import is_dose
@@ -29,7 +29,7 @@ def paper_referrals(opened: OpenedChart, day: str) -> Iterator[tuple[str, int]]:
     for record, members in opened.records:
         if members.get("priority") in PRIORITIES and occurred_day(members) == day:
             names = (
-                first_term(worded(e, "text"), "hospital")
+                first_term(member_text(e, "text"), "hospital")
                 for e in json_objects([members.get("code")])
             )
             if name := "".join(names):

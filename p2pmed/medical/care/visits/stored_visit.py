@@ -55,7 +55,7 @@ from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.findings import typed_text
 from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record import flag_words
+from p2pmed.medical.fhir.display.record import flag_texts
 from p2pmed.medical.patient.chart import SourceRecord, moment_of, names_illness
 from p2pmed.medical.patient.chart.medicines import MEDICINE, STATED, is_stop
 from p2pmed.medical.patient.chart.pregnancy_clues import STATUS
@@ -312,14 +312,14 @@ def _signs(
     derived = {usual_clinic_values().results.get(each) for each in meant}
     derived |= {e.row.name() for e in reasons if e.row and e.row.name() == CHEST_PAIN}
     derived |= {PREGNANT, THIN, GRAVE_RESULT, IN_THE_RECORD}
-    flagged = (each for flag in flags for each in terms_of(flag_words(flag), "danger"))
+    flagged = (each for flag in flags for each in terms_of(flag_texts(flag), "danger"))
     for sign in (*flagged, *(text_or_empty(each.get("valueString")) for each in reported)):
         if sign not in derived and not first_term(sign, "measured"):
             yield str(sign)
 
 
 def _handled(flag: Members) -> Ended | None:
-    done = first_term(flag_words(flag), "done") if status_of(flag) == "inactive" else ""
+    done = first_term(flag_texts(flag), "done") if status_of(flag) == "inactive" else ""
     return next((each for each in Ended if each.words == done), None)
 
 

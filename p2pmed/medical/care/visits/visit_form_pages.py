@@ -227,7 +227,7 @@ async def show_visit_form(
     """
     node, at, before = site.node, f"/p/{person.handle}/visit", await before_visit(site, person)
     day, visit = day_of(node, typed), stored.visit if stored else NEW
-    words = _words(site, request)
+    words = _clinic_language(site, request)
     offered = {words.usual_words(each): each for each in before.problems}
     if "reason" in typed:  # as they were read, or stored, they are in English
         typed = {**typed, "reason": [offered.get(each, each) for each in typed["reason"]]}
@@ -355,7 +355,7 @@ def medicine_variables(
 
 def shown_amounts(site: Site, request: web.Request, typed: Typed) -> list[tuple[str, str, bool]]:
     """Return each medicine row's suggested quantity, its unit, and whether it is an infusion."""
-    found, words = list[Proposal](), _words(site, request)
+    found, words = list[Proposal](), _clinic_language(site, request)
 
     def handed(one: ProductOrder) -> MedicineOrder:
         is_saved = "corrects" in typed or request.path.endswith("/saved")  # it keeps its amount
@@ -486,7 +486,7 @@ def _regimens(
     grams = weight.grams if weight.state is FactState.KNOWN and not weight.again else None
     rows, book = medicines.rows(), medicines.tables
     found = proposals(site.node.desk.disk, rows.values(), book, chart.age, typed or grams)
-    said, requested = _words(site, request).amount, (found, rows, chart, book, typed)
+    said, requested = _clinic_language(site, request).amount, (found, rows, chart, book, typed)
     fit = site.node.charts._derive_now(
         person.opened, "regimens", requested, lambda: suitable(*requested)
     )
@@ -520,5 +520,5 @@ def _pharmacies(node: Node) -> dict[str, str]:
     return {place: ", ".join(sorted(names)) for place, names in sorted(found.items())}
 
 
-def _words(site: Site, request: web.Request) -> ClinicLanguage:
+def _clinic_language(site: Site, request: web.Request) -> ClinicLanguage:
     return ClinicLanguage(site.language(request), country=country_of(site.node.desk).code)

@@ -141,19 +141,19 @@ def standing_alone(event: Mapping[str, Any], context: Any) -> dict[str, Any]:
     whole, _ = merged([event.get(CONTEXT), context])
     alone = {
         CONTEXT: whole,
-        **{name: _worded(each) for name, each in event.items() if name != CONTEXT},
+        **{name: _with_json_terms(each) for name, each in event.items() if name != CONTEXT},
     }
     return alone if "eventID" in alone else {**alone, "eventID": event_hash(alone)}
 
 
-def _worded(value: Any) -> Any:
+def _with_json_terms(value: Any) -> Any:
     """GS1's words as JSON has them; XML has URNs."""
     if isinstance(value, str):
         return word(value) if value.startswith("urn:epcglobal:cbv:") else value
     if isinstance(value, list):
-        return list(map(_worded, value))
+        return list(map(_with_json_terms, value))
     if isinstance(value, dict):
-        return {name: _worded(each) for name, each in value.items()}
+        return {name: _with_json_terms(each) for name, each in value.items()}
     return value
 
 

@@ -42,7 +42,7 @@ OBJECTS: Final = frozenset(
 NUMBERS: Final = frozenset(
     {"quantity", "value", "minValue", "maxValue", "meanValue", "sDev", "percRank", "percValue"}
 )
-WORDS: Final = frozenset(
+VOCABULARY_FIELDS: Final = frozenset(
     {"bizStep", "disposition", "set", "unset", "type", "exception", "component", "reason"}
 )
 PARTS_MAX: Final = 400_000
@@ -179,7 +179,7 @@ class _Reader:
 
     def _members(self, element: ElementTree.Element) -> dict[str, Any]:
         said: dict[str, Any] = {
-            self._name(name): self._worded(self._name(name), value)
+            self._name(name): self._attribute_value(self._name(name), value)
             for name, value in element.items()
             if not name.startswith(SCHEMA_INSTANCE)
         }
@@ -197,10 +197,15 @@ class _Reader:
                 said[name] = value
         return said
 
-    def _worded(self, name: str, text: str) -> Any:
+    def _attribute_value(self, name: str, text: str) -> Any:
         """An attribute; of a word with a prefix, that is noted, too."""
         prefix, colon, _ = text.partition(":")
-        if name in WORDS and colon and prefix in self._spaces and prefix not in PREFIXES:
+        if (
+            name in VOCABULARY_FIELDS
+            and colon
+            and prefix in self._spaces
+            and prefix not in PREFIXES
+        ):
             self._used[prefix] = self._spaces[prefix]
         return _plain(name, text)
 
@@ -238,7 +243,7 @@ def _plain(name: str, text: str) -> Any:
         return found if found.is_finite() else text  # JSON has no other numbers
     if name == "booleanValue":
         return {"true": True, "1": True, "false": False, "0": False}.get(text, text)
-    return word(text) if name in WORDS else text
+    return word(text) if name in VOCABULARY_FIELDS else text
 
 
 def _vocabulary(element: ElementTree.Element) -> dict[str, Any]:

@@ -20,7 +20,7 @@ Term: TypeAlias = tuple[str, str, float | None]
 
 TEXTS_MAX: Final = 512
 """Characters of a text that count."""
-WORDS: Final = ("action", "bizStep", "disposition", "transformationID", "eventID")
+TEXT_FIELDS: Final = ("action", "bizStep", "disposition", "transformationID", "eventID")
 PLACES: Final = ("readPoint", "bizLocation")
 LISTS: Final[Mapping[str, tuple[str, ...]]] = {
     "epcList": ("epc", "anyEPC"),
@@ -77,7 +77,7 @@ def terms(event: Mapping[str, Any]) -> Iterator[Term]:
     """All of an event that has its context; one may come twice."""
     known = prefixes(event.get(CONTEXT))
     yield _term("eventType", event["type"])
-    for name in WORDS:
+    for name in TEXT_FIELDS:
         if name in event:
             yield _term(name, event[name])
     for name in PLACES:

@@ -10,7 +10,7 @@ import re
 from typing import Final
 
 
-def _words(text: str) -> frozenset[str]:
+def _terms_in(text: str) -> frozenset[str]:
     return frozenset(text.split())
 
 
@@ -21,7 +21,7 @@ EVENT_TYPES: Final = (
     "TransactionEvent",
     "TransformationEvent",
 )
-BIZ_STEPS: Final = _words(
+BIZ_STEPS: Final = _terms_in(
     """
     accepting arriving assembling collecting commissioning consigning creating_class_instance
     cycle_counting decommissioning departing destroying disassembling dispensing encoding
@@ -30,7 +30,7 @@ BIZ_STEPS: Final = _words(
     shipping staging_outbound stock_taking stocking storing transporting unloading unpacking
     void_shipping"""
 )
-DISPOSITIONS: Final = _words(
+DISPOSITIONS: Final = _terms_in(
     """
     active available completeness_inferred completeness_verified conformant container_closed
     container_open damaged destroyed dispensed disposed encoded expired in_progress in_transit
@@ -38,18 +38,18 @@ DISPOSITIONS: Final = _words(
     non_conformant non_sellable_other partially_dispensed recalled reserved retail_sold returned
     sellable_accessible sellable_not_accessible stolen unavailable unknown"""
 )
-TRANSACTION_TYPES: Final = _words(
+TRANSACTION_TYPES: Final = _terms_in(
     "bol cert desadv inv pedigree po poc prodorder recadv rma testprd testres upevt"
 )
 PARTY_TYPES: Final = frozenset({"location", "owning_party", "possessing_party"})
 ERROR_REASONS: Final = frozenset({"did_not_occur", "incorrect_data"})
-COMPONENTS: Final = _words(
+COMPONENTS: Final = _terms_in(
     """
     altitude axial_distance azimuth easting elevation_angle height latitude longitude northing
     polar_angle spherical_radius x y z"""
 )
 SENSOR_ALERTS: Final = frozenset({"ALARM_CONDITION", "ERROR_CONDITION"})
-MEASUREMENTS: Final = _words(
+MEASUREMENTS: Final = _terms_in(
     """
     AbsoluteHumidity AbsorbedDose AbsorbedDoseRate Acceleration Altitude AmountOfSubstance
     AmountOfSubstancePerUnitVolume Angle AngularAcceleration AngularMomentum AngularVelocity Area

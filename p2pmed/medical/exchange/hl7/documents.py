@@ -34,7 +34,7 @@ from p2pmed.medical.exchange.hl7.values import (
     attachments_of,
     concept,
     text_file,
-    value_words,
+    value_text,
 )
 from p2pmed.medical.record.typed.fields import without_empty
 from p2pmed.values import replace
@@ -65,9 +65,9 @@ class DocumentReader:
         self._txa = txa = first_of(segments, "TXA", header)
         files = (e for e in segments if e.name == "OBX" and e.get(2) == "ED")
         pieces = [list(some) for _, some in groupby(files, key=lambda each: each.raw(3))]
-        self._words = "\n".join(_lines(segments, sender)).strip()
+        self._text_of = "\n".join(_lines(segments, sender)).strip()
         attached = (
-            self._words and text_file(self._words),
+            self._text_of and text_file(self._text_of),
             *(e for p in pieces for e in attachments_of(p)),
         )
         self._content = [{"attachment": each} for each in attached if each]
@@ -86,7 +86,7 @@ class DocumentReader:
         if self._is_void and found:
             return [known.put(self._withdrawn(each)) for each in found]
         number = (self._event == "T10" and txa.get(13)) or own or str(self._content)
-        name = id_of(patient, number, self._words if is_addendum else "")
+        name = id_of(patient, number, self._text_of if is_addendum else "")
         kind = f"{ADDENDUM} {name}" if is_addendum else txa.get(2)
         named = [each for each in found if each.test == kind]
         if not named and self._event not in ("T02", "T06"):
@@ -149,7 +149,7 @@ def _lines(segments: Sequence[Segment], sender: Sender) -> Iterator[str]:
             ]
             remark = ", ".join(filter(None, more))
             value = " ".join(
-                filter(None, (value_words(each), each.words(6), remark and f"({remark})"))
+                filter(None, (value_text(each), each.words(6), remark and f"({remark})"))
             )
             name = "" if is_text else each.get(3, 2) or each.get(3)
             yield ": ".join(filter(None, (name, value)))

@@ -29,9 +29,9 @@ from p2pmed.medical.exchange.hl7.values import (
     concept,
     flags_of,
     range_of,
-    specimen_words,
+    specimen_text,
     value_of,
-    value_words,
+    value_text,
 )
 from p2pmed.medical.fhir.whole_reports import UNREAD_FIELDS
 from p2pmed.medical.record.typed.fields import without_empty
@@ -199,7 +199,7 @@ class OrderReader:
             numbers = [e.get(at) for e in group.own if e.name in ("OBR", "ORC") for at in (2, 3)]
             for obx in (one for each in group.results for one in each.parts):
                 for number in (*numbers, ""):
-                    self._organisms[number, _code_of(obx), obx.get(4)] = value_words(obx)
+                    self._organisms[number, _code_of(obx), obx.get(4)] = value_text(obx)
         return [self._order(each) for each in groups]
 
     def _order(self, group: _OrderSegments) -> SentOrder:
@@ -250,7 +250,7 @@ class OrderReader:
         foreign = [in_words(e) for e in group.own if e.name in FIELDS and e.name not in _OF_RESULTS]
         times = [obr.get(7), *(each.get(17).partition("&")[0] for each in specimens)]
         taken, *others = [*dict.fromkeys(filter(None, map(self._sender.time, times)))] or [""]
-        kind, site = specimen_words(obr, specimens)
+        kind, site = specimen_text(obr, specimens)
         unread = [*remarks.unread]
         if len({each.raw(4) for each in specimens}) > 1:
             unread.append("SPM-4: it is not said which result is of which specimen")
@@ -358,7 +358,7 @@ def _report(code: Members, shared: Members, organism: str) -> Members:
 def _isolates(result: _ResultSegments) -> dict[str, str]:
     """The organisms that a result may name, by the first number of their sub-ids."""
     named = (each for each in result.parts if each.get(4) and each.get(2) not in ("NM", "SN"))
-    return {each.get(4).partition(".")[0]: value_words(each) for each in reversed([*named])}
+    return {each.get(4).partition(".")[0]: value_text(each) for each in reversed([*named])}
 
 
 def _code_of(obx: Segment) -> str:

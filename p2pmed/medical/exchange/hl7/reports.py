@@ -98,12 +98,12 @@ class ReportEntry(Redacted, kw_only=True):
         # It keeps its time, so that a correction which is still on its way is not too old for it.
         return self.revised(self.members | {"extension": mark}, "")
 
-    def noted(self, words: str, stamp: str) -> ReportEntry:
+    def noted(self, text: str, stamp: str) -> ReportEntry:
         """Return a copy of this report entry with a text note added to its FHIR resource."""
         members = self.members
-        if not self.version or {"text": words} in (notes := members.get("note", [])):
+        if not self.version or {"text": text} in (notes := members.get("note", [])):
             return self
-        return self.revised(members | {"note": [*notes, {"text": words}]}, stamp)
+        return self.revised(members | {"note": [*notes, {"text": text}]}, stamp)
 
 
 class SentReport(Redacted, kw_only=True):

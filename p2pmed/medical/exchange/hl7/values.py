@@ -98,7 +98,7 @@ def value_of(lines: Sequence[Segment]) -> dict[str, Any]:
     A value that is neither a number nor a code becomes a string.
     """
     obx = lines[0]
-    kind, text = obx.get(2), "\n".join(map(value_words, lines)).strip()
+    kind, text = obx.get(2), "\n".join(map(value_text, lines)).strip()
     if not text.strip("^ \n"):
         return {}
     if kind in CODED and len(concepts := [*filter(None, map(concept, obx.repeats(5)))]) == 1:
@@ -109,7 +109,7 @@ def value_of(lines: Sequence[Segment]) -> dict[str, Any]:
     return {"valueString": f"{text} {_unit(obx).get('unit', '')}".strip()}
 
 
-def value_words(obx: Segment) -> str:
+def value_text(obx: Segment) -> str:
     """OBX-5 as text, without its unit."""
     if obx.get(2) in CODED:
         said = (concept(each).get("text") for each in obx.repeats(5))
@@ -121,7 +121,7 @@ def value_words(obx: Segment) -> str:
     return obx.text(5)
 
 
-def specimen_words(obr: Segment, specimens: Sequence[Segment]) -> tuple[str, str]:
+def specimen_text(obr: Segment, specimens: Sequence[Segment]) -> tuple[str, str]:
     """The kind of an order's specimen and its site, by OBR-15 and SPM."""
     source = [each.split("&") for each in obr.repeats(15)[0]]
     if len(source[0]) == 1 and not source[1][1:]:  # UR^Urine, sent as a code and not within one

@@ -67,7 +67,7 @@ class Unchecked(Wire):
     county: Text
 
 
-class _LotWord(Wire):
+class _LotNotice(Wire):
     """What a county last said of a loose lot."""
 
     hlc: int
@@ -90,7 +90,7 @@ class ProvinceBooks:
         """By id and county, with that county's ruling once it has reported one."""
         self._marks = Rows(disk, "mark", Mark)
         """By thing and county."""
-        self._lots = Rows(disk, "lot", _LotWord)
+        self._lots = Rows(disk, "lot", _LotNotice)
         """By medicine, lot and county's place."""
 
     def all_heads(self) -> tuple[Head, ...]:
@@ -252,7 +252,7 @@ class ProvinceBooks:
         before = self._lots.get(lot + county)
         if before is not None and before.hlc > hlc:
             return False
-        self._lots.put(_LotWord(hlc, body.lifted), lot + county)
+        self._lots.put(_LotNotice(hlc, body.lifted), lot + county)
         if not body.lifted:
             return True
         are_lifted = all(each.lifted for _, each in self._lots.under(lot))

@@ -12,7 +12,7 @@ from importlib.resources import files
 from itertools import chain
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.parts import join_parts, text_or_empty, worded
+from p2pmed.medical.fhir.display.parts import join_parts, member_text, text_or_empty
 from p2pmed.sentences import say_as
 
 __all__ = ["DOCUMENTS", "VISITS", "codes_in", "codings_of", "concept_sentence", "concept_text"]
@@ -33,7 +33,7 @@ SYSTEMS: Final = {
     "https://ec.europa.eu/health/documents/community-register/html/": "EU medicine number",
 }
 """Names of code systems by their URIs (HL7, external code systems)."""
-WORDED: Final = (
+TRANSLATED_SYSTEMS: Final = (
     *("http://terminology.hl7.org/CodeSystem/", "http://hl7.org/fhir/"),
     "http://fhir.openmrs.org/",
 )
@@ -73,7 +73,9 @@ def concept_sentence(concept: Any, kind: str = "") -> str:
     """The same for pages: the sentence that we wrote, else a name of this ``kind``."""
     if isinstance(concept, list):
         return join_parts(", ", (concept_sentence(each, kind) for each in concept))
-    text = (worded(concept, "text") if isinstance(concept, dict) else "") or concept_text(concept)
+    text = (member_text(concept, "text") if isinstance(concept, dict) else "") or concept_text(
+        concept
+    )
     return say_as(kind, text) if kind and text and type(text) is str else text
 
 
@@ -98,7 +100,7 @@ def codes_in(concept: Any) -> Iterator[str]:
 def _bare(coding: Mapping[str, Any]) -> str:
     """A code that nobody put into words, and whose it is."""
     code, system = text_or_empty(coding.get("code")), text_or_empty(coding.get("system"))
-    if system.startswith(WORDED) and code.islower() and code.replace("-", "").isalpha():
+    if system.startswith(TRANSLATED_SYSTEMS) and code.islower() and code.replace("-", "").isalpha():
         return code.replace("-", " ")
     name = SYSTEMS.get(system) or system.rstrip("/").rpartition("/")[2].rpartition(":")[2]
     return f"{code} ({name})" if code and name else code
@@ -116,4 +118,6 @@ def _known() -> dict[tuple[str, str], str]:
             code, _, words = line.partition(" ")
             found[system, code] = words
     found |= {("http://loinc.org", code): words for code, words in DOCUMENTS.items()}
-    return found | {(f"{WORDED[0]}v3-ActCode", code): words for code, words in VISITS.items()}
+    return found | {
+        (f"{TRANSLATED_SYSTEMS[0]}v3-ActCode", code): words for code, words in VISITS.items()
+    }

@@ -51,7 +51,7 @@ _CHOICE: Final = re.compile(
 """A value of several types has its type's name behind its own (FHIR R4, Choice of Data Types)."""
 
 
-def element_words(name: str) -> str:
+def element_texts(name: str) -> str:
     """What an element is called."""
     choice = _CHOICE.fullmatch(name)
     bare = choice[1] if choice else name

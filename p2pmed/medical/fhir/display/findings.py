@@ -14,13 +14,13 @@ from typing import Any, Final
 from p2pmed.medical.earlier.stored_english import read_stored_sentence, value_in
 from p2pmed.medical.fhir.display.checked_product import in_name
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_sentence, concept_text
-from p2pmed.medical.fhir.display.parts import join_parts, json_objects, text_or_empty, worded
+from p2pmed.medical.fhir.display.parts import join_parts, json_objects, member_text, text_or_empty
 from p2pmed.medical.fhir.display.record_status import is_empty, standing_marks
 from p2pmed.medical.fhir.display.sections import is_certificate
 from p2pmed.medical.fhir.display.specimens import SpecimenKind, specimen_kind, specimen_of
 from p2pmed.medical.fhir.display.values import (
     choice_text,
-    coded_words,
+    coded_texts,
     data_text,
     dosage_text,
     quantity_text,
@@ -99,13 +99,13 @@ def _finding(members: Members) -> str:
     if "valueDateTime" in members and _DAY.fullmatch(value):
         value = say_as("day", value)
     if not value and "dataAbsentReason" in members:
-        reason = coded_words(members["dataAbsentReason"]) or say("not known")
+        reason = coded_texts(members["dataAbsentReason"]) or say("not known")
         typed = typed_text(members)  # as a visit keeps what cannot be
         value = say("{0} typed, not taken as a value", typed) if typed else ""
         value = value or say("no value: {0}", reason)
     ranges = json_objects(members.get("referenceRange"))
     reported = (
-        coded_words(members.get("interpretation")),
+        coded_texts(members.get("interpretation")),
         *map(_range, ranges[: len(ranges) == 1]),
     )
     return _with(value, join_parts(", ", reported)) or join_parts(", ", reported)
@@ -165,8 +165,8 @@ def _condition(members: Members) -> Iterator[str]:
     name = text_or_empty(next(chosen, {}).get("display"))
     yield "" if name in concept_text(members.get("code")) else say_as("name", name)
     kinds = json_objects(members.get("category"))
-    yield from (coded_words(e) for e in kinds if "79378-6" in codes_in(e))  # LOINC: cause of death
-    yield coded_words(members.get("severity"))
+    yield from (coded_texts(e) for e in kinds if "79378-6" in codes_in(e))  # LOINC: cause of death
+    yield coded_texts(members.get("severity"))
     for stage in json_objects(members.get("stage")):
         yield concept_text(stage.get("summary"))
     onset = undated(members, "onset")
@@ -190,7 +190,7 @@ def _allergy(members: Members) -> Iterator[str]:
     if members.get("criticality") == "high":
         yield say("high risk")
     for reaction in json_objects(members.get("reaction")):
-        shown = coded_words(reaction.get("manifestation"))
+        shown = coded_texts(reaction.get("manifestation"))
         more, severity = (
             text_or_empty(reaction.get("description")),
             text_or_empty(reaction.get("severity")),
@@ -229,7 +229,7 @@ def _impression(members: Members) -> Iterator[str]:
     yield (
         "; ".join(filter(None, map(text_or_empty, lines)))
         if is_typed
-        else worded(members, "summary")
+        else member_text(members, "summary")
     )
     for each in json_objects(members.get("finding")):
         yield concept_text(each.get("itemCodeableConcept"))
@@ -264,7 +264,7 @@ def _vaccine(members: Members) -> Iterator[str]:
 def _procedure(members: Members) -> Iterator[str]:
     yield undated(members, "performed")
     yield until(members.get("performedPeriod"))
-    yield coded_words(members.get("outcome"))
+    yield coded_texts(members.get("outcome"))
     complication = concept_text(members.get("complication"))
     yield say("complication: {0}", complication) if complication else ""
     yield from _reasons(members)
@@ -285,7 +285,7 @@ def _reasons(members: Members) -> Iterator[str]:
 
 
 def _plan(members: Members) -> Iterator[str]:
-    yield worded(members, "description")
+    yield member_text(members, "description")
     for activity in json_objects(members.get("activity")):
         detail = activity.get("detail")
         if isinstance(detail, dict):
@@ -300,7 +300,7 @@ def _plan(members: Members) -> Iterator[str]:
 def _goal(members: Members) -> Iterator[str]:
     for target in json_objects(members.get("target")):
         yield _joined(concept_text(target.get("measure")), choice_text(target, "detail"))
-    yield coded_words(members.get("achievementStatus"))
+    yield coded_texts(members.get("achievementStatus"))
 
 
 def _advice(members: Members) -> Iterator[str]:
@@ -315,14 +315,14 @@ def _advice(members: Members) -> Iterator[str]:
 def _consent(members: Members) -> Iterator[str]:
     provision = members.get("provision")
     yield say(text_or_empty(provision.get("type"))) if isinstance(provision, dict) else ""
-    yield coded_words(members.get("category"))
+    yield coded_texts(members.get("category"))
 
 
 # --- all else ---------------------------------------------------------------------------------
 
 
 def _document(members: Members) -> Iterator[str]:
-    text = worded(members, "description")
+    text = member_text(members, "description")
     yield read_stored_sentence(text, "paper") if is_certificate(dict(members)) else text
     for each in json_objects(members.get("content")):
         attachment = each.get("attachment")
@@ -331,7 +331,7 @@ def _document(members: Members) -> Iterator[str]:
 
 def _message(members: Members) -> Iterator[str]:
     for each in json_objects(members.get("payload")):
-        yield worded(each, "contentString")
+        yield member_text(each, "contentString")
 
 
 def _answers(members: Members) -> Iterator[str]:
@@ -396,7 +396,7 @@ def _task(members: Members) -> Iterator[str]:
 def _other(members: Members) -> Iterator[str]:
     yield choice_text(members, "value")
     yield concept_sentence(members.get("severity"), "name")
-    detail = worded(members, "detail")
+    detail = member_text(members, "detail")
     if concept_text(members.get("code")) in (WARNED, ANSWERED):
         detail = read_stored_sentence(detail, "warned")
     yield say_check(detail) if isinstance(detail, Sentence) else detail
@@ -431,8 +431,8 @@ _BY_TYPE: Final[Mapping[str, Callable[[Members], Iterator[str]]]] = {
 }
 
 
-def _joined(*words: str) -> str:
-    return join_parts(" ", words)
+def _joined(*text: str) -> str:
+    return join_parts(" ", text)
 
 
 def _with(text: str, remark: str) -> str:

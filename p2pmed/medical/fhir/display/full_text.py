@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.elements import element_words
+from p2pmed.medical.fhir.display.elements import element_texts
 from p2pmed.medical.fhir.display.findings import WARNED
 from p2pmed.medical.fhir.display.long_texts import attached_text, long_texts
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
@@ -51,7 +51,7 @@ def other_texts(members: Members, shown: Iterable[tuple[str, str]]) -> Iterator[
     known = " ".join(" ".join(map(" ".join, shown)).split())[:SEARCHED_MAX].casefold()
     reported = set[tuple[str, str]]()
     for path, text in _texts(members):
-        name = ", ".join(dict.fromkeys(map(element_words, path)))
+        name = ", ".join(dict.fromkeys(map(element_texts, path)))
         if " ".join(text.split()).casefold() not in known and (name, text) not in reported:
             reported.add((name, text))
             yield name, text

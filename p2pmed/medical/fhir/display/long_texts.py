@@ -32,7 +32,7 @@ def long_texts(members: Mapping[str, Any], *, generated: bool = False) -> Iterat
     yield from _attached(members)
     for narrative in json_objects([members.get("text")]):
         is_wanted = generated or text_or_empty(narrative.get("status")) != "generated"
-        if is_wanted and (text := _words(text_or_empty(narrative.get("div")))):
+        if is_wanted and (text := _html_text(text_or_empty(narrative.get("div")))):
             yield NARRATIVE, text
 
 
@@ -44,7 +44,7 @@ def _sections(members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
         own = text_or_empty(section.get("title")) or concept_text(section.get("code"))
         title = ": ".join(filter(None, (above, own)))
         for narrative in json_objects([section.get("text")]):
-            if text := _words(text_or_empty(narrative.get("div"))):
+            if text := _html_text(text_or_empty(narrative.get("div"))):
                 yield title or ATTACHED, text
         waiting += ((title, each) for each in reversed(json_objects(section.get("section"))))
 
@@ -73,7 +73,7 @@ def attached_text(attachment: Mapping[str, Any]) -> str:
     with suppress(binascii.Error, ValueError, LookupError):
         raw = b64decode("".join(text_or_empty(attachment.get("data")).split()), validate=True)
         text = raw.decode(CHARSETS.get(charset, charset)).encode().decode()  # no lone surrogate
-        return _words(text) if kind.lower() == "text/html" else text.strip()
+        return _html_text(text) if kind.lower() == "text/html" else text.strip()
     return ""
 
 
@@ -84,7 +84,7 @@ def is_only_text(value: Any) -> bool:
     return bool(files) and all(map(attached_text, files))
 
 
-def _words(html: str) -> str:
+def _html_text(html: str) -> str:
     reader = _Narrative()
     reader.feed(html)
     reader.close()

@@ -18,7 +18,7 @@ def text_or_empty(value: Any) -> str:
     return value if type(value) is str else ""
 
 
-def worded(members: Mapping[str, Any], name: str) -> str:
+def member_text(members: Mapping[str, Any], name: str) -> str:
     """The text of a member: a sentence that can be translated, if ``with_parts`` wrote it."""
     text, beside = text_or_empty(members.get(name)), members.get(f"_{name}")
     for each in json_objects(beside.get("extension")) if text and isinstance(beside, dict) else ():

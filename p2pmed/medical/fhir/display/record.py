@@ -14,7 +14,7 @@ from typing import Any, Final
 from p2pmed.functions.function import is_on_page
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.fhir.display.codes import codings_of, concept_sentence, concept_text
-from p2pmed.medical.fhir.display.elements import element_words
+from p2pmed.medical.fhir.display.elements import element_texts
 from p2pmed.medical.fhir.display.findings import (
     answered,
     components,
@@ -28,9 +28,9 @@ from p2pmed.medical.fhir.display.names import person_name
 from p2pmed.medical.fhir.display.parts import (
     join_parts,
     json_objects,
+    member_text,
     one_line,
     text_or_empty,
-    worded,
 )
 from p2pmed.medical.fhir.display.record_status import (
     STATUSES,
@@ -60,7 +60,7 @@ REPORTED_ELSE: Final = (
     *("reasonCode", "scope", "class", "name"),
 )
 """Members that say what a resource is about, the most telling first; ``POINTERS`` lead to it."""
-WORDINGS: Final = {"medicationCodeableConcept": "given", "event": "event", "code": "request"}
+MEMBER_LABELS: Final = {"medicationCodeableConcept": "given", "event": "event", "code": "request"}
 """Members in which earlier releases wrote sentences, and of which kind."""
 CAME_FOR: Final = frozenset({"Appointment", "Encounter"})
 NAMED: Final = frozenset(
@@ -175,7 +175,7 @@ def _has_steps(members: Mapping[str, Any]) -> bool:
     return any(json_objects(members.get(name))[1:] for name in ("dosageInstruction", "dosage"))
 
 
-def flag_words(flag: Mapping[str, Any]) -> str:
+def flag_texts(flag: Mapping[str, Any]) -> str:
     """What a Flag says; of a visit's, the signs and what was done."""
     return read_stored_sentence(concept_sentence(flag.get("code")), "flag")
 
@@ -204,7 +204,7 @@ def details(members: Mapping[str, Any], led: Led = lambda _: None) -> Iterator[t
         except RecursionError:
             text = say("too many parts within each other to be shown")
         if text:
-            yield element_words(name.removeprefix("_")), text
+            yield element_texts(name.removeprefix("_")), text
     yield from answered(members) if is_form else ()
 
 
@@ -243,10 +243,14 @@ def _written(name: str, value: Any, members: Mapping[str, Any]) -> str:
     if name == "component":
         return join_parts("; ", components(value))
     if name in ("description", "detail", "valueString"):
-        return next((each for each in findings(members) if each == value), worded(members, name))
+        return next(
+            (each for each in findings(members) if each == value), member_text(members, name)
+        )
     if name in (*REPORTED_FIRST, "event", "reasonCode", "reportOrigin", "serviceType", "type"):
-        return _words(value, name, members) if concept_text(value) == data_text(value) else ""
-    if isinstance(said := worded(members, name), Sentence):
+        return (
+            _member_label(value, name, members) if concept_text(value) == data_text(value) else ""
+        )
+    if isinstance(said := member_text(members, name), Sentence):
         return said
     return dosage_text(value) if name in ("dosage", "dosageInstruction") else ""
 
@@ -282,7 +286,7 @@ def _focus(members: Mapping[str, Any], led: Led) -> str:
 
 def _tellings(members: Mapping[str, Any], led: Led) -> Iterator[str]:
     """What says what a resource is about, the surest first."""
-    yield from (_words(_first(members.get(name)), name, members) for name in REPORTED_FIRST)
+    yield from (_member_label(_first(members.get(name)), name, members) for name in REPORTED_FIRST)
     yield from (_pointed(members.get(name), members, led) for name in POINTERS)
     yield _device_name(members)
     yield _ingredients(members)
@@ -294,9 +298,9 @@ def _tellings(members: Mapping[str, Any], led: Led) -> Iterator[str]:
     yield concept_text(goal) if isinstance(goal, dict) else ""
     for name in REPORTED_ELSE:  # somebody comes for all reasons that are written
         reported = members.get(name)
-        if isinstance(reported, str) and isinstance(said := worded(members, name), Sentence):
+        if isinstance(reported, str) and isinstance(said := member_text(members, name), Sentence):
             yield said
-        yield _words(reported if name == "reasonCode" else _first(reported), name, members)
+        yield _member_label(reported if name == "reasonCode" else _first(reported), name, members)
     for name in POINTERS:
         pointer = members.get(name)
         if isinstance(pointer, dict) and (number := data_text(pointer)):
@@ -307,27 +311,27 @@ def _first(value: Any) -> Any:
     """Of a list of concepts, the first that somebody put into words."""
     if not isinstance(value, list):
         return value
-    return next(filter(_is_worded, value), value[0] if value else "")
+    return next(filter(_is_free_text, value), value[0] if value else "")
 
 
-def _words(concept: Any, name: str, members: Mapping[str, Any]) -> str:
+def _member_label(concept: Any, name: str, members: Mapping[str, Any]) -> str:
     """Of the member ``name``: a sentence of ours, or a name of the kind that stands there."""
     if not concept:
         return ""
     kind = str(members.get("resourceType"))
     if (kind, name) == ("Flag", "code"):
-        return say_check(flag_words(members))
+        return say_check(flag_texts(members))
     if (kind, name) == ("DetectedIssue", "code") and warned_of(members):
         return warning_heading(members)
-    if name in WORDINGS and isinstance(
-        said := read_stored_sentence(concept_sentence(concept), WORDINGS[name]), Sentence
+    if name in MEMBER_LABELS and isinstance(
+        said := read_stored_sentence(concept_sentence(concept), MEMBER_LABELS[name]), Sentence
     ):
         return said
     is_complaint = kind in CAME_FOR or (kind == "Condition" and codings_of(concept))
     return concept_sentence(concept, "complaint" if is_complaint else "entry")
 
 
-def _is_worded(concept: Any) -> bool:
+def _is_free_text(concept: Any) -> bool:
     codings = concept.get("coding") if isinstance(concept, dict) else None
     listed = codings if isinstance(codings, list) else []
     return (isinstance(concept, dict) and "text" in concept) or any(

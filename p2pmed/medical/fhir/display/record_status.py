@@ -25,7 +25,7 @@ AS_IT_READS: Final = frozenset(
     }
 )
 """Statuses that change nothing of what a record says."""
-WORDS: Final = {
+STATUS_TEXTS: Final = {
     "differential": "differential diagnosis",
     "entered-in-error": "entered in error",
     "health-unknown": "health not known",
@@ -129,7 +129,7 @@ def status_text(kind: str, value: Any) -> str:
         return COMPLETED[kind]
     if (kind, code) == ("Observation", "preliminary"):
         return NOT_CONFIRMED
-    return WORDS.get(code, code.replace("-", " "))
+    return STATUS_TEXTS.get(code, code.replace("-", " "))
 
 
 def stands_in_summary(members: Mapping[str, Any]) -> bool:

@@ -13,9 +13,9 @@ from typing import Any, Final
 
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.fhir.display.codes import codings_of, concept_sentence, concept_text
-from p2pmed.medical.fhir.display.elements import element_words
+from p2pmed.medical.fhir.display.elements import element_texts
 from p2pmed.medical.fhir.display.names import name_text
-from p2pmed.medical.fhir.display.parts import join_parts, json_objects, text_or_empty, worded
+from p2pmed.medical.fhir.display.parts import join_parts, json_objects, member_text, text_or_empty
 from p2pmed.medical.fhir.dose_timing import (
     RATE,
     abbreviation_in,
@@ -73,7 +73,7 @@ def choice_text(members: Mapping[str, Any], start: str) -> str:
             continue
         bare = name.removeprefix("_")
         if bare.startswith(start) and bare[len(start) :][:1].isupper():
-            text = worded(members, name) if f"_{name}" in members else value
+            text = member_text(members, name) if f"_{name}" in members else value
             text = data_text(text or value) if bare == name else _absence(value)
             if text:
                 return text
@@ -162,7 +162,7 @@ def dosage_text(dosage: Any) -> str:
         return join_parts("; ", map(dosage_text, steps))
     if not isinstance(dosage, dict):
         return ""
-    text = read_stored_sentence(worded(dosage, "text"), "dosage")
+    text = read_stored_sentence(member_text(dosage, "text"), "dosage")
     parts = [text, *_beside(text, dosage)]
     parts += _dates(dosage, ", ".join(parts))
     said = text.casefold()
@@ -180,7 +180,7 @@ def is_ingredient(members: Mapping[str, Any]) -> bool:
     """Whether a medicine's directions say that it is part of a traditional formula."""
     dosages = json_objects(members.get("dosageInstruction"))
     return any(
-        first_term(read_stored_sentence(worded(each, "text"), "dosage"), "formula")
+        first_term(read_stored_sentence(member_text(each, "text"), "dosage"), "formula")
         for each in dosages
     )
 
@@ -188,7 +188,7 @@ def is_ingredient(members: Mapping[str, Any]) -> bool:
 def _beside(text: str, dosage: Mapping[str, Any]) -> list[str]:
     """What a Dosage codes, unless its text says it. Another program's text may be a remark."""
     is_said = isinstance(text, Sentence) and _says_dose(text, dosage) and _says_rate(text, dosage)
-    if is_said and isinstance(worded(dosage, "text"), Sentence):
+    if is_said and isinstance(member_text(dosage, "text"), Sentence):
         return []
     if is_said:  # in our words, which may lack its route or its length
         rest = {name: each for name, each in repeat_in(dosage).items() if name not in RATE}
@@ -243,7 +243,9 @@ def _says_rate(sentence: str, dosage: Mapping[str, Any]) -> bool:
     if "count" in repeat:
         return is_once(dosage) and "once only" in sentence
     if "when" in repeat:
-        named = all(PARTS_OF_DAY.get(each, "?") in sentence for each in _words(repeat, "when"))
+        named = all(
+            PARTS_OF_DAY.get(each, "?") in sentence for each in _timing_texts(repeat, "when")
+        )
         return named and (times, every) == (1, 1)
     # Earlier releases wrote "2 times a day", and a limit as "at most 4 a day".
     often = {1: "once", 2: "twice"}.get(times, "?"), f"{times} times", f"at most {times}"
@@ -255,7 +257,7 @@ def _says_rate(sentence: str, dosage: Mapping[str, Any]) -> bool:
 def _dates(dosage: Mapping[str, Any], reported: str) -> Iterator[str]:
     """From when and until when it is taken, unless ``reported`` says so: a text seldom does."""
     # Our own sentence has the first day, and its record the days.
-    is_own = isinstance(worded(dosage, "text"), Sentence)
+    is_own = isinstance(member_text(dosage, "text"), Sentence)
     for timing in () if is_own else json_objects([dosage.get("timing")]):
         for repeat in json_objects([timing.get("repeat")]):
             if "boundsPeriod" in repeat and (dates := _bounds(repeat)) not in reported:
@@ -360,13 +362,13 @@ def timing_text(value: Any) -> str:
         return ""
     repeat, code = value.get("repeat"), value.get("code")
     repeat = repeat if isinstance(repeat, dict) else {}
-    words = say(OFTEN[known]) if (known := abbreviation_in(value)) else ""
-    words = text_or_empty(code.get("text")) or words if isinstance(code, dict) else ""
-    words = words or concept_text(code)
-    parts = [*filter(None, (words, *_repeated(_beside_code(value))))]
+    text = say(OFTEN[known]) if (known := abbreviation_in(value)) else ""
+    text = text_or_empty(code.get("text")) or text if isinstance(code, dict) else ""
+    text = text or concept_text(code)
+    parts = [*filter(None, (text, *_repeated(_beside_code(value))))]
     if events := data_text(value.get("event")):
         # Beside a rate, one event is the day on which it begins.
-        is_start = parts and len(_words(value, "event")) == 1
+        is_start = parts and len(_timing_texts(value, "event")) == 1
         parts.append(say("from {0}", events) if is_start else events)
     return join_parts(", ", (*parts, _bounds(repeat)))
 
@@ -394,7 +396,7 @@ def _times_in_period(repeat: Mapping[str, Any]) -> str:
     days, on_a_day = period_days(repeat), rate_of({"timing": {"repeat": repeat}}).times
     if not on_a_day:
         return ""
-    weekdays = len({*_words(repeat, "dayOfWeek")}) if days > 1 else 0
+    weekdays = len({*_timing_texts(repeat, "dayOfWeek")}) if days > 1 else 0
     return "1" if days < 1 else str(on_a_day * (weekdays or 1))
 
 
@@ -405,7 +407,7 @@ def _repeated(repeat: Mapping[str, Any]) -> Iterator[str]:
             "; ", _parts(repeat)
         )  # how often in which time is not said: nobody guesses
         return
-    days, hours, meals = (_words(repeat, n) for n in ("dayOfWeek", "timeOfDay", "when"))
+    days, hours, meals = (_timing_texts(repeat, n) for n in ("dayOfWeek", "timeOfDay", "when"))
     before = counted(repeat["offset"], "min") if "offset" in repeat else ""
     yield _how_often(repeat)
     yield join_parts(", ", (say(DAYS.get(each, each)) for each in days))
@@ -419,7 +421,7 @@ def _repeated(repeat: Mapping[str, Any]) -> Iterator[str]:
     yield say("{0} times in all", count) if count else ""
 
 
-def _words(repeat: Mapping[str, Any], name: str) -> list[str]:
+def _timing_texts(repeat: Mapping[str, Any], name: str) -> list[str]:
     found = repeat.get(name)
     return [*filter(None, map(text_or_empty, found))] if isinstance(found, list) else []
 
@@ -439,10 +441,10 @@ def _bounds(repeat: Mapping[str, Any]) -> str:
     return say("from {0}", limits) if limits[:1].isdecimal() else limits
 
 
-def coded_words(concept: Any) -> str:
+def coded_texts(concept: Any) -> str:
     """A concept's words, which are a name to look up where it has a code."""
     if isinstance(concept, list):
-        return join_parts(", ", map(coded_words, concept))
+        return join_parts(", ", map(coded_texts, concept))
     return concept_sentence(concept, "name" if codings_of(concept) else "")
 
 
@@ -458,7 +460,7 @@ _WRITERS: Final = (
     ({"contentType"}, _attachment),
     ({"line", "city", "postalCode"}, _address),
     ({"value", "_value"}, quantity_text),
-    ({"coding", "text", "display", "code"}, coded_words),
+    ({"coding", "text", "display", "code"}, coded_texts),
 )
 """By members that no other type has, checked in this order."""
 
@@ -469,7 +471,7 @@ def _parts(value: Mapping[str, Any]) -> Iterator[str]:
         text = data_text(member) if not name.startswith("_") and name != "extension" else ""
         if text:
             text = say_as(_KINDS[name], text) if name in _KINDS else text
-            yield say("{0}: {1}", say_as("name", element_words(name)), text)
+            yield say("{0}: {1}", say_as("name", element_texts(name)), text)
 
 
 def _absence(value: Any) -> str:

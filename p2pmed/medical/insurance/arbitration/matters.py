@@ -12,7 +12,7 @@ from p2pmed.functions.columns import money
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.surgery import SurgeryNote, SurgeryPlan, note_words, surgery_row
+from p2pmed.medical.care.surgery import SurgeryNote, SurgeryPlan, note_texts, surgery_row
 from p2pmed.medical.care.surgery.formatters import shown
 from p2pmed.medical.care.surgery.texts import opens_here
 from p2pmed.medical.fhir.display.stored_summary import describe_resource
@@ -155,7 +155,7 @@ def checked(node: Records, copy: Copy) -> CopiedRecord:
         copy.salt, copy.resource
     )
     return CopiedRecord(
-        words=note_words(copy.resource) or describe_resource(copy.resource),
+        words=note_texts(copy.resource) or describe_resource(copy.resource),
         written=Moment(entry.envelope.hlc >> 16) if entry else None,
         genuine=is_same if entry else None,
         current=row is None or not (row.retracted or row.superseded_by),

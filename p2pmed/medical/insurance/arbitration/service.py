@@ -100,7 +100,7 @@ async def _file(desk: Desk, path: str) -> tuple[str, bytes]:
 DisputeId: TypeAlias = Annotated[
     IdOrHex, Says(help="the first digits of the dispute's reference number", find=_dispute)
 ]
-Words: TypeAlias = Annotated[
+DisputeText: TypeAlias = Annotated[
     str, Says(help="read by the parties and the arbiters", limit=WORDS_MAX)
 ]
 Money: TypeAlias = Annotated[str, Says(help="such as 12.50", limit=24)]
@@ -180,7 +180,7 @@ class Arbitration:
         office: Annotated[
             DeviceKey, Says(help="the county's or regulator's device that seats the arbiters")
         ],
-        words: Words,
+        words: DisputeText,
         amount: Annotated[
             Money, Says(help="what the insurer should pay in all, or the provider to the patient")
         ] = "0",
@@ -321,7 +321,7 @@ class Arbitration:
         self,
         dispute: DisputeId,
         *,
-        words: Words = "",
+        words: DisputeText = "",
         file: File | None = None,
         records: Annotated[OneOrMore[Record], Says(items=COPIES_MAX)] = (),
         arbiters_only: Annotated[bool, Says(help="the other party cannot read it")] = False,
@@ -360,7 +360,7 @@ class Arbitration:
         reads_to="decide",
     )
     async def appeal(
-        self, dispute: DisputeId, *, words: Words, card: Card | None = None
+        self, dispute: DisputeId, *, words: DisputeText, card: Card | None = None
     ) -> Receipt:
         """Appeal against a decision within 30 days. Other arbiters then decide finally."""
         return await self._say("appeal", Step.APPEAL, dispute, card, self._statement(words))
@@ -448,7 +448,7 @@ class Arbitration:
         self,
         dispute: DisputeId,
         *,
-        reasons: Words,
+        reasons: DisputeText,
         amount: Annotated[Money, Says(help="uphold the complaint with this amount")] = "",
         reject: Annotated[bool, Says(help="reject the complaint")] = False,
         review: Annotated[bool, Says(help="ask for a review of qualifications")] = False,

@@ -396,8 +396,8 @@ def line_name(key: bytes, line: int) -> bytes:
 def _substance_called(known: KnownProducts, name: str) -> frozenset[str]:
     """The substance that a name is, but for numbers and a slip of spelling."""
     codes = {e.casefold(): code for code, row in known.tables.items() for e in (code, *row.names)}
-    words = "".join(each for each in name.casefold() if not each.isdecimal()).strip()
-    return frozenset(codes[each] for each in get_close_matches(words, codes, n=1, cutoff=0.88))
+    text = "".join(each for each in name.casefold() if not each.isdecimal()).strip()
+    return frozenset(codes[each] for each in get_close_matches(text, codes, n=1, cutoff=0.88))
 
 
 def _is_slip_of(typed: str, name: str) -> bool:

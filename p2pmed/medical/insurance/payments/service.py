@@ -247,9 +247,9 @@ class _Funds:
 
 def read_reason(text: str) -> str:
     """A reason for the journal, which is encrypted: a code if it is in ASCII, else as typed."""
-    words = " ".join(text.split())
-    is_kept = not words.isascii() and words.isprintable() and len(words) <= REASON_CHARS_MAX
-    return words if is_kept else reason_code(text)
+    phrase = " ".join(text.split())
+    is_kept = not phrase.isascii() and phrase.isprintable() and len(phrase) <= REASON_CHARS_MAX
+    return phrase if is_kept else reason_code(text)
 
 
 class Payments:

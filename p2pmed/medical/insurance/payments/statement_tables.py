@@ -157,8 +157,8 @@ def _has_few_words(table: MappedSheet, at: int) -> bool:
     words = [each for each in table.distinct(at) if each]
     most = max(WAYS_MAX, min(REPEATED_WAYS_MAX, len(table.rows) // 2))
     is_code = all(len(each) <= 2 for each in words)  # such as 1 and 2, or + and -
-    is_worded = all(_WORD.fullmatch(each) and not re.search(r"\d\d", each) for each in words)
-    return 0 < len(words) <= most and (is_code or is_worded)
+    is_free_text = all(_WORD.fullmatch(each) and not re.search(r"\d\d", each) for each in words)
+    return 0 < len(words) <= most and (is_code or is_free_text)
 
 
 def _only_grows(table: MappedSheet) -> bool:

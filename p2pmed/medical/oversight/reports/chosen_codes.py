@@ -50,10 +50,10 @@ async def recent_choices(node: ReportsContext) -> list[CodingChoice]:
             old, new = [await node.reader.open(each) for each in pair]
         if old and new:
             before, after = _facts(old.resource), _facts(new.resource)
-            words = "; ".join(sorted(_waiting(before) - _waiting(after) or _waiting(before)))
+            text = "; ".join(sorted(_waiting(before) - _waiting(after) or _waiting(before)))
             codes = tuple(sorted(_codes(after) - _codes(before)))
             coded = CodedEntry(pair[1].envelope.subject, pair[1].id, old.resource)
-            found[words, codes].append(coded)
+            found[text, codes].append(coded)
     return [CodingChoice(*key, tuple(entries)) for key, entries in found.items()]
 
 

@@ -166,8 +166,8 @@ class History:
         """
         rows, codes = [self.row(fact)], [each.casefold() for each in (*fact.codes, fact.row)]
         if fact.what == "test" and (fact.is_proposed or fact.row == "other-test"):
-            words = f" {' '.join(every_word(fact.text))} "
-            codes += [each for each in wanted if f" {' '.join(every_word(each))} " in words]
+            text = f" {' '.join(every_word(fact.text))} "
+            codes += [each for each in wanted if f" {' '.join(every_word(each))} " in text]
         if fact.what == "given":
             rows = [*map(self._substance, fact.codes)]
             names = {spelled(e) for e in (medicine_name(fact.text), fact.text.partition(", ")[0])}

@@ -233,15 +233,15 @@ def uncoded(
     return found
 
 
-def _needs_no_code(catalogue: Catalogue, kind: str, words: str, is_diagnosed: bool) -> bool:
-    return is_diagnosed or (kind == "reason" and explains_itself(catalogue, words))
+def _needs_no_code(catalogue: Catalogue, kind: str, text: str, is_diagnosed: bool) -> bool:
+    return is_diagnosed or (kind == "reason" and explains_itself(catalogue, text))
 
 
-def _has_unread(node: Records, catalogue: Catalogue, kind: str, words: str) -> bool:
+def _has_unread(node: Records, catalogue: Catalogue, kind: str, text: str) -> bool:
     """Whether a record with these words waits although its code has a row by now."""
     sql = """SELECT source FROM report_uncoded CROSS JOIN report_source USING (record)
         WHERE kind = ? AND words = ?"""
-    sources = (_SOURCE.decode(raw).raw for (raw,) in node.views.query(FACTS, sql, (kind, words)))
+    sources = (_SOURCE.decode(raw).raw for (raw,) in node.views.query(FACTS, sql, (kind, text)))
     return any(any(waiting_in(catalogue, parse_json(raw, "record"))) for raw in sources)
 
 

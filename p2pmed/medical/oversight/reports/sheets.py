@@ -82,7 +82,7 @@ def translated(answer: Report | Register | Totals, language: ClinicLanguage) -> 
         head += [each.place for each in places]
         lines = [
             [answer.period, label, part, value, *((e.cells or {}).get(cell) for e in places)]
-            for cell, label, part, value in _worded_cells(answer, language)
+            for cell, label, part, value in _text_cells(answer, language)
         ]
         notes = (formatters.absent if isinstance(answer, Totals) else formatters.cautions)(
             plain(answer)
@@ -110,7 +110,7 @@ def _visits(register: Register, language: ClinicLanguage) -> Iterator[list[str |
         ]
 
 
-def _worded_cells(
+def _text_cells(
     answer: Report | Totals, language: ClinicLanguage
 ) -> Iterator[tuple[str, str, str, int | None]]:
     """Each cell's code, its row and its part in words, and its number."""

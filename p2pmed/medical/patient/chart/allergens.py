@@ -73,7 +73,7 @@ def _reaction(item: ChartItem) -> Allergy:
     )
 
 
-def _allergy(words: str, members: Mapping[str, Any], catalogue: Catalogue) -> Allergy:
+def _allergy(text: str, members: Mapping[str, Any], catalogue: Catalogue) -> Allergy:
     reactions = json_objects(members.get("reaction"))
     seen = ", ".join(filter(None, (concept_text(each.get("manifestation")) for each in reactions)))
     substances = [each.get("substance") for each in reactions]  # such as one of a group
@@ -88,10 +88,10 @@ def _allergy(words: str, members: Mapping[str, Any], catalogue: Catalogue) -> Al
     times += (members.get("onsetDateTime"),)
     grave = "severe" in severities or any(word in seen.casefold() for word in GRAVE)
     grave = grave or not {"T78.2", "T78.3"}.isdisjoint(typed_diagnosis(catalogue, seen).codes)
-    is_denied = typed_diagnosis(catalogue, words).certainty is Certainty.RULED_OUT
+    is_denied = typed_diagnosis(catalogue, text).certainty is Certainty.RULED_OUT
     return Allergy(
         words=(
-            concept_text(members.get("code")) or words,
+            concept_text(members.get("code")) or text,
             *own_codes(members),
             *exactly,
         ),

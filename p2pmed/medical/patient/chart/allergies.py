@@ -183,7 +183,7 @@ def was_asked(barred: ChartItems) -> bool:
     )
 
 
-def reaction_words(item: ChartItem) -> str:
+def reaction_texts(item: ChartItem) -> str:
     """Describe a serious drug reaction in one sentence, with the medicine and the symptoms."""
     symptoms = symptoms_of(item.resource) or resource_description(item.resource).what
     return say("Serious reaction to {0}: {1}", say_as("medicine", item.name), symptoms)
@@ -213,9 +213,9 @@ def _diagnosed(illnesses: Iterable[NamedIllness], catalogue: Catalogue) -> Itera
 
 
 @cached_by_resource
-def _allergies_in(catalogue: Catalogue, words: str) -> tuple[Diagnosis, ...]:
+def _allergies_in(catalogue: Catalogue, text: str) -> tuple[Diagnosis, ...]:
     """Find the allergies that a text names; its other clauses may tell an illness, and stay out."""
-    if not (clauses := allergies_named(words)):
+    if not (clauses := allergies_named(text)):
         return ()
     rows = ([*filter(is_drug_allergy, proposed_in(catalogue, each, False))] for each in clauses)
     return tuple(
@@ -251,7 +251,7 @@ def symptoms_of(event: Mapping[str, Any]) -> str:
     return value_in(text, "event", "symptoms") or str(text)
 
 
-def event_words(symptoms: str, suspect: str, lot: str) -> str:
+def event_texts(symptoms: str, suspect: str, lot: str) -> str:
     """The text of an AdverseEvent."""
     both = say_as("symptoms", symptoms), say_as("suspect", say_as("entry", suspect))
     if suspect and lot:

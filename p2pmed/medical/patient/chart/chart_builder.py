@@ -244,8 +244,8 @@ def bearing_on_bars(members: Mapping[str, Any]) -> FactState:
         is_diagnosis and mentions_allergy(diagnosis_in(shipped_catalogue(), members))
     ):
         return FactState.KNOWN
-    is_worded = is_diagnosis or members.get("resourceType") == "Encounter"
-    parts = [members] if is_worded else observations_in(members)
+    is_free_text = is_diagnosis or members.get("resourceType") == "Encounter"
+    parts = [members] if is_free_text else observations_in(members)
     return (
         FactState.MAYBE
         if any(free_words_in(each, shipped_catalogue()) for each in parts)

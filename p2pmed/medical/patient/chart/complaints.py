@@ -111,9 +111,9 @@ def warning_apart(members: Members) -> tuple[Members, list[bytes]]:
 
 def not_among(parts: Sequence[bytes], entries: Iterable[Members]) -> list[bytes]:
     """List the complaints and warnings whose words are in none of a visit's ``entries``."""
-    said = {*map(_words, entries)} if parts else ()
-    return [raw for raw in dict.fromkeys(parts) if _words(parse_json(raw, "record")) not in said]
+    said = {*map(_text_of, entries)} if parts else ()
+    return [raw for raw in dict.fromkeys(parts) if _text_of(parse_json(raw, "record")) not in said]
 
 
-def _words(members: Members) -> str:
+def _text_of(members: Members) -> str:
     return text_or_empty(members.get("detail")) or concept_text(members.get("valueCodeableConcept"))

@@ -148,7 +148,7 @@ def free_words_in(members: Mapping[str, Any], catalogue: Catalogue) -> list[str]
     """
     kind = members.get("resourceType")
     if kind == OBSERVATION:
-        test = result_in(catalogue, members) if _worded([(b"", members)]) else None
+        test = result_in(catalogue, members) if _uncoded_sources([(b"", members)]) else None
         return [f"{test.words} {test.said}"] if test and (test.row is None or test.waits) else []
     if kind == "AllergyIntolerance":
         parts = (
@@ -162,22 +162,22 @@ def free_words_in(members: Mapping[str, Any], catalogue: Catalogue) -> list[str]
     return [each for each in texts if not catalogue.called(each, PROBLEMS)]
 
 
-def _worded(observations: Iterable[SourceRecord]) -> list[SourceRecord]:
+def _uncoded_sources(observations: Iterable[SourceRecord]) -> list[SourceRecord]:
     worded = (e for e in observations if "valueQuantity" not in e[1] and "component" not in e[1])
     return [each for each in worded if not passed_in(each[1])]
 
 
 @cached_by_resource
-def proposed_in(catalogue: Catalogue, words: str, in_any_sense: bool) -> tuple[Diagnosis, ...]:
+def proposed_in(catalogue: Catalogue, text: str, in_any_sense: bool) -> tuple[Diagnosis, ...]:
     """Suggest coded diagnoses for the illnesses that a free text mentions."""
-    rows = proposed_problems(catalogue, words, in_any_sense=in_any_sense)
+    rows = proposed_problems(catalogue, text, in_any_sense=in_any_sense)
     return tuple(Diagnosis(words=e.name(), row=e, codes=(e.code,)) for e in rows if e.code)
 
 
 def _undiagnosed(
     visits: Iterable[SourceRecord], observations: Sequence[SourceRecord], catalogue: Catalogue
 ) -> Iterator[tuple[bytes, Mapping[str, Any], Diagnosis]]:
-    worded = _worded(observations)
+    worded = _uncoded_sources(observations)
     for record, members in (*visits, *worded):
         yield from ((record, members, each) for each in reasons_in(catalogue, members))
     for record, members in worded:

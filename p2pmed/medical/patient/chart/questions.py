@@ -183,8 +183,8 @@ class _Kind:
     """A measurement or a test that was asked for."""
 
     def __init__(self, catalogue: Catalogue, text: str) -> None:
-        self._catalogue, self._words = catalogue, text.casefold()
-        field = self._words.replace(" ", "_")
+        self._catalogue, self._query_text = catalogue, text.casefold()
+        field = self._query_text.replace(" ", "_")
         self._code = MEASUREMENTS.get(field) or SAME.get(text, text)
         coded = catalogue.by_code(self._code)
         self._row: ConceptRow | None = coded if coded and coded.kind in TESTS else None
@@ -199,5 +199,7 @@ class _Kind:
             return False
         if is_impossible(observation) or is_from_home(observation):
             return False
-        is_named = result.row == self._row if self._row else result.words.casefold() == self._words
+        is_named = (
+            result.row == self._row if self._row else result.words.casefold() == self._query_text
+        )
         return is_named or self._code in measured_codes(observation)

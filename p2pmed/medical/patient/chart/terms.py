@@ -76,7 +76,7 @@ def _with_wider(codes: Iterable[str]) -> Iterator[str]:
         yield from (code[:length] for length in range(shortest, len(code) + 1))
 
 
-def _words(text: str) -> str:
+def _text_of(text: str) -> str:
     return f'"{" ".join(text.casefold().split())}' if text.strip() else ""
 
 
@@ -88,7 +88,7 @@ def _codes(concepts: Any) -> Iterator[str]:
 def of_diagnosis(diagnosis: Diagnosis) -> set[str]:
     """The values by which an illness is found."""
     row = f"#{diagnosis.row.id}" if diagnosis.row else UNCODED * diagnosis.waits
-    return {*_with_wider(diagnosis.codes), row, _words(diagnosis.words)}
+    return {*_with_wider(diagnosis.codes), row, _text_of(diagnosis.words)}
 
 
 def asked_diagnosis(catalogue: Catalogue, text: str) -> Question:
@@ -98,7 +98,7 @@ def asked_diagnosis(catalogue: Catalogue, text: str) -> Question:
         return Question({*map(code_value, meant.codes)}, meant.codes)
     rows = [meant.row, *_kinds_of(catalogue, meant.row, text)] if meant.row else []
     values = {e for row in rows for e in (f"#{row.id}", *map(code_value, (row.code, *row.also)))}
-    return Question({*values, _words(text), code_value(text)}, tuple(row.name() for row in rows))
+    return Question({*values, _text_of(text), code_value(text)}, tuple(row.name() for row in rows))
 
 
 def _kinds_of(catalogue: Catalogue, wide: ConceptRow, name: str) -> Iterator[ConceptRow]:
@@ -117,7 +117,7 @@ def of_medicine(members: Mapping[str, Any], product: ProductCode) -> set[str]:
     """
     codes = (code for name in _DRUG_MEMBERS for code in _codes(members.get(name)))
     substances = *product.substances, *product.suspects, _together(product) or UNCODED
-    return {*map(code_value, (*codes, *substances)), _words(product.name)}
+    return {*map(code_value, (*codes, *substances)), _text_of(product.name)}
 
 
 def _together(product: ProductCode) -> str:
@@ -128,7 +128,7 @@ def asked_medicine(codes: MedicineCodes, text: str) -> Question:
     """A medicine's name means its substances in any strength and form."""
     product = codes.medicine({"text": text})
     if not product.substances:
-        return Question({code_value(text), _words(product.name)}, ())
+        return Question({code_value(text), _text_of(product.name)}, ())
     return Question({code_value(text), code_value(_together(product))}, (_together(product),))
 
 

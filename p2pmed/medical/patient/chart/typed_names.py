@@ -11,10 +11,10 @@ from p2pmed.medical.patient.chart.sources import ChartItem, ChartItems, EndReaso
 
 
 def items_named(
-    items: Sequence[ChartItem], words: str, same: Callable[[ChartItem], str]
+    items: Sequence[ChartItem], text: str, same: Callable[[ChartItem], str]
 ) -> list[ChartItem]:
-    """The items with the name ``words``; else those that have them, if all are the ``same``."""
-    wanted = _spaced(words)
+    """The items with the name ``text``; else those that have them, if all are the ``same``."""
+    wanted = _spaced(text)
     part = f" {wanted} " if wanted[-1:].isdecimal() else f" {wanted}"  # 50 is no part of 500
     found = [each for each in items if _spaced(each.name) == wanted] or [
         each for each in items if wanted and part in f" {_spaced(each.name)} "
@@ -30,16 +30,16 @@ def items_named(
     return found
 
 
-def medicines_named(medicines: ChartItems, words: str) -> list[ChartItem]:
+def medicines_named(medicines: ChartItems, text: str) -> list[ChartItem]:
     """The one medicine that the patient takes, or may take despite an allergy or a guessed end.
 
     Raises ``NotFound`` if the words name none, and ``Invalid`` if they name several.
     """
     barred = (each for each in medicines.past if each.ended is EndReason.ALLERGY)
     try:
-        return items_named([*medicines.items, *barred], words, medicine_of)
+        return items_named([*medicines.items, *barred], text, medicine_of)
     except NotFound:  # only now, so that an old order makes no word ambiguous
-        return items_named(may_still_be_taken(medicines), words, medicine_of)
+        return items_named(may_still_be_taken(medicines), text, medicine_of)
 
 
 def _spaced(name: str) -> str:

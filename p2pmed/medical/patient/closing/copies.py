@@ -48,14 +48,14 @@ class Source:
         self._ids = [each.hex().encode() for each in versions]
         if self._kind == "QuestionnaireResponse" and (name := text_or_empty(members.get("id"))):
             self._ids.append(f'"{self._kind}/{name}"'.encode())
-        self._name = _words(members.get("code")) if self._kind == "Condition" else ""
+        self._name = _text_of(members.get("code")) if self._kind == "Condition" else ""
 
     def is_repeated_by(self, members: Members, raw: bytes) -> bool:
         """Whether the whole of another entry is made of this one."""
         kind = members.get("resourceType")
         if kind in STAY_OPEN or kind in VISITS:
             return False
-        is_same = kind == "Condition" and self._name and self._name == _words(members.get("code"))
+        is_same = kind == "Condition" and self._name and self._name == _text_of(members.get("code"))
         return bool(is_same) or any(each in raw for each in self._ids) or self._is_in(members)
 
     def is_in_booking(self, members: Members) -> bool:
@@ -77,7 +77,7 @@ class Source:
     def taken_out_of(self, members: Members) -> dict[str, Any] | None:
         """A visit without the reasons that repeat this entry; ``None`` if it has none."""
         reasons, names = json_objects(members.get("reasonCode")), self._reasons_in(members)
-        rest = [each for each in reasons if _words(each) not in names]
+        rest = [each for each in reasons if _text_of(each) not in names]
         if members.get("resourceType") not in VISITS or len(rest) == len(reasons):
             return None
         without = {name: value for name, value in members.items() if name != "reasonCode"}
@@ -91,7 +91,7 @@ class Source:
             each for one in json_objects([self._members.get("period")]) for each in one.values()
         ]
         is_its = members.get("created") in times
-        return [*map(_words, json_objects(self._members.get("reasonCode")))] if is_its else []
+        return [*map(_text_of, json_objects(self._members.get("reasonCode")))] if is_its else []
 
 
 def _phrases(members: Members) -> list[str]:
@@ -99,7 +99,7 @@ def _phrases(members: Members) -> list[str]:
     values = (members.get(name) for name in REVEALING_MEMBERS)
     parts = [e for value in values for e in (value if isinstance(value, list) else [value])]
     texts = (
-        _words({"text": each[:PHRASE_CHARS_MAX]} if isinstance(each, str) else each)
+        _text_of({"text": each[:PHRASE_CHARS_MAX]} if isinstance(each, str) else each)
         for each in [*filter(None, parts)][:PHRASES_MAX]
     )
     return [each.rpartition(" (")[0] or each for each in texts if each]
@@ -215,5 +215,5 @@ def sent_to(members: Members) -> str | None:
     )
 
 
-def _words(concept: Any) -> str:
+def _text_of(concept: Any) -> str:
     return " ".join(concept_text(concept).casefold().split())

@@ -47,8 +47,8 @@ async def _cases(
         if not sent.row.closed:
             with suppress(Denied, NotFound, DecodeError):
                 letter = await node.referrals._letter(sent.id)
-                words = f"{letter.reason}; {letter.text}"
-                yield REFERRAL, sent.id, sent.row.to, words, letter.records
+                text = f"{letter.reason}; {letter.text}"
+                yield REFERRAL, sent.id, sent.row.to, text, letter.records
     for requested in node.consultations.all(patient=patient):
         if not requested.row.closed and (entry := node.find(requested.id)):
             with suppress(Denied, NotFound, DecodeError):

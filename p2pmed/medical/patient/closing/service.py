@@ -107,8 +107,8 @@ if TYPE_CHECKING:
 TEXTS_MAX: Final = 200
 PREVIEW_CHARS_MAX: Final = 65_536
 """Of all texts of one preview, which are judged without a pause."""
-_WORDED: Final = ("Condition", "Encounter", "Observation", "ServiceRequest")
-_WORDING_CHARS_MAX: Final = 400
+_FREE_TEXT_TYPES: Final = ("Condition", "Encounter", "Observation", "ServiceRequest")
+_TEXT_CHARS_MAX: Final = 400
 ELSEWHERE: Final = "only the place that wrote it can close or open it"
 
 
@@ -957,7 +957,7 @@ def _secret_of(raw: bytes) -> Category | None:
 def _secret_by_names(catalogue: Catalogue, raw: bytes) -> Category | None:
     """By its codes and words, or by a restricted row that this clinic's own wording names."""
     members = parse_json(raw, "record")
-    if (secret := secret_in(members)) or members.get("resourceType") not in _WORDED:
+    if (secret := secret_in(members)) or members.get("resourceType") not in _FREE_TEXT_TYPES:
         return secret
     reasons = members.get("reasonCode")
     concepts = [members.get("code"), *(reasons if isinstance(reasons, list) else ())]
@@ -965,7 +965,7 @@ def _secret_by_names(catalogue: Catalogue, raw: bytes) -> Category | None:
     rows = (
         read(catalogue, text).row
         for text in texts
-        if isinstance(text, str) and len(text) <= _WORDING_CHARS_MAX
+        if isinstance(text, str) and len(text) <= _TEXT_CHARS_MAX
         for read in (typed_diagnosis, typed_result)
     )
     return secret_of("", [row.secret for row in rows if row and row.secret])

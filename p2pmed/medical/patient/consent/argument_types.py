@@ -53,7 +53,7 @@ Ticked: TypeAlias = Annotated[
 ]
 Why: TypeAlias = Annotated[Purpose, Says(metavar="CODE", help="why")]
 AnyCategory: TypeAlias = Annotated[Category, Says(metavar="CATEGORY")]
-Words: TypeAlias = Annotated[
+ConfidentialText: TypeAlias = Annotated[
     str, Says(seen_by="here", help="a confidential message to the patient", limit=256)
 ]
 Passphrase: TypeAlias = Annotated[

@@ -65,9 +65,9 @@ def _must_keep_own(node: Records, patient: bytes, ended: set[bytes]) -> None:
         )
 
 
-def _rows_called(node: Records, patient: bytes, words: str) -> list[ReaderRow]:
-    """All that one reader reads by; ``words`` are its name, its place, or that's last part."""
-    rows, typed = who_reads(node, patient), " ".join(words.casefold().split())
+def _rows_called(node: Records, patient: bytes, text: str) -> list[ReaderRow]:
+    """All that one reader reads by; ``text`` are its name, its place, or that's last part."""
+    rows, typed = who_reads(node, patient), " ".join(text.casefold().split())
     places = {each.place for each in rows if typed in _names_of(each)}
     if len(places) > 1:
         raise Invalid.of(

@@ -43,12 +43,12 @@ from p2pmed.medical.patient.consent.answers import (
 )
 from p2pmed.medical.patient.consent.argument_types import (
     AnyCategory,
+    ConfidentialText,
     GrantId,
     Passphrase,
     RequestId,
     Ticked,
     Why,
-    Words,
 )
 from p2pmed.medical.patient.consent.clinic_decline import Declining
 from p2pmed.medical.patient.consent.earlier.pharmacy_keys import PharmacyKeys
@@ -823,7 +823,7 @@ class Consent:
         categories: GrantedCategories = None,
         purpose: Why = Purpose.TREATMENT,
         until_ms: GrantEnd = None,
-        words: Words = "",
+        words: ConfidentialText = "",
     ) -> Receipt:
         """Request permission to read a patient's record."""
         wanted, until_ms = chosen_categories(categories), chosen_end(self._node.desk, until_ms)

@@ -37,7 +37,7 @@ from p2pmed.medical.record.disputes import (
     WORDS_TYPE,
     DisputeAnswer,
     RecordDispute,
-    check_words,
+    check_passphrase,
     read_words,
 )
 from p2pmed.medical.record.keys.keyring import Category
@@ -82,7 +82,7 @@ _dispute = find_by_digits(DISPUTES, "dispute", "see `p2pmed patient disputes`", 
 DisputeId: TypeAlias = Annotated[
     IdOrHex, Says(help="the first digits of the dispute's reference number", find=_dispute)
 ]
-Words: TypeAlias = Annotated[str, Says(limit=WORDS_BYTES_MAX)]
+ObjectionText: TypeAlias = Annotated[str, Says(limit=WORDS_BYTES_MAX)]
 
 
 class Disputes:
@@ -104,7 +104,9 @@ class Disputes:
         self,
         record: Annotated[str, Says(help="the record's reference number, or its first digits")],
         *,
-        words: Annotated[Words, Says(help="what is wrong with the record; kept confidential")],
+        words: Annotated[
+            ObjectionText, Says(help="what is wrong with the record; kept confidential")
+        ],
         ward: Annotated[
             Patient | None, Says(help="the patient, if a guardian's card is used")
         ] = None,
@@ -152,7 +154,7 @@ class Disputes:
         self,
         dispute: DisputeId,
         *,
-        words: Annotated[Words, Says(help="the answer; kept confidential")],
+        words: Annotated[ObjectionText, Says(help="the answer; kept confidential")],
     ) -> Receipt:
         """Answer a patient who disagrees with an entry in her record."""
         return await self.answer(dispute, words)
@@ -274,7 +276,7 @@ class Disputes:
             category = kept if kept is not None and kept in SENSITIVE else category
         category = amended_category(category, decided.category or Category.GENERAL)
         draft = seal_body(
-            check_words(words),
+            check_passphrase(words),
             kind=WORDS_TYPE,
             key=ring.current(category),
             place=self._node.opener.place(patient),

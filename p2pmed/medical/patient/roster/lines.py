@@ -123,7 +123,7 @@ def read_sheets(
         unread += _unread(table, of_deaths)
         if table.lacking():
             table.drop(lambda _: True, say("no column contains the patients' names"))
-        meant = _words(table, {male: "male", female: "female"} if sexes else {})
+        meant = _cell_meanings(table, {male: "male", female: "female"} if sexes else {})
         _read_days(table, calendar, today)
         for at in table.columns("birth_date", "age"):
             table.rewrite(at, {e: "" for e in table.distinct(at) if _plainly(e) == UNKNOWN})
@@ -172,7 +172,7 @@ def ask_about_refused(
         choices.settle()
 
 
-def _words(table: MappedSheet, said: Mapping[str, str]) -> dict[tuple[str, str], str]:
+def _cell_meanings(table: MappedSheet, said: Mapping[str, str]) -> dict[tuple[str, str], str]:
     """Our word by field and cell. Beside an H, an M may be *mujer* or *masculin*, and is asked."""
     sex, died = REGISTER.fields["sex"].meaning, REGISTER.fields["died"].meaning
     if any(_plainly(table.cell(row, "sex")) == "h" for row in table.rows):

@@ -32,7 +32,7 @@ from p2pmed.medical.fhir.display.sections import SECTIONS, is_from_home, newest_
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import read_skeleton, shown_day
 from p2pmed.medical.patient.chart import MEDICINES, BarReason, Chart, FactState, chart_of
-from p2pmed.medical.patient.chart.allergies import ALLERGIES, reaction_words
+from p2pmed.medical.patient.chart.allergies import ALLERGIES, reaction_texts
 from p2pmed.medical.patient.summaries.summary_document import (
     TERMINOLOGY,
     Writer,
@@ -297,7 +297,7 @@ class _Document(Mutable):
     def _reactions(self, chart: Chart) -> list[Kept]:
         """The serious reactions, each in words that begin with what it bars."""
         barred = (e for e in chart.must_not_have.items if e.ground is BarReason.REACTION)
-        words = {each.record: reaction_words(each) for each in barred}
+        words = {each.record: reaction_texts(each) for each in barred}
         return [replace(e, words=words[e.record]) for e in self.kept if e.record in words]
 
     def _found_allergies(self, chart: Chart) -> list[Kept]:

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.items import TimelineItem
     from p2pmed.medical.patient.timelines.service import Timelines
 
-    class _WordingContext(RecordAccess, Protocol):
+    class _SummaryContext(RecordAccess, Protocol):
         codes: Terminology
         timelines: Timelines
 
@@ -113,7 +113,7 @@ class Said(Mapping[bytes, tuple[ResourceDescription, dict[str, Any]]]):
         return len(self.members)
 
 
-async def said_of(node: _WordingContext, items: Sequence[TimelineItem], today: str) -> Said:
+async def said_of(node: _SummaryContext, items: Sequence[TimelineItem], today: str) -> Said:
     """What ``items`` say on ``today``; the same object for as long as their timeline is kept.
 
     Callers get its members as plain dictionaries. If one of them has changed any, all that was
@@ -131,7 +131,7 @@ async def said_of(node: _WordingContext, items: Sequence[TimelineItem], today: s
 
 
 async def describe_items(
-    node: _WordingContext, items: Sequence[TimelineItem], today: str
+    node: _SummaryContext, items: Sequence[TimelineItem], today: str
 ) -> dict[bytes, tuple[ResourceDescription, dict[str, Any]]]:
     """By record: what it says on ``today``, and its members, for all that is open here."""
     references = await read_together(node, items)
@@ -144,7 +144,7 @@ async def describe_items(
     return found
 
 
-async def read_together(node: _WordingContext, items: Sequence[TimelineItem]) -> References[Filed]:
+async def read_together(node: _SummaryContext, items: Sequence[TimelineItem]) -> References[Filed]:
     """All of ``items`` that is open here, each with what it refers to."""
     derived, library = node.timelines.kept.derived(items), node.desk.library.changes
     before: _Read | None = derived.get("read")
@@ -175,7 +175,7 @@ async def _parsed(items: Iterable[TimelineItem]) -> dict[bytes, dict[str, Any]]:
 
 
 async def _references(
-    node: _WordingContext, items: Sequence[TimelineItem], read: Mapping[bytes, dict[str, Any]]
+    node: _SummaryContext, items: Sequence[TimelineItem], read: Mapping[bytes, dict[str, Any]]
 ) -> References[Filed]:
     documents = came_with(items)
     standing: list[Filed] = []

@@ -21,7 +21,7 @@ from p2pmed.medical.fhir.display.record_status import stands_in_summary
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.patient.chart.allergies import event_words, is_harmless, suspected
+from p2pmed.medical.patient.chart.allergies import event_texts, is_harmless, suspected
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference, without_empty
 from p2pmed.medical.supply.medicines.fhir import LIST, LOT, given_in
 from p2pmed.sentences import first_term
@@ -47,7 +47,7 @@ _LABEL: Final = re.compile(
     r"|(?:生产|产品)?批[号號]|#)[ .:#-]{0,4}(?=.*\d)"
 )
 _APART: Final = re.compile(r" (?:and|or|et|ou|y|o|&) |[;、，和或]|,(?!\d)", re.IGNORECASE)
-_WORDS: Final = re.compile(r"@|[^\W\d]{3}[ .,]{1,3}[^\W\d]{3}|[\u4e00-\u9fff]{2}")
+_FREE_TEXT: Final = re.compile(r"@|[^\W\d]{3}[ .,]{1,3}[^\W\d]{3}|[\u4e00-\u9fff]{2}")
 
 
 class Seriousness(StrEnum):
@@ -72,7 +72,7 @@ def event(
         resourceType="AdverseEvent",
         meta=meta_of(hints_at(what)),
         actuality="actual",
-        event={"text": event_words(what, medicine, lot)},
+        event={"text": event_texts(what, medicine, lot)},
         subject=patient_reference(patient),
         date=day_text(day),
         seriousness={"text": serious.replace("-", " ")} if serious else None,
@@ -107,7 +107,7 @@ def may_name_somebody(lot: str) -> bool:
     """
     plainly = _without_label(lot).replace("批号", "")
     numbers = ("".join(str(unicodedata.decimal(e, e)) for e in n) for n in _NUMBER.findall(plainly))
-    return bool(_WORDS.search(plainly)) or not all(map(_DATED.fullmatch, numbers))
+    return bool(_FREE_TEXT.search(plainly)) or not all(map(_DATED.fullmatch, numbers))
 
 
 def after_vaccine(members: Mapping[str, Any]) -> Iterator[tuple[str, str, int]]:

@@ -254,18 +254,18 @@ class Islands:
         return [own, *filter(None, [exposed_keys(self._node.desk).patient_key(patient)])]
 
     async def decide(
-        self, patient: bytes, text: T, words: str, records: Iterable[bytes] = ()
+        self, patient: bytes, text: T, phrase: str, records: Iterable[bytes] = ()
     ) -> DecidedEntry[T]:
         """Decide whether a clinical text, such as a referral letter, must be confidential.
 
-        That depends on its ``words``, the patient's restricted diagnoses and its ``records``.
+        That depends on its ``phrase``, the patient's restricted diagnoses and its ``records``.
         """
         along = tuple(records)
         return await decide_entry(
             self._node,
             patient,
             text,
-            typed=lambda _: hints_at(words),
+            typed=lambda _: hints_at(phrase),
             given=lambda _: self.restriction_among(along),
             inherited=lambda: self._node.hooks.restriction_among(patient, along),
         )

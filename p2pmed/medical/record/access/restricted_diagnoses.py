@@ -93,7 +93,7 @@ class RestrictedDiagnoses:
 
         All of the person's registrations are searched.
         """
-        return await self._words(self._rings(patient))
+        return await self._restricted_terms(self._rings(patient))
 
     async def for_writer(self, patient: bytes) -> RestrictedWords:
         """Return the names of a patient's restricted diagnoses, to screen a new entry for them.
@@ -140,7 +140,7 @@ class RestrictedDiagnoses:
             for filing in own_filings(self._node, name, search.refilings)
         }
 
-    async def _words(self, rings: Mapping[bytes, KeyRing]) -> RestrictedWords:
+    async def _restricted_terms(self, rings: Mapping[bytes, KeyRing]) -> RestrictedWords:
         found = list[RestrictedWords]()
         for name, ring, search in self._searched(rings, _opens_any):
             await self._catch_up(name, ring, search)

@@ -255,19 +255,19 @@ def _telephone(number: str) -> str:
 
 def _pattern(term: str) -> str:
     """A whole word; but Arabic joins small words to it, Russian declines it, some scripts join."""
-    words = re.escape(term).replace("\\ ", r"[\s,-]{0,3}").replace("'", "['\\s]?")
+    text = re.escape(term).replace("\\ ", r"[\s,-]{0,3}").replace("'", "['\\s]?")
     if re.fullmatch(r"\+?[\d ().-]+", term) and len(re.sub(r"\D", "", term).lstrip("0")) > 7:
-        return rf"(?<!\d){words}(?!\d)|{_telephone(term)}"
+        return rf"(?<!\d){text}(?!\d)|{_telephone(term)}"
     if _UNSPACED.search(term):
-        return words
+        return text
     if "\u0600" <= term[0] <= "\u06ff":
-        words = f"(?:ال|لل){words[2:]}" if term.startswith("ال") else words
-        return rf"(?<!\w)[وف]?[بل]?{words}(?!\w)"
+        text = f"(?:ال|لل){text[2:]}" if term.startswith("ال") else text
+        return rf"(?<!\w)[وف]?[بل]?{text}(?!\w)"
     if re.fullmatch("[а-я]{3,}", term):
         stem = re.sub("(?<=...)(?:ая|[иыо]и|[аяиь])$", "", term)
-        words = f"(?:{words}|{stem}{_RUSSIAN_END})"
+        text = f"(?:{text}|{stem}{_RUSSIAN_END})"
     before, after = (r"\d" if each.isdecimal() else "[a-zа-я]" for each in (term[0], term[-1]))
-    return rf"(?<!{before}){words}(?!{after})"
+    return rf"(?<!{before}){text}(?!{after})"
 
 
 def doubtful(text: str) -> tuple[str, ...]:

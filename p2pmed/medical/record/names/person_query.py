@@ -56,14 +56,14 @@ Fit: TypeAlias = tuple[int, tuple[str, ...]]
 """A score from 0 to 100, and its reasons."""
 
 
-class Words(Redacted, array_like=True):
+class NameParts(Redacted, array_like=True):
     """The words of a name, as they are written and by their sounds."""
 
     written: frozenset[str]
     heard: frozenset[str]
 
     @classmethod
-    def of(cls, name: Name) -> Words:
+    def of(cls, name: Name) -> NameParts:
         """Work them out from a name."""
         return cls(frozenset(name), frozenset(sound for _, sound in word_terms(name)))
 
@@ -71,8 +71,8 @@ class Words(Redacted, array_like=True):
 class KnownNames(Redacted, array_like=True):
     """All that a search compares of a person's names; the view of names stores it."""
 
-    current: tuple[tuple[Spelling, Words], ...]
-    former: tuple[tuple[Spelling, Words], ...]
+    current: tuple[tuple[Spelling, NameParts], ...]
+    former: tuple[tuple[Spelling, NameParts], ...]
     written: str
     """``names_as_written``."""
     written_now: str
@@ -82,9 +82,9 @@ class KnownNames(Redacted, array_like=True):
     def of(cls, person: Person, raw: bytes) -> KnownNames:
         """Work them out from a FHIR Patient, and its ``person_of_resource``."""
 
-        def spelled(names: Iterable[Name]) -> tuple[tuple[Spelling, Words], ...]:
+        def spelled(names: Iterable[Name]) -> tuple[tuple[Spelling, NameParts], ...]:
             return tuple(
-                (Spelling.of(name), Words.of((*name, *person.divided.get(name, ()))))
+                (Spelling.of(name), NameParts.of((*name, *person.divided.get(name, ()))))
                 for name in names
             )
 
@@ -109,7 +109,7 @@ class PersonQuery(Redacted, kw_only=True):
     phones: tuple[str, ...]
     """As it is compared, and in the digits of its script, as version 0.1.0 indexed it."""
     spelling: Spelling
-    parts: tuple[Words, ...]
+    parts: tuple[NameParts, ...]
     """Of ``name`` and ``otherwise``."""
 
     @classmethod
@@ -127,7 +127,7 @@ class PersonQuery(Redacted, kw_only=True):
             name=words,
             otherwise=otherwise,
             spelling=Spelling.of(words),
-            parts=tuple(Words.of(each) for each in (words, otherwise) if each),
+            parts=tuple(NameParts.of(each) for each in (words, otherwise) if each),
             begun=asked_beginnings(name),
             births=births,
             number=_number(number),
@@ -226,15 +226,15 @@ class PersonQuery(Redacted, kw_only=True):
             return 0, []
         return points, [reason, "former-name"] if is_former else [reason]
 
-    def _alike(self, names: Iterable[tuple[Spelling, Words]]) -> int:
+    def _alike(self, names: Iterable[tuple[Spelling, NameParts]]) -> int:
         each = (max(self.spelling.likeness(whole), self._as_part(words)) for whole, words in names)
         return max(each, default=0)
 
-    def _as_part(self, words: Words) -> int:
+    def _as_part(self, text: NameParts) -> int:
         """The likeness of a name that has all words asked for, as written or by sound; else 0."""
-        if any(part.written <= words.written for part in self.parts):
+        if any(part.written <= text.written for part in self.parts):
             return PART
-        return PART_BY_SOUND * any(part.heard <= words.heard for part in self.parts)
+        return PART_BY_SOUND * any(part.heard <= text.heard for part in self.parts)
 
 
 def _fit(points: int, possible: int, reasons: list[str]) -> Fit:

@@ -39,7 +39,7 @@ PHONE_DIGITS: Final = 8
 """Of a telephone number its last ones: country codes and zeros come and go."""
 NUMBER_MIN: Final = 5
 """Digits of a whole number; fewer may be the area's, and a word stand behind it."""
-WORDS: Final = re.compile(r"[^\W\d_]+|#")
+TERM_PATTERN: Final = re.compile(r"[^\W\d_]+|#")
 
 Term = tuple[Field, str]
 
@@ -74,7 +74,7 @@ def phone_term(text: str) -> str:
 
     An extension, and what a note beside it says, are no part of it.
     """
-    parts = [digits(part) for part in WORDS.split(text)]
+    parts = [digits(part) for part in TERM_PATTERN.split(text)]
     number = next((part for part in parts if len(part) >= NUMBER_MIN), "") or digits(text)
     return number[-PHONE_DIGITS:]
 

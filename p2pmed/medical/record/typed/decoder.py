@@ -95,9 +95,9 @@ def _with_contained(element: Any, contained: Mapping[str, Any]) -> Any:
     if (reference := _text("reference")(element)).startswith("#") and reference[1:] in contained:
         held = contained[reference[1:]]
         parts = (_concept(each) for each in _all(held, "ingredient.itemCodeableConcept"))
-        words = " + ".join(e if isinstance(e, str) else e.display or e.code for e in parts)
+        text = " + ".join(e if isinstance(e, str) else e.display or e.code for e in parts)
         name = _text("display")(element) or _text("code.text code.coding.display name.text")(held)
-        name = name or _text("name")(held) or words
+        name = name or _text("name")(held) or text
         return {"display": name, "coding": _all(held, "code.coding")}
     return {name: _with_contained(each, contained) for name, each in element.items()}
 

@@ -112,7 +112,7 @@ class VaultCore:
             m.TakeBack: self._take_back,
             m.Sign: self._sign,
             m.AddStaff: self._add_staff,
-            m.NewWords: self._new_words,
+            m.NewPassphrase: self._new_passphrase,
             m.NewPin: self._new_pin,
             m.TakeKey: self._take_key,
             m.OpenTogether: self._open_together,
@@ -407,8 +407,8 @@ class VaultCore:
             )
         )
 
-    def _new_words(self, request: m.NewWords) -> m.Answer:
-        self._file = staff.with_words(
+    def _new_passphrase(self, request: m.NewPassphrase) -> m.Answer:
+        self._file = staff.with_passphrase(
             self._file,
             request.words,
             self._session(),

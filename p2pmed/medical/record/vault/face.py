@@ -106,10 +106,10 @@ class Vault:
         return answer
 
     def begin(
-        self, file: bytes, words: str, *, device: bytes, pepper: bytes, by_pin: bool = False
+        self, file: bytes, passphrase: str, *, device: bytes, pepper: bytes, by_pin: bool = False
     ) -> m.Begun:
         """Open a staff member's file; takes 0.1 s. Raises ``Locked`` or ``ConfigError``."""
-        request = m.Begin(file=file, words=words, device=device, pepper=pepper, by_pin=by_pin)
+        request = m.Begin(file=file, words=passphrase, device=device, pepper=pepper, by_pin=by_pin)
         return self._put(request, m.Begun)
 
     # --- medical.category_keys.Keeper -------------------------------------------------------
@@ -266,14 +266,14 @@ class Vault:
         return codec.decode(raw, Countersignature)
 
     def add_staff(
-        self, name: str, words: str, *, pepper: bytes, created_ms: int, cost: Cost
+        self, name: str, passphrase: str, *, pepper: bytes, created_ms: int, cost: Cost
     ) -> bytes:
         """A new person's file on this device; takes 0.1 s. Raises ``ConfigError``."""
-        return self._put(m.AddStaff(name, words, pepper, created_ms, cost), m.Data).data
+        return self._put(m.AddStaff(name, passphrase, pepper, created_ms, cost), m.Data).data
 
-    def new_words(self, words: str, *, pepper: bytes, cost: Cost) -> bytes:
+    def new_passphrase(self, passphrase: str, *, pepper: bytes, cost: Cost) -> bytes:
         """This person's file under another passphrase. Raises ``ConfigError``."""
-        return self._put(m.NewWords(words, pepper, cost), m.Data).data
+        return self._put(m.NewPassphrase(passphrase, pepper, cost), m.Data).data
 
     def new_pin(self, pin: str, *, cost: Cost) -> bytes:
         """This person's file with another PIN, or empty for none. Raises ``ConfigError``."""

@@ -153,7 +153,7 @@ class AddStaff(Wire, tag=14):
     cost: Cost
 
 
-class NewWords(Wire, tag=15):
+class NewPassphrase(Wire, tag=15):
     """The open person's file under another passphrase."""
 
     words: Words
@@ -305,7 +305,7 @@ VaultRequest: TypeAlias = (
     | TakeBack
     | Sign
     | AddStaff
-    | NewWords
+    | NewPassphrase
     | NewPin
     | TakeKey
     | OpenTogether

@@ -27,7 +27,7 @@ def labelled_svg(text: str, lines: Sequence[str]) -> bytes:
     code = _code(text)
     side, _ = code.symbol_size(scale=MODULE_PIXELS)
     height = side + LINE_PIXELS * len(lines) + LINE_PIXELS // 2
-    words = "".join(
+    phrase = "".join(
         f'<text x="{side // 2}" y="{side + LINE_PIXELS * (number + 1) - 10}" font-size="{size}" '
         f'text-anchor="middle" font-family="sans-serif">{escape(line)}</text>'
         for number, line in enumerate(lines)
@@ -36,7 +36,7 @@ def labelled_svg(text: str, lines: Sequence[str]) -> bytes:
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{side}" height="{height}">'
         f'<rect width="{side}" height="{height}" fill="#fff"/>'
-        f"{code.svg_inline(scale=MODULE_PIXELS)}{words}</svg>"
+        f"{code.svg_inline(scale=MODULE_PIXELS)}{phrase}</svg>"
     ).encode()
 
 

@@ -46,7 +46,7 @@ from p2pmed.medical.supply.drugs.unlinkable_dispense import (
 )
 from p2pmed.medical.supply.medicines.dispensed_lots import GTIN_SYSTEM as GTIN_SYSTEM
 from p2pmed.medical.supply.medicines.dispensed_lots import bill_json, new_bill
-from p2pmed.medical.supply.medicines.fhir import pack_words
+from p2pmed.medical.supply.medicines.fhir import pack_text
 from p2pmed.medical.supply.medicines.stored_medication import PACK_SYSTEM as PACK_SYSTEM
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import member
@@ -328,7 +328,7 @@ def _resource(
     row = UNITS.get(node.state(), unit_key(body.gtin, body.serial))
     product = product_of(node.state(), body.gtin)
     name = drug or (product.name if product else say("GTIN {0}", body.gtin))
-    name = name if first_term(name, "product") else pack_words(name)
+    name = name if first_term(name, "product") else pack_text(name)
     lot = say("lot {0}", say_as("lot", row.lot)) if row else ""
     pack = {"system": PACK_SYSTEM, "value": f"{body.gtin}/{body.serial}"}
     order = {"system": "urn:p2pmed:record", "value": body.prescription.hex()}

@@ -42,10 +42,10 @@ _FIXED: Final = {
 """Length of an element, by its first two digits, where it has no separator (section 7.8.5)."""
 _LONGER: Final = {"70": 4, "71": 3, "24": 3, "25": 3, "42": 3, "80": 4}
 """Digits of an identifier, by its first two, where it has more."""
-_WORDS: Final = {"gtin": GTIN, "lot": LOT, "ser": SERIAL, "exp": EXPIRY}
+_ELEMENT_NAMES: Final = {"gtin": GTIN, "lot": LOT, "ser": SERIAL, "exp": EXPIRY}
 """What the first editions of Digital Link wrote for the numbers."""
 _ON_PACKS: Final = {
-    **_WORDS,
+    **_ELEMENT_NAMES,
     "pc": GTIN,
     "sn": SERIAL,
     "s/n": SERIAL,
@@ -148,7 +148,7 @@ def _linked(link: str) -> Iterator[tuple[str, str]]:
     """
     parts = urlsplit(link)
     path = parts.path.strip("/").split("/")
-    keys = [_WORDS.get(part, part) for part in path]
+    keys = [_ELEMENT_NAMES.get(part, part) for part in path]
     starts = [
         at
         for at, (key, value) in enumerate(zip(keys, path[1:], strict=False))
@@ -158,7 +158,7 @@ def _linked(link: str) -> Iterator[tuple[str, str]]:
     for key, value in zip(keys[start::2], path[start + 1 :: 2], strict=False):
         yield key, unquote(value)
     for key, value in parse_qsl(parts.query.replace(";", "&")):
-        yield _WORDS.get(key, key), value
+        yield _ELEMENT_NAMES.get(key, key), value
 
 
 def _separated(text: str) -> Iterator[tuple[str, str]]:

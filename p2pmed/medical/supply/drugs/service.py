@@ -100,7 +100,7 @@ from p2pmed.medical.supply.drugs.unbooked_packs import (
     late_hand_overs,
 )
 from p2pmed.medical.supply.medicines.argument_types import Because, Happened, Second
-from p2pmed.medical.supply.medicines.fhir import pack_members, pack_words
+from p2pmed.medical.supply.medicines.fhir import pack_members, pack_text
 from p2pmed.medical.supply.medicines.gate import CheckedMedicine
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
@@ -642,7 +642,7 @@ class Drugs:
         named = arguments.drug or self.name_of(code.gtin)
         is_medicine = not is_device(self._desk.state(), code.gtin)
         judged, why = await self._judged(patient, named, arguments) if is_medicine else (None, "")
-        named = pack_words(named, because=one_line(why)) if judged and judged.against else named
+        named = pack_text(named, because=one_line(why)) if judged and judged.against else named
         is_unanswered = judged and not judged.passes(
             arguments.because, seconded=bool(arguments.second)
         )

@@ -47,20 +47,20 @@ async def add_allergy(node: MedicinesContext, patient: bytes, said: SaidAllergy)
     return await write_allergy(node, patient, said, allergen_concepts(every, said.substance, codes))
 
 
-def known_allergens(node: MedicinesContext, every: Catalogue, words: str) -> list[str]:
-    """The codes of the substances, or of the vaccine, that ``words`` surely name."""
-    picked = every.named(words, KINDS)
+def known_allergens(node: MedicinesContext, every: Catalogue, text: str) -> list[str]:
+    """The codes of the substances, or of the vaccine, that ``text`` surely name."""
+    picked = every.named(text, KINDS)
     vaccine = [picked.id] if picked and picked.id in antigens() else []
-    return sorted(_codes(node, {"text": words})) or vaccine
+    return sorted(_codes(node, {"text": text})) or vaccine
 
 
 def allergen_concepts(
-    every: Catalogue, words: str, codes: Sequence[str], language: str = "en"
+    every: Catalogue, text: str, codes: Sequence[str], language: str = "en"
 ) -> list[dict[str, Any]]:
     """A FHIR concept for each code; an empty code stands for the words alone."""
     rows = [every.rows.get(code) for code in codes]
-    is_name = rows == [every.named(words, KINDS)]
-    names = (row.name(language) if row and not is_name else words for row in rows)
+    is_name = rows == [every.named(text, KINDS)]
+    names = (row.name(language) if row and not is_name else text for row in rows)
     return list(map(every.concept, rows, names, strict=False))
 
 

@@ -39,7 +39,7 @@ from p2pmed.medical.supply.medicines.dosing.dosage import (
     dosages_json,
     dose_json,
 )
-from p2pmed.medical.supply.medicines.ingredients import portion_words
+from p2pmed.medical.supply.medicines.ingredients import portion_text
 from p2pmed.medical.supply.medicines.lots.booking_numbers import BOOKING
 from p2pmed.medical.supply.medicines.names import MedicineResolver
 from p2pmed.medical.supply.medicines.objections import (
@@ -141,7 +141,7 @@ def is_from_its_order(members: Mapping[str, Any]) -> bool:
 def _dosage(judged: CheckedMedicine) -> list[dict[str, Any]] | None:
     ordered = judged.ordered
     if ordered.portion:
-        much, formula = portion_words(ordered.portion), say_as("formula", ordered.formula)
+        much, formula = portion_text(ordered.portion), say_as("formula", ordered.formula)
         return [{"text": say("{0} a day, in {1}", much, formula)}]
     return dosages_json(judged.order, worded="dosage" not in ordered.in_line)
 
@@ -172,7 +172,7 @@ def answered(judged: CheckedMedicine, because: str) -> str:
     return say("{0} Reason: {1}", reported, why) if because.strip() else reported
 
 
-def pack_words(drug: str, *numbers: str, because: str = "") -> str:
+def pack_text(drug: str, *numbers: str, because: str = "") -> str:
     """The medicine of a dispensed pack, why it was given despite an allergy, its lot and pack."""
     said = say_as("drug", drug if isinstance(drug, Sentence) else say_as("medicine", drug))
     said = (
@@ -257,7 +257,7 @@ def reworded(dispense: Mapping[str, Any], drug: str, *, because: str = "") -> di
     concept = dispense.get("medicationCodeableConcept") or {}
     said = read_stored_sentence(concept_sentence(concept), "given")
     numbers = (say("lot {0}", each) for each in terms_of(said, "lot"))
-    text = pack_words(drug, *numbers, say("pack {0}", first_term(said, "pack")), because=because)
+    text = pack_text(drug, *numbers, say("pack {0}", first_term(said, "pack")), because=because)
     return {**dispense, "medicationCodeableConcept": with_parts({**concept, "text": text})}
 
 

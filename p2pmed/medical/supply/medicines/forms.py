@@ -370,8 +370,8 @@ def product_named(
     name: str, unit: Unit, *, form: str = "", strength: str = "", holds: Dose | None = None
 ) -> MedicineProduct:
     """A product by its row of the list; what the row leaves out is read from the name."""
-    words = f"{form} {generic(name)}"
-    found = next((e for e in _FORMS if re.search(e.words, words, re.IGNORECASE)), None)
+    text = f"{form} {generic(name)}"
+    found = next((e for e in _FORMS if re.search(e.words, text, re.IGNORECASE)), None)
     found = INFUSION if found in (None, INJECTION) and not form and is_bag(name) else found
     if unit in (*SWALLOWED, Unit.SACHET) or (unit is Unit.ML and not found):
         found = _BY_MOUTH
@@ -389,11 +389,11 @@ def product_named(
     return MedicineProduct(
         unit=unit,
         form=found,
-        routes=_routes(found, words),
+        routes=_routes(found, text),
         parts=_combined_strengths(strength or name, unit),
         is_taken_whole=unit is Unit.CAPSULE
         or (unit is Unit.TABLET and bool(_SLOW.search(f"{form} {name}"))),
-        is_oral_by_name=found is _UNKNOWN and bool(unit_in(words) and _routes(_BY_MOUTH, words)),
+        is_oral_by_name=found is _UNKNOWN and bool(unit_in(text) and _routes(_BY_MOUTH, text)),
         vial_ml=vial_ml or _vial_in(name, unit, holds),
         strength=mass,
         element=element_share(name, mass),
@@ -433,11 +433,11 @@ def _in_units(
     return Strength(exact(said[1], "strength"), ml), holds
 
 
-def _routes(form: Form, words: str) -> tuple[Route, ...]:
+def _routes(form: Form, text: str) -> tuple[Route, ...]:
     """Where only its unit was taken for a sign that it is swallowed, any route may be right."""
-    if form is _BY_MOUTH and not says_form(re.sub(r"(?i)ml\b|solution|solución", "", words)):
+    if form is _BY_MOUTH and not says_form(re.sub(r"(?i)ml\b|solution|solución", "", text)):
         return ()
-    if form is INSULIN and re.search(_SOLUBLE, words, re.IGNORECASE):
+    if form is INSULIN and re.search(_SOLUBLE, text, re.IGNORECASE):
         return _NEEDLE
     return tuple(filter(None, (form.route, *form.other_routes)))
 

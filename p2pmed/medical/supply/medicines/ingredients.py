@@ -34,7 +34,7 @@ def planned_ingredient(
     return replace(planned(ordered), row=row), CheckedOrder(
         medicine=ordered.text,
         daily=daily,
-        entered=(Entered(portion_words(portion), in_mg=daily is not None),),
+        entered=(Entered(portion_text(portion), in_mg=daily is not None),),
         ingredients=(row.name,) if row else (),
         substances=row.ingredients if row else (),
         is_new=False,
@@ -43,7 +43,7 @@ def planned_ingredient(
     )
 
 
-def portion_words(portion: Dose) -> str:
+def portion_text(portion: Dose) -> str:
     """An ingredient's amount for one day, such as ``4.5 g`` or ``4 pieces``."""
     word = "g" if portion.unit is DoseUnit.GRAM else portion.unit.word(portion.number)
     return say_amount(f"{Decimal(decimal(portion.number)):f}", word, " ")

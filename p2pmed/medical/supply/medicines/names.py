@@ -81,22 +81,22 @@ class MedicineResolver:
         return replace(found, base=stored.base, strength=stored.strength, form=stored.form)
 
     def product(
-        self, words: str, substances: Sequence[str] = (), more: Sequence[str] = ()
+        self, text: str, substances: Sequence[str] = (), more: Sequence[str] = ()
     ) -> ProductCode:
         """The product of a name or a typed line.
 
         ``substances`` are those that somebody chose, and ``more`` further words that may name it.
         """
-        key = generic(words), _without_misread(words, substances), tuple(more)
+        key = generic(text), _without_misread(text, substances), tuple(more)
         is_public = all(each in self.tables or each in self.shared for each in (*substances, *more))
-        read = self.shared.get(words, self._read) if is_public else self._read
+        read = self.shared.get(text, self._read) if is_public else self._read
         if key not in read:
             read = read if len(read) < SHARED_MAX else self._read
             read[key] = read.get(key) or self._product(*key)
         return read[key]
 
-    def _product(self, words: str, chosen: tuple[str, ...], more: tuple[str, ...]) -> ProductCode:
-        name, (strength, stem, form) = medicine_name(words), parts_of(_without_pack(words))
+    def _product(self, text: str, chosen: tuple[str, ...], more: tuple[str, ...]) -> ProductCode:
+        name, (strength, stem, form) = medicine_name(text), parts_of(_without_pack(text))
         said = f"{plainly(stem)}|{form}"
         kept = (e.id for e in self._catalogue.called(name, ["item"]) if e.id.startswith(KEPT))
         named = tuple(e.removeprefix(KEPT) for e in kept) or self._exactly(name)
@@ -106,8 +106,8 @@ class MedicineResolver:
         is_known = self._are_known(substances)
         suspects = {*substances, *(c for e in (*substances, name) for c in _named(e, self.tables))}
         meant = suspects - {OTHER} | self.mentioned(more)
-        suspects = meant | self.mentioned(() if is_known else (words,))
-        meant |= {each.code for each in self._facts(suspects - meant) if _begins(words, each)}
+        suspects = meant | self.mentioned(() if is_known else (text,))
+        meant |= {each.code for each in self._facts(suspects - meant) if _begins(text, each)}
         groups = [] if is_known else starter.groups_by_stem(name)
         groups += self._groups((*suspects, *groups))
         mentions = {*suspects - meant, *self._groups(suspects - meant)}
@@ -312,15 +312,15 @@ def _is_in(name: str, text: str) -> bool:
     return name != _GLUCOSE or name in _MADE_OF_GLUCOSE.sub("", text)
 
 
-def _without_misread(words: str, substances: Sequence[str]) -> tuple[str, ...]:
+def _without_misread(text: str, substances: Sequence[str]) -> tuple[str, ...]:
     """Rows and records of earlier releases name glucose as the substance of a gluconate."""
-    is_misread = _GLUCOSE in words and not _is_in(_GLUCOSE, words)
+    is_misread = _GLUCOSE in text and not _is_in(_GLUCOSE, text)
     return tuple(each for each in substances if not (is_misread and each == "dextrose"))
 
 
-def _begins(words: str, substance: Substance) -> bool:
+def _begins(phrase: str, substance: Substance) -> bool:
     """Whether a text begins with a name of the substance, as the line of a medicine does."""
-    text = f"{spaced(words)} ".lstrip()
+    text = f"{spaced(phrase)} ".lstrip()
     return any(text.startswith(e.lstrip()) for e in spellings(substance.code, substance.names))
 
 

@@ -215,9 +215,9 @@ def unread_gaps(words: Iterable[str]) -> list[str]:
     return [say("dose: “{0}” was not understood", each[:120]) for each in words]
 
 
-def not_understood(words: str) -> str:
+def not_understood(text: str) -> str:
     """The sentence that asks a person to enter some words again."""
-    return say("“{0}” was not understood. Enter it again.", words[:40])
+    return say("“{0}” was not understood. Enter it again.", text[:40])
 
 
 def slips(order: MedicineOrder) -> list[SafetyFinding]:

@@ -649,10 +649,10 @@ def _copied(order: MedicineOrder, number: Fraction, word: str, *, is_unsure: boo
     return _as_read(order, None, doubted, f"{spelled(number)} {word}".strip() + UNSAID * is_unsure)
 
 
-def _may_be_usual(words: str, product: MedicineProduct) -> bool:
+def _may_be_usual(text: str, product: MedicineProduct) -> bool:
     """Whether a number beside words may be in the usual unit: 10 ml are not 10 enemas."""
-    is_volume = product.unit is Unit.PIECE and _VOLUME.search(words)
-    return not (_BY_WEIGHT.search(words) or (is_volume and not dose_unit("ml", product)))
+    is_volume = product.unit is Unit.PIECE and _VOLUME.search(text)
+    return not (_BY_WEIGHT.search(text) or (is_volume and not dose_unit("ml", product)))
 
 
 def _in_unit(number: Fraction, word: str, product: MedicineProduct) -> Dose | None:
@@ -664,14 +664,14 @@ def _in_unit(number: Fraction, word: str, product: MedicineProduct) -> Dose | No
 
 
 def _as_read(
-    order: MedicineOrder, dose: Dose | None, doubted: Dose | None, words: str
+    order: MedicineOrder, dose: Dose | None, doubted: Dose | None, text: str
 ) -> MedicineOrder:
     return replace(
         order,
         dose=dose,
         doubted=doubted,
-        unread_dose="" if dose else words.removesuffix(UNSAID),
-        is_unsure=not dose and words.endswith(UNSAID),
+        unread_dose="" if dose else text.removesuffix(UNSAID),
+        is_unsure=not dose and text.endswith(UNSAID),
     )
 
 
@@ -691,10 +691,10 @@ def _named_unit(word: str) -> DoseUnit | None:
 
 
 def _dose(
-    words: str, picked: DoseUnit | None, product: MedicineProduct
+    phrase: str, picked: DoseUnit | None, product: MedicineProduct
 ) -> tuple[Dose | None, Dose | None]:
     """The dose, or else the largest that the words may mean."""
-    text = " ".join(in_symbols(words).casefold().split())
+    text = " ".join(in_symbols(phrase).casefold().split())
     text = _NUMBER_WORD.sub(lambda word: NUMBER_WORDS[word[1]], text)
     text = _AND_A_HALF.sub(r"\1½\2", text)
     usual, figure = picked or product.dose_units[0], _FIGURE.match(text)
@@ -708,12 +708,12 @@ def _dose(
 
 
 def _doubted(
-    number: Fraction | None, words: str, usual: DoseUnit, product: MedicineProduct
+    number: Fraction | None, text: str, usual: DoseUnit, product: MedicineProduct
 ) -> Dose | None:
     """What a number beside unread words may mean: in a unit among them, or else the usual one."""
-    if not number or not _may_be_usual(words, product):
+    if not number or not _may_be_usual(text, product):
         return None
-    named = (dose_unit(word, product) for word in dict.fromkeys(_WORD.findall(words)))
+    named = (dose_unit(word, product) for word in dict.fromkeys(_WORD.findall(text)))
     return Dose(number, next(filter(None, named), None) or usual)
 
 

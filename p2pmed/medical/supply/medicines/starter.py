@@ -258,10 +258,10 @@ def pack_of(code: str, country: str) -> tuple[str, int] | None:
 
 def code_for(name: str) -> str:
     """A code that is made of a name: ``zinc-20-mg-tablet``."""
-    words = "-".join(re.findall(r"[a-z0-9]+(?:\.[0-9]+)?", name.lower()))
-    if words and name.isascii() and len(words) <= 64:
-        return words
-    return "-".join(filter(None, (words[:40], digest("stock", name.encode()).hex()[:8])))
+    text = "-".join(re.findall(r"[a-z0-9]+(?:\.[0-9]+)?", name.lower()))
+    if text and name.isascii() and len(text) <= 64:
+        return text
+    return "-".join(filter(None, (text[:40], digest("stock", name.encode()).hex()[:8])))
 
 
 @cache

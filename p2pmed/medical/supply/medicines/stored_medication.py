@@ -145,7 +145,7 @@ def _has_dose(read: ProductOrder) -> bool:
 
 def _read(members: Mapping[str, Any], name: str, row_of: RowOf) -> ProductOrder:
     """Coded doses are copied. The adapter reads a record without any, and another's own text."""
-    is_old = old_records.is_worded(members)
+    is_old = old_records.is_free_text(members)
     copied = copied_order(members, name, row_of, is_old=is_old)
     if copied and not is_old:
         return replace(copied, order=old_records.with_larger_text(copied.order, members))
@@ -187,9 +187,9 @@ def is_repeatable(members: Mapping[str, Any], stored: StoredMedicine) -> bool:
     )
 
 
-def is_worded(members: Mapping[str, Any]) -> bool:
+def is_free_text(members: Mapping[str, Any]) -> bool:
     """Whether p2pmed has written a record's dosage."""
-    return product_in(members) is not None or old_records.is_worded(members)
+    return product_in(members) is not None or old_records.is_free_text(members)
 
 
 def with_days(members: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -204,7 +204,7 @@ def entered_in(
     """The order that makes a record again, and says no more: a proposed amount is left open."""
     members = with_days(members)
     stored = order_in(members, name, row_of)
-    is_whole = stored.is_coded or (not is_worded(members) and is_repeatable(members, stored))
+    is_whole = stored.is_coded or (not is_free_text(members) and is_repeatable(members, stored))
     order = stored.order if is_whole else old_records.as_written(members, stored.order)
     count = None if "quantity" in stored.in_name else stored.quantity
     if stored.is_line and "dosage" in stored.in_name:  # a typed line says its dose itself

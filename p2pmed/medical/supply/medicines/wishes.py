@@ -236,14 +236,14 @@ def unread_in(name: str) -> bool:
     return _DOSE_WORDS.search(_STRENGTH.sub("", name)) is not None
 
 
-def times_in(words: str) -> int:
+def times_in(text: str) -> int:
     """The doses a day in ``bd``, ``q8h``, ``twice a day`` or ``3次``; 0 for other words."""
-    if (often := _OFTEN.fullmatch(words)) and not often[1]:
+    if (often := _OFTEN.fullmatch(text)) and not often[1]:
         return _times(often)
-    if hours := re.fullmatch(r"q(4|6|8|12|24)h", words):
+    if hours := re.fullmatch(r"q(4|6|8|12|24)h", text):
         return 24 // int(hours[1])
-    count = re.fullmatch(r"(?:[每一][日天])?([1-6]) ?(?:次|x|times)", words)
-    return int(count[1]) if count else _TIMES.get(words.replace(".", ""), 0)
+    count = re.fullmatch(r"(?:[每一][日天])?([1-6]) ?(?:次|x|times)", text)
+    return int(count[1]) if count else _TIMES.get(text.replace(".", ""), 0)
 
 
 def bare_name(line: str) -> str:

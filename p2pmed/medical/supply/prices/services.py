@@ -19,8 +19,8 @@ _UNITS: Final = frozenset({"次", "人次", "每次", "元/次", "项", "visit",
 
 def service_code(name: str) -> str:
     """The code under which the price of a service with this name stands."""
-    words = " ".join(name.casefold().split())
-    return FEE_CODE if words in _FEE_NAMES else f"service:{words}"
+    text = " ".join(name.casefold().split())
+    return FEE_CODE if text in _FEE_NAMES else f"service:{text}"
 
 
 def is_service(name: str, cells: Iterable[str]) -> bool:

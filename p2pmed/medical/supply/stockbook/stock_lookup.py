@@ -34,7 +34,7 @@ _END: Final = re.compile(
 )
 _OUTSIDE: Final = re.compile(r"\A(?:outside[ :]|外部)[ :：]*(\S.*)\Z", re.IGNORECASE | re.DOTALL)
 _SUPPLIER: Final = ("supplier", "供应商")
-_WORDS: Final = {
+_END_NAMES: Final = {
     "store": EndKind.STORE,
     "waste": EndKind.WASTE,
     "lost": EndKind.LOSS,
@@ -164,7 +164,7 @@ def find_end(desk: Desk, text: str, place: str) -> MovementEnd:
     ``outside NAME`` is a place without p2pmed. Raises ``NotFound``.
     """
     typed = text.strip()
-    kind = _WORDS.get(typed.casefold() or "store")
+    kind = _END_NAMES.get(typed.casefold() or "store")
     if kind is not None:
         return MovementEnd(place=place, kind=kind)
     if named := _named_end(typed, place):
@@ -196,7 +196,7 @@ def _named_end(typed: str, place: str) -> MovementEnd | None:
     if not (outside := _OUTSIDE.match(typed)):
         return None
     name = " ".join(outside[1].split())[:60]
-    if name.casefold() in _WORDS or _END.match(name):  # the card would show it as a shelf
+    if name.casefold() in _END_NAMES or _END.match(name):  # the card would show it as a shelf
         raise NotFound(say("no such place: {0}", repr(typed[:40])))
     return MovementEnd(place=place, kind=EndKind.OUTSIDE, name=name)
 

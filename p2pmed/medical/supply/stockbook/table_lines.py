@@ -221,8 +221,8 @@ class StockTableLines:
         item = self._item(row.code)
         if item and word in ("", *(e for unit in item.units for e in (unit.one, unit.many))):
             return bool(word in ("", item.units[0].one) and old_items.is_counted_in(item, row.unit))
-        is_worded = row.unit is not MedicineUnit.PIECE or word in ("", row.unit)
-        return is_worded and (not word or old_items.is_word_of(word, row.unit))
+        is_free_text = row.unit is not MedicineUnit.PIECE or word in ("", row.unit)
+        return is_free_text and (not word or old_items.is_word_of(word, row.unit))
 
     def _of_medicine(self, row: Medicine, cells: Cells) -> StockItem:
         code = formulary.stock_code(self._state, row)

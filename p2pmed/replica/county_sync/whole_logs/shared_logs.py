@@ -653,7 +653,7 @@ class SharedLogs(Component):
         """The logs of other places that ``peer`` was last told to follow."""
         return self._announced.get(peer, ())
 
-    def owes_word(self, peer: bytes, now: Instant) -> bool:
+    def owes_announcement(self, peer: bytes, now: Instant) -> bool:
         """Whether ``peer`` may be about to be told of further logs."""
         is_soon = self._announce_at is not None and self._announce_at <= now + ANNOUNCE_MS
         return peer in self._announced and (

@@ -18,7 +18,7 @@ from p2pmed.medical.supply.medicines.patient_facts import Allergy, Measured, Tak
 from p2pmed.medical.supply.medicines.rulebook.changes import changes_between
 from p2pmed.medical.supply.medicines.rulebook.in_force import book_of
 from p2pmed.medical.supply.medicines.rulebook.rule import LIMITS, RuleKind, RuleRoute, new_rule
-from p2pmed.medical.supply.medicines.rulebook.rule_sentences import source_of, wording_of
+from p2pmed.medical.supply.medicines.rulebook.rule_sentences import rule_text, source_of
 from p2pmed.medical.supply.medicines.rulebook.sheet import table_of
 from p2pmed.medical.supply.medicines.rulebook.workbook_reader import read_rules
 from p2pmed.medical.supply.medicines.table_file import read_table
@@ -155,8 +155,8 @@ def test_the_saved_table_loads_as_no_change():
 
 def test_each_rule_is_worded_with_its_exact_numbers_and_its_source():
     """No two rules about one thing read alike, so nothing that applies is left out."""
-    assert len({(each.of, wording_of(each)) for each in RULES}) == len(RULES)
-    assert "0.5 mg in a day" in wording_of(BOOK.rules["dose.digoxin.216m"])
+    assert len({(each.of, rule_text(each)) for each in RULES}) == len(RULES)
+    assert "0.5 mg in a day" in rule_text(BOOK.rules["dose.digoxin.216m"])
     assert all(each.place if each.source else source_of(each) == "no source" for each in RULES)
 
 

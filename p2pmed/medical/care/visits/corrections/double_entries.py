@@ -178,13 +178,15 @@ def _compared(node: VisitsContext, kept: _Saving, copy: _Saving) -> Doubled | No
 def doubled_rows(node: VisitsContext, opened: OpenedChart, since_day: int) -> Iterator[Row]:
     """One patient's questions for *Today*, which name no restricted medicine."""
     for each in doubled_in(node, opened):
-        names = [_words(opened, *pair) for pair in each.medicines]
+        names = [_pair_text(opened, *pair) for pair in each.medicines]
         names += [say("Consultation fee")] if each.visits else []
         if (day := day_of(each.day) or 0) >= since_day:
             yield Row(on=DayList.TWICE, record=each.record, day=day, text=join_parts("; ", names))
 
 
-def _words(opened: OpenedChart, kept: Sequence[SourceRecord], copy: Sequence[SourceRecord]) -> str:
+def _pair_text(
+    opened: OpenedChart, kept: Sequence[SourceRecord], copy: Sequence[SourceRecord]
+) -> str:
     if not opened.unrestricted.issuperset(record for record, _ in (*kept, *copy)):
         return say("Medicine")
     first, second = order_in(kept[0][1]), order_in(copy[0][1])

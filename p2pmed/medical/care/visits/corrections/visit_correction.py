@@ -58,7 +58,7 @@ from p2pmed.medical.catalogue.rows import SUBSTANCE
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.codes import codes_in
-from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty, worded
+from p2pmed.medical.fhir.display.parts import json_objects, member_text, text_or_empty
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.chart import SourceRecord, names_illness, origins_of
 from p2pmed.medical.patient.chart.allergies import tested_in
@@ -623,7 +623,7 @@ class VisitCorrection:
             was, now = order_in(members), ordered.order
             is_same = (was.name, was.order.directions()) == (ordered.text, now.directions())
             if is_same and now.amount <= (was.quantity or 0):
-                notes = (worded(each, "text") for each in json_objects(members.get("note")))
+                notes = (member_text(each, "text") for each in json_objects(members.get("note")))
                 lots = tuple(self._first_lots(members, now.amount))
                 return replace(ordered, given_with=next(notes, ""), given_lots=lots)
         return ordered

@@ -19,7 +19,7 @@ from p2pmed.medical.care.visits.orders.course_doses import courses_of, dose_coun
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.medicines import HANDED_OUT
-from p2pmed.medical.supply.medicines.stored_medication import is_worded, order_in
+from p2pmed.medical.supply.medicines.stored_medication import is_free_text, order_in
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
     """Yield the days on which a course of this facility may have a dose due."""
     if record.type != HANDED_OUT or not (record.ours or record.taken_over):
         return
-    if not is_worded(members := parse_json(record.raw, "record")):
+    if not is_free_text(members := parse_json(record.raw, "record")):
         return
     order = order_in(members).order
     first = day_of(max(occurred_day(members), order.start))

@@ -23,7 +23,7 @@ from p2pmed.medical.catalogue.medicines import ProductCode
 from p2pmed.medical.fhir.common_elements import own_codes, status_of, time_of
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record import flag_words
+from p2pmed.medical.fhir.display.record import flag_texts
 from p2pmed.medical.fhir.display.record_status import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.stored_summary import death_of
@@ -250,14 +250,14 @@ def _at(value: Any) -> int:
         return 0
 
 
-def _words(concepts: Any) -> str:
+def _text_of(concepts: Any) -> str:
     return ", ".join(filter(None, map(concept_text, json_objects(concepts))))
 
 
 def _reasons(members: Members) -> dict[str, Any]:
     """Why somebody comes, and whether others may see it."""
     concepts = json_objects(members.get("reasonCode"))
-    text = _words(concepts)
+    text = _text_of(concepts)
     codes = [code for each in concepts for code in codes_in(each)]
     private = any(code.startswith(usual_clinic_values().private) for code in codes) or is_private(
         text
@@ -369,7 +369,7 @@ def _flag(members: Members) -> Read:
         level = next(own_codes(members), "first")
         reported = {"at": _at(_inner(members, "period", "start")), "code": level}
         visit = text_or_empty(_inner(members, "encounter", "reference")).rpartition("/")[2]
-        yield FactKind.DANGER, reported | {"text": flag_words(members), "visit": visit}
+        yield FactKind.DANGER, reported | {"text": flag_texts(members), "visit": visit}
 
 
 def _task(members: Members) -> Read:

@@ -35,7 +35,7 @@ from p2pmed.medical.catalogue import result_in, typed_diagnosis
 from p2pmed.medical.fhir.common_elements import own_codes, time_of
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record import flag_words
+from p2pmed.medical.fhir.display.record import flag_texts
 from p2pmed.medical.fhir.display.record_status import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.patient.chart import Pregnancy, SourceRecord
@@ -140,8 +140,8 @@ def _period(flag: Members, name: str) -> str:
     return "".join(text_or_empty(each.get(name)) for each in json_objects([flag.get("period")]))
 
 
-def _words(flags: Iterable[SourceRecord]) -> list[str]:
-    return [*dict.fromkeys(chain(*(terms_of(flag_words(each), "danger") for _, each in flags)))]
+def _flag_texts(flags: Iterable[SourceRecord]) -> list[str]:
+    return [*dict.fromkeys(chain(*(terms_of(flag_texts(each), "danger") for _, each in flags)))]
 
 
 def _level(flags: Iterable[SourceRecord]) -> Level | None:
@@ -149,8 +149,8 @@ def _level(flags: Iterable[SourceRecord]) -> Level | None:
     return next((each for each in (Level.FIRST, Level.NEXT) if each in codes), None)
 
 
-def _is_measured(words: str) -> bool:
-    return words == THIN or bool(first_term(words, "measured"))
+def _is_measured(text: str) -> bool:
+    return text == THIN or bool(first_term(text, "measured"))
 
 
 def _meaning(danger: Danger) -> tuple[Level | None, set[str]]:
@@ -163,7 +163,7 @@ def _together(dangers: Sequence[Danger]) -> Danger:
 
 
 def _stored(flags: Sequence[SourceRecord]) -> Danger:
-    return Danger(level=_level(flags), words=(*_words(flags),))
+    return Danger(level=_level(flags), words=(*_flag_texts(flags),))
 
 
 def _levels(dangers: Iterable[Danger]) -> dict[str, Level | None]:
@@ -174,7 +174,7 @@ def _staying(
     flags: Sequence[SourceRecord], holding: Mapping[str, Level | None], ended: Container[str]
 ) -> Iterator[Danger]:
     """A flag may name readings of another time, and some that are closed to this reader."""
-    for words in _words(flags):
+    for words in _flag_texts(flags):
         if _is_measured(words) and words not in ended:
             yield Danger(level=holding.get(words) or _level(flags), words=(words,))
 
@@ -231,7 +231,9 @@ class _DayOfAlarms:
         ended = _levels(was.values()).keys() - holding.keys()
         for each in occasions:
             flags = self._flags.get(each, [])
-            if _meaning(was[each]) == _meaning(found[each]) and ended.isdisjoint(_words(flags)):
+            if _meaning(was[each]) == _meaning(found[each]) and ended.isdisjoint(
+                _flag_texts(flags)
+            ):
                 continue
             danger = _together([found[each], *_staying(flags, holding, ended)])
             if (flags or may_raise) and _meaning(danger) != _meaning(_stored(flags)):
@@ -267,7 +269,7 @@ class _DayOfAlarms:
     def _seen(self, occasion: Occasion, explained: Collection[str]) -> tuple[str, ...]:
         """The signs that stand in an occasion's flags, and in no other entry."""
         reasons = {CHEST_PAIN} & {*self._reasons(occasion[1])}
-        named = _words(self._flags.get(occasion, ()))
+        named = _flag_texts(self._flags.get(occasion, ()))
         return tuple(e for e in named if not (e in explained or e in reasons or _is_measured(e)))
 
     def _judge(
@@ -300,13 +302,13 @@ class _DayOfAlarms:
 
 
 def _are_answered(flags: Sequence[SourceRecord]) -> bool:
-    return bool(flags) and all(first_term(flag_words(each), "done") for _, each in flags)
+    return bool(flags) and all(first_term(flag_texts(each), "done") for _, each in flags)
 
 
 def _flag(about: fhir.VisitSubject, danger: Danger, answered: Members | None) -> bytes:
     if answered is None:
         return fhir.danger_flag(about, danger)
-    at, done = _period(answered, "end"), first_term(flag_words(answered), "done")
+    at, done = _period(answered, "end"), first_term(flag_texts(answered), "done")
     return fhir.danger_flag(replace(about, at=at), danger, ended=str(done), start=about.at)
 
 

@@ -27,7 +27,7 @@ from p2pmed.medical.care.visits.usual_values import Level
 from p2pmed.medical.catalogue import LabResult, result_of
 from p2pmed.medical.catalogue.proposals import proposed_test
 from p2pmed.medical.fhir.common_elements import own_codes
-from p2pmed.medical.fhir.display.record import flag_words
+from p2pmed.medical.fhir.display.record import flag_texts
 from p2pmed.medical.patient.chart import FactState, Pregnancy, could_bear
 from p2pmed.medical.patient.chart.service import OpenedChart
 from p2pmed.medical.record.access.record_batch import RecordBatch
@@ -128,7 +128,7 @@ async def measured_at_door(
     own = [each for _, each in opened.records if event_in(each) == now.about.visit]
     # Ended flags too: what was answered is not raised again.
     flags = (e for e in own if e.get("resourceType") == "Flag" and Level.FIRST in own_codes(e))
-    flagged = ", ".join(map(flag_words, flags))
+    flagged = ", ".join(map(flag_texts, flags))
     found = chain(*map(fhir.readings_of, own))
     return [e for e in found if e.name in names and f"{e.label} {e.text}" not in flagged]
 

@@ -17,8 +17,8 @@ def with_totals_in_units(desk: Desk, row_of: RowOf, typed: Typed) -> Typed:
     totals = [*typed.get("quantity", ())]
     for at, row in enumerate(rows_in(typed)):
         # Another pharmacy has its own boxes.
-        is_worded = row["quantity"][-1:].isalpha() and not row["elsewhere"]
-        listed = row_of(row["medicine"], None) if is_worded else None
+        is_free_text = row["quantity"][-1:].isalpha() and not row["elsewhere"]
+        listed = row_of(row["medicine"], None) if is_free_text else None
         item = item_at(desk, listed.code) if listed else None
         if listed and item and is_counted_in(item, listed.unit):
             lots = lots_to_give(desk, item.item, row["lot"])

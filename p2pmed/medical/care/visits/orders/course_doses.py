@@ -37,8 +37,8 @@ from p2pmed.medical.supply.medicines.parts import additive_of
 from p2pmed.medical.supply.medicines.repeats import marks_in, marks_of
 from p2pmed.medical.supply.medicines.stored_medication import (
     as_entered,
+    is_free_text,
     is_repeatable,
-    is_worded,
     order_in,
 )
 from p2pmed.medical.supply.medicines.tables import FindingLevel
@@ -125,7 +125,7 @@ def dose_count(order: MedicineOrder) -> int:
 
 def first_dose(item: ChartItem) -> GivenDose | None:
     """The dose that staff gave with an order; ``None`` if it was only handed out or prescribed."""
-    if not is_handed_out(item.resource) or not is_worded(item.resource):
+    if not is_handed_out(item.resource) or not is_free_text(item.resource):
         return None
     order = _order(item)
     if not (order.frequency and is_given_by_staff(order) and _began_at_once(item)):
@@ -227,7 +227,7 @@ def _runs(item: ChartItem, day: date) -> bool:
     is_timed = stored.order.frequency is not None
     if not (is_timed and all(each.doses for each in stored.order.phases)) or day < _first(item):
         return False
-    is_ours = is_unedited(members, stored.order) if stored.is_coded else is_worded(members)
+    is_ours = is_unedited(members, stored.order) if stored.is_coded else is_free_text(members)
     return is_ours or is_repeatable(members, stored)
 
 
@@ -259,7 +259,7 @@ def _began_at_once(item: ChartItem) -> bool:
     members = item.resource
     if _order(item).frequency is Frequency.AS_NEEDED:
         return False
-    return is_worded(members) and not fills_order(members) and str(_begins(item)) == item.day
+    return is_free_text(members) and not fills_order(members) and str(_begins(item)) == item.day
 
 
 def _begins(item: ChartItem) -> date:

@@ -31,8 +31,8 @@ from p2pmed.medical.supply.medicines.repeats import marks_of
 from p2pmed.medical.supply.medicines.stored_medication import (
     StoredMedicine,
     entered_in,
+    is_free_text,
     is_repeatable,
-    is_worded,
     order_in,
     with_days,
 )
@@ -167,7 +167,7 @@ def _is_same_product(given: MedicineOrder, now: ProductOrder) -> bool:
 
 def _is_ours(members: Members) -> bool:
     """Whether p2pmed wrote it: as a prescription, out of the stock, or in its own sentences."""
-    return is_worded(members) or is_own_request(members) or is_deducted(members)
+    return is_free_text(members) or is_own_request(members) or is_deducted(members)
 
 
 def repeated(chart: Chart, name: str, row_of: RowOf = _unlisted) -> MedicationOrder:

@@ -38,7 +38,7 @@ from p2pmed.medical.supply.medicines.checks.findings import (
     gap,
     gravest_first,
     is_local,
-    medicine_word,
+    medicine_label,
     rows_in,
     unread,
     without_rules,
@@ -106,7 +106,7 @@ def check(order: CheckedOrder, known: PatientFacts, book: RuleBook) -> Checked:
         if not starter.antigens().isdisjoint(each.code for each in own):
             found.append(SafetyFinding(level=FindingLevel.NOTE, text=ON_THE_CARD))
         if not own:
-            why = say("{0}: it is in no table here", medicine_word(order.medicine))
+            why = say("{0}: it is in no table here", medicine_label(order.medicine))
             unsure = [say("{0}. {1}", why, say(ALLERGY_QUESTION))]
         elif not codes.is_in_tables(product):
             unsure = [

@@ -16,7 +16,7 @@ from p2pmed.medical.supply.medicines.checks.findings import (
     codes_text,
     further_names,
     gap,
-    medicine_word,
+    medicine_label,
     names_text,
     rows_in,
     unread,
@@ -50,7 +50,7 @@ def check_never(
     for taken in (each for each in known.taken if each.never):
         barred = codes.product(taken.words[0], taken.substances, further_names(taken))
         if barred.bars(product) or stands_in(product.name, barred.name):
-            text = say("The record says of {0}: not to be given.", medicine_word(taken.words[0]))
+            text = say("The record says of {0}: not to be given.", medicine_label(taken.words[0]))
             yield SafetyFinding(level=FindingLevel.STOP, text=text)
 
 
@@ -218,7 +218,7 @@ def _with_groups(substances: Sequence[Substance]) -> set[str]:
 def _had(allergy: Allergy) -> str:
     if not allergy.reaction:
         return _allergic(allergy)
-    reaction, cause = allergy.reaction, medicine_word(allergy.words[0])
+    reaction, cause = allergy.reaction, medicine_label(allergy.words[0])
     if allergy.year:
         return say("The patient had {0} in {1} from {2}", reaction, allergy.year, cause)
     return say("The patient had {0} from {1}", reaction, cause)
@@ -231,7 +231,7 @@ def _allergic(allergy: Allergy) -> str:
         return what
     if allergy.told:
         return say("Allergy found ({0})", what)
-    return say("Allergic to {0}", medicine_word(what))
+    return say("Allergic to {0}", medicine_label(what))
 
 
 def _atc_groups(substances: Iterable[Substance], book: RuleBook, length: int) -> set[str]:

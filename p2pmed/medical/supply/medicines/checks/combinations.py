@@ -18,7 +18,7 @@ from p2pmed.medical.supply.medicines.checks.findings import (
     further_names,
     gap,
     is_local,
-    medicine_word,
+    medicine_label,
     names_text,
     question,
     rows_in,
@@ -188,7 +188,7 @@ def _may_be_running(one: Taken) -> bool:
 
 
 def _ask_if_running(one: Taken) -> str:
-    return say("Ask whether {0} is still taken.", medicine_word(one.words[0]))
+    return say("Ask whether {0} is still taken.", medicine_label(one.words[0]))
 
 
 def ask_if_over(over: Iterable[Taken]) -> str:
@@ -249,7 +249,7 @@ def _together(
 def _interaction(
     rule: SafetyRule, level: FindingLevel, pair: Sequence[Substance], more: str = ""
 ) -> SafetyFinding:
-    both = [medicine_word(one.code) for one in pair]
+    both = [medicine_label(one.code) for one in pair]
     text = say("{0} with {1} can cause {2}.", *both, say_as("name", rule.effect))
     if not rule.effect:
         text = say("{0} does not go with {1}.", *both)
@@ -320,7 +320,8 @@ def doubled(
             yield _as_question(twice, its, [each for each in own if each in same], instead=True)
         elif classes:
             text = say(
-                "{0} is of the same class ({1}).", *map(medicine_word, (taken.words[0], classes[0]))
+                "{0} is of the same class ({1}).",
+                *map(medicine_label, (taken.words[0], classes[0])),
             )
             found = SafetyFinding(
                 level=FindingLevel.ASK, text=then(text, say("Instead of it, or on top?")), pair=pair
@@ -359,7 +360,7 @@ def _is_same_herb(one: ProductCode, other: ProductCode) -> bool:
 def _twice(
     taken: Taken, pair: tuple[str, ...], *, asks: bool, is_repeat: bool = False
 ) -> SafetyFinding:
-    name = medicine_word(taken.words[0])
+    name = medicine_label(taken.words[0])
     days = None if taken.is_later else taken.days  # they would include those before its order
     text = say("{0} is there already for {1} days.", name, days) if days else ""
     text = text or say("{0} is there already.", name)

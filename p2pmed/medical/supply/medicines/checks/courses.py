@@ -11,7 +11,7 @@ from p2pmed.medical.supply.medicines.checks.conditions import fits_illnesses, is
 from p2pmed.medical.supply.medicines.checks.findings import (
     CheckedOrder,
     for_route,
-    medicine_word,
+    medicine_label,
     route_of,
     then,
 )
@@ -37,7 +37,7 @@ def course_faults(
     """Yield each violation of a medicine's duration or frequency limits, and whether it is sure."""
     if (regimen := order.regimen) is None:
         return
-    rules, name = _rules_for(order, own, known, book), medicine_word(order.medicine)
+    rules, name = _rules_for(order, own, known, book), medicine_label(order.medicine)
     limits = (each for each in rules if each.most_days and fits_illnesses(each, known))
     for rule in sorted(limits, key=lambda each: (not _is_binding(each), each.most_days)):
         phases = [e for e in regimen.phases if _covers_dose(rule, _during(e, order), own, known)]
@@ -47,7 +47,7 @@ def course_faults(
             yield _too_long(rule, name), _is_binding(rule)
             break
         if 0 < (days := known.days_since.get(rule.of, 0)) < rule.days_between:
-            reported = medicine_word(rule.of), days, rule.days_between
+            reported = medicine_label(rule.of), days, rule.days_between
             text = say("Days since {0} was last given: {1}. Usually it is at least {2}.", *reported)
             yield text, False
             break

@@ -29,7 +29,7 @@ from p2pmed.medical.supply.medicines.checks.findings import (
     codes_text,
     for_route,
     gap,
-    medicine_word,
+    medicine_label,
     question,
     rounded,
     route_of,
@@ -117,7 +117,7 @@ def check_dose(
     elif in_own_unit and order.entered and not (look.rule or look.questions):
         words, unit = order.entered[0].words, in_own_unit[0].counted_in
         text = say(
-            "“{0}” was not compared with the limits of {1}.", words, medicine_word(order.medicine)
+            "“{0}” was not compared with the limits of {1}.", words, medicine_label(order.medicine)
         )
         why = then(text, say("It cannot be converted to {0}.", unit))
         look = replace(look, questions=[question(why)])
@@ -237,13 +237,13 @@ def _beyond_guessed_limits(
         limits = _limits(rules, order, known, HEAVY_GRAMS)
         return _unless_mild(order, own, known, limits, counts_of(order, rules[0]))
     if has_weak_kidneys(known, book) and not any(each.egfr_under for each in fitting):
-        text = say("{0}: {1}", medicine_word(order.medicine), WEAK)
+        text = say("{0}: {1}", medicine_label(order.medicine), WEAK)
         return [question(say("{0}. {1}", text, say("Look it up first.")))]
     return []
 
 
 def _no_rule_for_child(order: CheckedOrder) -> SafetyFinding:
-    text = say("No rule gives the dose of {0} for this child.", medicine_word(order.medicine))
+    text = say("No rule gives the dose of {0} for this child.", medicine_label(order.medicine))
     return question(then(text, say("Look it up first.")))
 
 
@@ -282,7 +282,7 @@ def _joined(looks: Sequence[tuple[Substance, Look]]) -> Look:
     """Each finding and amount with the name of its substance."""
 
     def named(one: Substance, text: str) -> str:
-        return say("{0}: {1}", medicine_word(one.code), text)
+        return say("{0}: {1}", medicine_label(one.code), text)
 
     shared = {WEIGH_FIRST, HOW_OLD}
     return Look(

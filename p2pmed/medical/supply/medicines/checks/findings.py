@@ -161,13 +161,13 @@ def gap(check: str, why: str) -> str:
     return say("{0}: {1}", say(check), say_as("gap", say(why)))
 
 
-def medicine_word(name: str) -> str:
+def medicine_label(name: str) -> str:
     return say_as("medicine", name)
 
 
 def without_rules(name: str) -> str:
     """A page's line for a medicine of which the tables know no substance."""
-    return say("there are no rules here for {0}: look up its dose and risks", medicine_word(name))
+    return say("there are no rules here for {0}: look up its dose and risks", medicine_label(name))
 
 
 def caveat(substances: str) -> str:
@@ -195,7 +195,7 @@ def codes_text(substances: Iterable[Substance]) -> str:
 
 
 def names_text(names: Iterable[str]) -> str:
-    return join_parts(", ", map(medicine_word, names))
+    return join_parts(", ", map(medicine_label, names))
 
 
 def gravest_first(found: Iterable[SafetyFinding]) -> tuple[SafetyFinding, ...]:

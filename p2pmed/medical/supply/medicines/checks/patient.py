@@ -21,7 +21,7 @@ from p2pmed.medical.supply.medicines.checks.findings import (
     for_route,
     gap,
     is_local,
-    medicine_word,
+    medicine_label,
     not_coded,
     not_compared,
     rounded,
@@ -32,7 +32,7 @@ from p2pmed.medical.supply.medicines.checks.findings import (
 from p2pmed.medical.supply.medicines.patient_facts import UNNAMED, PatientFacts
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.rule import RuleKind, SafetyRule
-from p2pmed.medical.supply.medicines.rulebook.rule_sentences import age_words
+from p2pmed.medical.supply.medicines.rulebook.rule_sentences import age_text
 from p2pmed.medical.supply.medicines.rulebook.sheet import decimal_of, unit_of_doses
 from p2pmed.medical.supply.medicines.tables import FindingLevel
 from p2pmed.sentences import join_sentences, say, say_as
@@ -68,7 +68,7 @@ class Rules(Value):
     def subject(self, rule: SafetyRule) -> str:
         """The name of the substance for which a rule holds."""
         own = (code for code in self.codes if rule.of in (code, *self.book.classes_of(code)))
-        return medicine_word(
+        return medicine_label(
             next(own, self.order.medicine if rule.of == self.order.product else rule.of)
         )
 
@@ -99,15 +99,15 @@ def check_age(rules: Rules, known: PatientFacts) -> Look:
         if known.age.may_be(rule.months_from, rule.months_to or None)
     ]
     rule = join_sentences(" ", texts) if rows else rules.none("age")
-    fact = age_words(months if months < 24 else months // 12 * 12) if rule else ""
+    fact = age_text(months if months < 24 else months // 12 * 12) if rule else ""
     return Look(found[:1], (), fact, rule, rules.uncovered("age", RuleKind.AGE))
 
 
 def _not_at_this_age(name: str, rule: SafetyRule) -> str:
     if rule.months_to:
-        text = say("{0} is not usually given under {1} of age.", name, age_words(rule.months_to))
+        text = say("{0} is not usually given under {1} of age.", name, age_text(rule.months_to))
     else:
-        text = say("{0} is not usually given from {1} of age.", name, age_words(rule.months_from))
+        text = say("{0} is not usually given from {1} of age.", name, age_text(rule.months_from))
     return then(text, rule.advice) if rule.advice else text
 
 

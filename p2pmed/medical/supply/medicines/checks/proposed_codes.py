@@ -65,23 +65,23 @@ def words_to_read(
     return [*lines, to_compare(unread)] if unread or not known.waiting else lines
 
 
-def _may_meet_rule(words: str, rules: Rules, known: PatientFacts) -> bool:
+def _may_meet_rule(text: str, rules: Rules, known: PatientFacts) -> bool:
     codes = [code for rule in rules.of(RuleKind.ILLNESS) for code in rule.others]
-    if words == AN_ENTRY or (UNNAMED, words) in known.uncoded:
-        return may_be_any_test(known.catalogue, words, codes)
-    return bool(codes) and words not in known.explained and may_mean(known.catalogue, words, codes)
+    if text == AN_ENTRY or (UNNAMED, text) in known.uncoded:
+        return may_be_any_test(known.catalogue, text, codes)
+    return bool(codes) and text not in known.explained and may_mean(known.catalogue, text, codes)
 
 
 def _may_be_reaction(
-    words: str, rules: Rules, product: ProductCode, known: PatientFacts, codes: MedicineResolver
+    text: str, rules: Rules, product: ProductCode, known: PatientFacts, codes: MedicineResolver
 ) -> bool:
     """Whether words such as "rash after penicillin" say more than the allergies, and matter now."""
-    named = codes.mentioned([words])
+    named = codes.mentioned([text])
     if not (named and named - codes.mentioned([each.words[0] for each in known.allergies])):
         return False
-    if allergies_named(words) or not codes.is_in_tables(product):
+    if allergies_named(text) or not codes.is_in_tables(product):
         return True
-    return may_mention_allergy([words], product, codes, rules.book)
+    return may_mention_allergy([text], product, codes, rules.book)
 
 
 def _unconfirmed(text: str) -> str:

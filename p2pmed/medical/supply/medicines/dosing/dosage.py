@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects, text_or_empty
-from p2pmed.medical.fhir.display.parts import worded as words_of
+from p2pmed.medical.fhir.display.parts import member_text as words_of
 from p2pmed.medical.fhir.display.values import dosage_text, timing_text
 from p2pmed.medical.fhir.dose_timing import (
     RATE,
@@ -39,7 +39,7 @@ from p2pmed.values import replace
 
 ADDED_TO: Final = "urn:p2pmed:added-to"
 """The extension of a Dosage that names the infusion into which a medicine is mixed."""
-WORDS: Final = "urn:p2pmed:dose-in-words"
+TEXT_DOSE_URL: Final = "urn:p2pmed:dose-in-words"
 UNSURE: Final = "urn:p2pmed:unsure-dose"
 DOUBTED: Final = "urn:p2pmed:doubted-dose"
 UNREAD: Final = "urn:p2pmed:unread"
@@ -56,7 +56,7 @@ STEPS_MAX: Final = 20
 _SLOTS: Final = ("MORN", "NOON", "EVE", "NIGHT")
 _BOUNDS: Final = ("boundsDuration", "boundsPeriod")
 _LENGTH: Final = ("duration", "durationUnit")
-_WORDS: Final = ("id", "sequence", "text", "_text", "patientInstruction")
+_TEXT_MEMBERS: Final = ("id", "sequence", "text", "_text", "patientInstruction")
 """The elements of a Dosage that code nothing."""
 
 
@@ -145,7 +145,10 @@ def _rate(order: MedicineOrder, dose: Dose) -> dict[str, Any]:
 
 def _extensions(order: MedicineOrder, phase: MedicineOrder) -> Iterator[dict[str, Any]]:
     """What FHIR has no element for: the infusion, a skin test, and unread words."""
-    texts = [(ADDED_TO, order.added_to), (UNSURE if phase.is_unsure else WORDS, phase.unread_dose)]
+    texts = [
+        (ADDED_TO, order.added_to),
+        (UNSURE if phase.is_unsure else TEXT_DOSE_URL, phase.unread_dose),
+    ]
     texts += [(SKIN_TEST, phase.skin_test or "")]
     texts += ((UNREAD, each) for each in phase.unread)
     yield from ({"url": url, "valueString": str(text)} for url, text in texts if text)
@@ -245,8 +248,8 @@ def are_numbered(dosages: Sequence[Mapping[str, Any]]) -> bool:
 
 
 def _in_words(order: MedicineOrder, dosages: Sequence[Mapping[str, Any]]) -> MedicineOrder:
-    words = dosage_text([*dosages])
-    return replace(order, dose=None, frequency=None, times=0, every=1, unread=(words,))
+    text = dosage_text([*dosages])
+    return replace(order, dose=None, frequency=None, times=0, every=1, unread=(text,))
 
 
 def with_times_of_day(
@@ -313,7 +316,7 @@ def _phase(dosage: Mapping[str, Any], product: MedicineProduct) -> MedicineOrder
         every=every if times else int(figure(counts.get(EVERY))) or 1,
         days=1 if frequency is Frequency.ONCE else _days_in(repeat),
         added_to=texts.get(ADDED_TO, ""),
-        unread_dose=texts.get(UNSURE, texts.get(WORDS, "")),
+        unread_dose=texts.get(UNSURE, texts.get(TEXT_DOSE_URL, "")),
         skin_test=_RESULTS.get(texts.get(SKIN_TEST, "")),
         minutes=_minutes_in(repeat),
         is_unsure=UNSURE in texts,
@@ -397,7 +400,7 @@ def _coded(dosage: Mapping[str, Any], phase: MedicineOrder) -> dict[str, Any]:
     """A Dosage without its words, and with one spelling for all that mean the same."""
     timing, rates = inner(dosage, "timing"), json_objects(dosage.get("doseAndRate"))
     needed = dosage.get("asNeededBoolean") is True
-    found = _but(dosage, *_WORDS) | {
+    found = _but(dosage, *_TEXT_MEMBERS) | {
         "extension": [e for e in json_objects(dosage.get("extension")) if e.get("url") == ADDED_TO],
         "asNeededBoolean": needed,
         "additionalInstruction": dosage.get("additionalInstruction", _on_one_day(phase)),

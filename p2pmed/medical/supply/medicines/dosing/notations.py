@@ -138,11 +138,11 @@ def route_in(text: str) -> Route | None:
 
 def frequency_in(text: str) -> tuple[Frequency | None, int]:
     """What a word for a frequency means, and the doses a day that the word itself says."""
-    words = " ".join(text.casefold().replace("_", " ").split())
-    named = _FREQUENCIES.get(words) or _FREQUENCIES.get(words.replace(" ", "-"))
-    if named or not words:
+    phrase = " ".join(text.casefold().replace("_", " ").split())
+    named = _FREQUENCIES.get(phrase) or _FREQUENCIES.get(phrase.replace(" ", "-"))
+    if named or not phrase:
         return named, 0
-    return (Frequency.DAILY, times) if (times := times_in(words)) else (None, 0)
+    return (Frequency.DAILY, times) if (times := times_in(phrase)) else (None, 0)
 
 
 def in_fields(said: MedicationOrder) -> MedicationOrder:
@@ -179,10 +179,10 @@ def slots_in_words(line: str) -> tuple[str, str]:
     days = f" for {found[2]} days" if found[2] else ""
     if not doses or _may_be_steps(_slots(found[1])):
         return line, ""
-    words = f"{line[: found.start()]}{doses[0]} {len(doses)} times a day{days}{line[found.end() :]}"
-    if unread_of(words):
+    text = f"{line[: found.start()]}{doses[0]} {len(doses)} times a day{days}{line[found.end() :]}"
+    if unread_of(text):
         return line, ""
-    return words, found[1] if len({*doses}) > 1 or _says_more([("slots", found[1])]) else ""
+    return text, found[1] if len({*doses}) > 1 or _says_more([("slots", found[1])]) else ""
 
 
 def _with_slots_as_dose(said: MedicationOrder) -> MedicationOrder:
@@ -206,9 +206,9 @@ def _plain(text: str) -> str:
     return "-".join(named.groups("0")) if (named := _NAMED_SLOTS.fullmatch(text)) else text
 
 
-def _phrases_in(words: str) -> _Phrases:
+def _phrases_in(phrase: str) -> _Phrases:
     """The kind and the text of each phrase; none if anything is left over."""
-    text = _plain(words)
+    text = _plain(phrase)
     found = [(each.lastgroup or "", each[0]) for each in _PHRASE.finditer(text, 0, CHARS_MAX)]
     return found if "".join(each for _, each in found) == text else ()
 

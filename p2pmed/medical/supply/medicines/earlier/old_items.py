@@ -43,10 +43,10 @@ _CONTAINERS: Final = (DoseUnit.SACHET, DoseUnit.AMPOULE, DoseUnit.PIECE)
 def code_for(name: str) -> str:
     """The code of an item that a list only names: its words, and a hash where they lose some."""
     plain = name.casefold()
-    words = "-".join(re.findall("[a-z0-9]+", plain))
-    if words == plain.replace(" ", "-") and len(words) <= CODE_CHARS_MAX:
-        return words
-    return f"{words[:40]}-{digest('stock', plain.encode()).hex()[:6]}".lstrip("-")
+    text = "-".join(re.findall("[a-z0-9]+", plain))
+    if text == plain.replace(" ", "-") and len(text) <= CODE_CHARS_MAX:
+        return text
+    return f"{text[:40]}-{digest('stock', plain.encode()).hex()[:6]}".lstrip("-")
 
 
 def is_medicine(name: str, unit: str, tables: Mapping[str, Substance]) -> bool:

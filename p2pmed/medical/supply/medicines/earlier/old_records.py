@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import Any, Final
 
 from p2pmed.errors import INPUT_ERRORS
-from p2pmed.medical.fhir.display.parts import json_objects, one_line, text_or_empty, worded
+from p2pmed.medical.fhir.display.parts import json_objects, member_text, one_line, text_or_empty
 from p2pmed.medical.fhir.dose_timing import rate_of
 from p2pmed.medical.patient.chart.medicines import ORDERED, dosages_of
 from p2pmed.medical.supply.medicines.dosing.coded_doses import without_doses
@@ -69,19 +69,19 @@ def days_in(name: str, row_of: RowOf) -> int:
 
 def as_written(members: Mapping[str, Any], order: MedicineOrder) -> MedicineOrder:
     """A record's order with all that only its text says: the writer's own words, and a start."""
-    if order.dose and members.get("resourceType") != ORDERED and is_worded(members):
+    if order.dose and members.get("resourceType") != ORDERED and is_free_text(members):
         return order
     own = {*order.schedule(), *order.remarks()} - {order.instruction}
     said = (*further_directions(members).split(", "), *order.instruction.split(", "))
-    words = ", ".join(each for each in dict.fromkeys(said) if each and each not in own)
+    text = ", ".join(each for each in dict.fromkeys(said) if each and each not in own)
     texts = (text_or_empty(each.get("text")) for each in dosages_of(members))
-    return replace(order, instruction=words, start=order.start or _start_in(", ".join(texts)))
+    return replace(order, instruction=text, start=order.start or _start_in(", ".join(texts)))
 
 
-def is_worded(members: Mapping[str, Any]) -> bool:
+def is_free_text(members: Mapping[str, Any]) -> bool:
     """Whether a record's dosage is in p2pmed's own sentences."""
     dosages = json_objects(members.get("dosageInstruction"))
-    return any(isinstance(worded(each, "text"), Sentence) for each in dosages)
+    return any(isinstance(member_text(each, "text"), Sentence) for each in dosages)
 
 
 def says_only(text: str, order: MedicineOrder) -> bool:
@@ -188,7 +188,7 @@ def wish_in(members: Mapping[str, Any], name: str) -> Wish:
 
 def _in_words(wish: Wish, dosage: Mapping[str, Any]) -> Wish:
     """An order whose dose is no number. Only our own sentence shows which words are the dose."""
-    text = worded(dosage, "text")
+    text = member_text(dosage, "text")
     if not isinstance(text, Sentence) or DIRECTIONS.match(text):
         return with_directions(wish, text)
     wish = with_directions(wish, text, ANY_DOSE)
@@ -208,7 +208,7 @@ def with_directions(wish: Wish, text: str, form: re.Pattern[str] = DIRECTIONS) -
 
 def further_directions(members: Mapping[str, Any]) -> str:
     """Extract a dosage's free-text directions other than dose, schedule, route and start date."""
-    texts = [worded(each, "text") for each in dosages_of(members)]
+    texts = [member_text(each, "text") for each in dosages_of(members)]
     form = ANY_DOSE if [type(each) for each in texts] == [Sentence] else DIRECTIONS
     text = "; ".join(filter(None, texts)).replace("\u00a0", " ")
     schedule, known = form.match(text), {UNTIL_STOPPED, ONE_COURSE}

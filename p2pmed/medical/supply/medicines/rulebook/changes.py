@@ -8,7 +8,7 @@ from typing import Final, Literal
 from msgspec.structs import replace
 
 from p2pmed.medical.supply.medicines.rulebook.rule import LIMITS, RuleKind, SafetyRule
-from p2pmed.medical.supply.medicines.rulebook.rule_sentences import subject_of, wording_of
+from p2pmed.medical.supply.medicines.rulebook.rule_sentences import rule_text, subject_of
 from p2pmed.sentences import say, say_check
 from p2pmed.values import Value
 
@@ -53,8 +53,8 @@ def changes_between(
                 id=name,
                 change=_change(old, new),
                 about=subject_of(old or after[name]),
-                before=wording_of(old) if old else "",
-                after=wording_of(_in_order_of(old, new)) if new else "",
+                before=rule_text(old) if old else "",
+                after=rule_text(_in_order_of(old, new)) if new else "",
             )
         )
     return sorted(found, key=lambda each: (_ORDER.index(each.change), each.id))

@@ -43,7 +43,7 @@ def subject_of(rule: SafetyRule) -> str:
     return say_as("medicine", product.name if product else rule.of)
 
 
-def wording_of(rule: SafetyRule) -> str:
+def rule_text(rule: SafetyRule) -> str:
     """All that the checks take from a rule, with its numbers exact."""
     level = [_LEVELS[rule.level]] if "level" in CELLS[rule.kind][1] else []
     texts = (say_as("name", rule.effect) if rule.effect else "", rule.advice and say(rule.advice))
@@ -55,7 +55,7 @@ def source_of(rule: SafetyRule) -> str:
     return ": ".join(filter(None, (rule.source, rule.place))) if rule.source else NO_SOURCE
 
 
-def age_words(months: int) -> str:
+def age_text(months: int) -> str:
     """In years if they are whole, and at least two."""
     count, unit = (months, "month") if months < 24 or months % 12 else (months // 12, "year")
     return say_amount(count, unit + "s" * (count != 1), " ")
@@ -68,9 +68,9 @@ def _row_name(code: str) -> str:
 
 def _whom(rule: SafetyRule) -> Iterator[str]:
     if rule.months_from:
-        yield say("from the age of {0}", age_words(rule.months_from))
+        yield say("from the age of {0}", age_text(rule.months_from))
     if rule.months_to:
-        yield say("under the age of {0}", age_words(rule.months_to))
+        yield say("under the age of {0}", age_text(rule.months_to))
     if rule.grams_from:
         yield say("from a weight of {0} kg", decimal_of(rule.grams_from))
     if rule.grams_to:

@@ -44,9 +44,9 @@ from p2pmed.medical.supply.medicines.rulebook.rule import (
     SafetyRule,
 )
 from p2pmed.medical.supply.medicines.rulebook.rule_sentences import (
+    rule_text,
     source_of,
     subject_of,
-    wording_of,
 )
 from p2pmed.medical.supply.medicines.rulebook.shadowed_rules import stricter_than
 from p2pmed.medical.supply.medicines.rulebook.sheet import SHEET, in_order, table_of
@@ -213,7 +213,7 @@ def listed_rule(rule: SafetyRule, stricter: SafetyRule | None = None) -> ListedR
         id=rule.id,
         kind=rule.kind,
         about=subject_of(rule),
-        says=wording_of(rule),
+        says=rule_text(rule),
         source=source_of(rule),
         has_source=bool(rule.source),
         confirmed_by=rule.confirmed_by,

@@ -63,7 +63,7 @@ def read_rules(
             hint = say("it may have {0}", ", ".join(COLUMNS))
             raise Invalid.of("table", "nothing is called {0}", repr(name), hint=hint)
     words, absent = (
-        _Words(book, catalogue, (*medicines_by_code().values(), *products)),
+        _TermCoder(book, catalogue, (*medicines_by_code().values(), *products)),
         [e for e in COLUMNS if not table.has(e)],
     )
     for row in table.rows:
@@ -100,7 +100,7 @@ def _beside(new: SafetyRule, old: SafetyRule | None) -> SafetyRule:
     return replace(new, id=f"{new.id}.{new.seal}")
 
 
-def _rule(row: Cells, old: SafetyRule | None, words: _Words) -> SafetyRule:
+def _rule(row: Cells, old: SafetyRule | None, words: _TermCoder) -> SafetyRule:
     if old is not None:
         saved = dict(zip(COLUMNS, line_of(old), strict=True))
         if all(row[name] == saved[name] for name in COLUMNS):
@@ -136,7 +136,7 @@ _listed_name = lru_cache(maxsize=16_384)(plainly)
 """A table with a fault is read many times, each time against the same thousands of names."""
 
 
-class _Words:
+class _TermCoder:
     """Gives the words of a line their codes: a misspelt one would turn its rule off."""
 
     def __init__(self, book: RuleBook, catalogue: Catalogue, products: Iterable[Medicine]) -> None:

@@ -814,8 +814,8 @@ def _some_of(lines: Sequence[str]) -> str:
     return "; ".join(lines[:OPTIONS_MAX]) + (f" (+{more})" if more > 0 else "")
 
 
-def _label(words: str) -> str:
+def _label(text: str) -> str:
     """A choice's key is cut, so a long one ends in a mark of the rest."""
-    words = words.removesuffix(" · ")
-    is_long = len(words) > WORDS_CHARS_MAX
-    return f"{words[:WORDS_CHARS_MAX]}…{fingerprint(words)[:6]}" if is_long else words
+    text = text.removesuffix(" · ")
+    is_long = len(text) > WORDS_CHARS_MAX
+    return f"{text[:WORDS_CHARS_MAX]}…{fingerprint(text)[:6]}" if is_long else text
