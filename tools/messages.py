@@ -93,7 +93,7 @@ STANDINGS = (
     *(
         "requested",
         record_status.EARLIER,
-        record_status.NONE_HANDED_OUT,
+        record_status.NONE_DISPENSED,
         *record_status.INTENTS.values(),
     ),
 )

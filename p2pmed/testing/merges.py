@@ -183,7 +183,7 @@ class Merges:
         self.ledgers: list[bytes] = []
         self._closed: list[bytes] = []
         self._packs: dict[str, list[str]] = {}
-        self._handed: list[tuple[SimNode, Entry, str]] = []
+        self._dispensed: list[tuple[SimNode, Entry, str]] = []
         self._taken: list[tuple[SimNode, Entry, int]] = []
         self._said: dict[bytes, Verdict] = {}
         """By ticket: the verdict that its receipt has shown."""
@@ -343,7 +343,7 @@ class Merges:
         if self._packs[node.name] and self._dice.random() < 0.3:
             serial = self._packs[node.name].pop()
             body = HandOver(gtin=GTIN, serial=serial, told=READER_KEYS, note=None)
-            self._handed.append((node, self._write(node, body, node.entropy.token(16)), serial))
+            self._dispensed.append((node, self._write(node, body, node.entropy.token(16)), serial))
         elif node.replica.registry.find(TAKE.name, 1) is not None:
             number = self._dice.randrange(TICKETS + TICKETS // 4)
             self._taken.append((node, self._write(node, TakeTicket(number)), number))
@@ -525,7 +525,7 @@ class Merges:
             return False
         if not all(standing(state, node.key) for node in self.clinics):
             return False
-        written = [(n, e) for n, e, _ in (*self._taken, *self._handed) if n in self.clinics]
+        written = [(n, e) for n, e, _ in (*self._taken, *self._dispensed) if n in self.clinics]
         anchored = not self.counties or all(n.core.is_anchored(e) for n, e in written)
         return anchored and all(self._verdict(n, e) for n, e in written)
 
@@ -556,7 +556,7 @@ class Merges:
         self._read_receipts()
         self._check_validators()
         states = [n.mesh.chain.state for n in (self.villages[0][0], *self.counties)]
-        gone = {serial for node, entry, serial in self._handed}
+        gone = {serial for node, entry, serial in self._dispensed}
         takers = Counter(number for _, _, number in self._taken if number < TICKETS)
         for state in states:
             if any(len(times) > 1 for _, times in state.scan(_EXECUTED)):
@@ -612,7 +612,7 @@ class Merges:
 
     def report(self) -> SeedReport:
         """What happened so far."""
-        notes = {"tickets": len(self._taken), "packs handed out": len(self._handed)}
+        notes = {"tickets": len(self._taken), "packs handed out": len(self._dispensed)}
         return report_of(self.simulation, "merge", notes=notes)
 
 

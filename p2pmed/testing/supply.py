@@ -159,7 +159,7 @@ class Supply:
             simulation.crash(dark)
             for pack in dice.sample(range(SENT), GIVEN):
                 serial = f"{number}-{pack}"
-                self._given[serial] = node, self._hand(node, serial)
+                self._given[serial] = node, self._dispense(node, serial)
             self._copy(number)
             simulation.run_for(ALONE_MS)
             simulation.start(dark)
@@ -172,7 +172,7 @@ class Supply:
         seller, scanner = self._dice.choice(others), self._dice.choice(others)
         known = [serial for serial, (node, _) in self._given.items() if node is owner]
         serial = self._dice.choice(known)
-        entry = self._hand(seller, serial)
+        entry = self._dispense(seller, serial)
         self._sold.append(Copied(serial=serial, owner=owner, seller=seller, entry=entry))
         kept = next(
             serial for pack in range(SENT) if (serial := f"{number}-{pack}") not in self._given
@@ -180,7 +180,7 @@ class Supply:
         seen = self._write(scanner, SeenPack(gtin=GTIN, serial=kept))
         self._scanned.append(Copied(serial=kept, owner=owner, seller=scanner, entry=seen))
 
-    def _hand(self, node: SimNode, serial: str) -> bytes:
+    def _dispense(self, node: SimNode, serial: str) -> bytes:
         """As staff do who do not look at the screen."""
         body = HandOver(gtin=GTIN, serial=serial, told=READER_KEYS, note=None)
         return self._write(node, body, node.entropy.token(16))

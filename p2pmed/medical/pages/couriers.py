@@ -35,7 +35,7 @@ class _Pages:
         self._site, self._offers = site, site.shared(Offers)
         self._door = "", 0
         """The address at which a phone may hand in, and when it was first shown."""
-        self._handed: list[bytes] = []
+        self._uploaded: list[bytes] = []
 
     @property
     def _couriers(self) -> Couriers:
@@ -61,7 +61,7 @@ class _Pages:
             "places": sorted(places - {here, ""}),
             "roads": roads,
             "door": square_for(site, HAND_IN + door),
-            "handed": len(self._handed),
+            "handed": len(self._uploaded),
         }
         words |= more
         return site.show(request, "couriers.html", **words)
@@ -71,7 +71,7 @@ class _Pages:
             if "to" in form.texts:
                 return await self._packed(request, form.texts["to"])
             file = form.files.get("parcel")
-            taken = await (self._couriers.take(file) if file else self._take_handed())
+            taken = await (self._couriers.take(file) if file else self._take_uploaded())
         back = next((each.sender for each in taken.parcels), "")
         return await self.shown(request, taken=taken, to=back)
 
@@ -82,14 +82,14 @@ class _Pages:
         at = self._offers.offer(content, made.number + SUFFIX)
         return await self.shown(request, made=made, at=at, square=square_for(self._site, at))
 
-    async def _take_handed(self) -> TakenParcels:
-        handed, self._handed = self._handed, []
-        if not handed:
+    async def _take_uploaded(self) -> TakenParcels:
+        passed, self._uploaded = self._uploaded, []
+        if not passed:
             raise NotFound(
                 "no parcel file was received", hint="choose the parcel's file, or use the code"
             )
         with TemporaryDirectory(prefix="p2pmed-") as folder:
-            for number, content in enumerate(handed, 1):
+            for number, content in enumerate(passed, 1):
                 await in_thread(Path(folder, f"{number}{SUFFIX}").write_bytes, content)
             return await self._couriers.take(Path(folder))
 
@@ -98,14 +98,14 @@ class _Pages:
             raise ended()
         came = None
         if request.method == "POST" and request.content_type.startswith("multipart/"):
-            room = BYTES_MAX - sum(map(len, self._handed))
+            room = BYTES_MAX - sum(map(len, self._uploaded))
             try:
                 files = [raw async for _, _, raw in parts(request, room, claims=False)]
             except (*INPUT_ERRORS, ValueError):
                 files = []
             parcels = [raw for raw in files if raw.startswith(MAGIC)]
-            came = 0 < len(parcels) <= IN_A_FOLDER_MAX - len(self._handed)
-            self._handed += parcels if came else ()
+            came = 0 < len(parcels) <= IN_A_FOLDER_MAX - len(self._uploaded)
+            self._uploaded += parcels if came else ()
         return self._site.show(request, "hand-in.html", staff="", for_patients=False, came=came)
 
 

@@ -96,9 +96,9 @@ class Table:
         node.sessions._at_lock.append(self._cards.clear)
         node.erasure.at_erasure.append(self._drop_ended)
 
-    def put(self, browser: str, hand: UnlockedKeys) -> None:
+    def put(self, browser: str, unlocked_keys: UnlockedKeys) -> None:
         """A card is here."""
-        self._cards[browser] = hand, time.monotonic()
+        self._cards[browser] = unlocked_keys, time.monotonic()
 
     def take(self, browser: str) -> None:
         """It is gone, and so are its keys."""
@@ -114,9 +114,13 @@ class Table:
 
     def _drop_ended(self) -> None:
         now, state = time.monotonic(), self._node.state()
-        for one, (hand, touched) in list(self._cards.items()):
-            row = card_row(state, hand.card)
-            if now - touched > IDLE_S or is_erased(state, hand.patient) or (row and row.revoked):
+        for one, (unlocked_keys, touched) in list(self._cards.items()):
+            row = card_row(state, unlocked_keys.card)
+            if (
+                now - touched > IDLE_S
+                or is_erased(state, unlocked_keys.patient)
+                or (row and row.revoked)
+            ):
                 self.take(one)
 
 
@@ -141,14 +145,14 @@ def add_own(site: Site) -> None:
         browser = site.visitors.name(request)
         if "done" in request.query:
             table.take(browser)
-        hand = table.hand(browser)
-        if hand is None:
+        unlocked_keys = table.hand(browser)
+        if unlocked_keys is None:
             return site.show(request, "own-card.html", fault=None)
-        return await _record(site, request, hand)
+        return await _record(site, request, unlocked_keys)
 
     async def pressed(request: web.Request) -> web.StreamResponse:
         browser = site.visitors.name(request)
-        hand = table.hand(browser)
+        unlocked_keys = table.hand(browser)
         try:
             form = dict(await posted(request, "photographed"))
             action = form.get("act")
@@ -157,36 +161,38 @@ def add_own(site: Site) -> None:
                 table.take(browser)
             elif action == "open":
                 table.put(browser, await opened_card(site.node, scanned, form.get("pin", "")))
-            elif action == "pack" and hand is not None:
-                await site.node.drugs.ask_county(scanned, "", None, hand)
-                checked = site.node.drugs.verify(scanned, card=hand)
-                return await _record(site, request, hand, checked=checked, scanned=scanned)
-            elif "drop" in form and hand is not None:
-                await site.drafts.drop(site.handles.patient(form["drop"]), hand.patient + OWN)
-            elif hand is not None:
+            elif action == "pack" and unlocked_keys is not None:
+                await site.node.drugs.ask_county(scanned, "", None, unlocked_keys)
+                checked = site.node.drugs.verify(scanned, card=unlocked_keys)
+                return await _record(site, request, unlocked_keys, checked=checked, scanned=scanned)
+            elif "drop" in form and unlocked_keys is not None:
+                await site.drafts.drop(
+                    site.handles.patient(form["drop"]), unlocked_keys.patient + OWN
+                )
+            elif unlocked_keys is not None:
                 with (
-                    site.node.opener.lent(hand.patient, hand.secrets),
+                    site.node.opener.lent(unlocked_keys.patient, unlocked_keys.secrets),
                     site.node.reader.by_patient(),
                 ):
-                    await _do(site, hand, form)
+                    await _do(site, unlocked_keys, form)
         except P2pmedError as error:
-            if hand is None:
+            if unlocked_keys is None:
                 return site.show(request, "own-card.html", 403, fault=error)
-            return await _record(site, request, hand, error)
+            return await _record(site, request, unlocked_keys, error)
         raise web.HTTPSeeOther("/mine")
 
     def reader(request: web.Request) -> bytes:
         is_theirs = site.visitors.serves_patients(request)
-        hand = table.hand(site.visitors.name(request)) if is_theirs else None
-        return hand.patient + OWN if hand else b""
+        unlocked_keys = table.hand(site.visitors.name(request)) if is_theirs else None
+        return unlocked_keys.patient + OWN if unlocked_keys else b""
 
     site.add("/patients", lead, changes=begin, does="", readers=SIGNED_IN)
     site.add_for_patients("/mine", shown, changes=pressed, reader=reader)
 
 
-async def _do(site: Site, hand: UnlockedKeys, form: dict[str, str]) -> None:
+async def _do(site: Site, unlocked_keys: UnlockedKeys, form: dict[str, str]) -> None:
     """What the patient decided, signed with the card."""
-    node, patient = site.node, hand.patient
+    node, patient = site.node, unlocked_keys.patient
     match form.get("act"):
         case "wrong":
             record = site.handles.patient(form.get("entry", ""))
@@ -195,7 +201,7 @@ async def _do(site: Site, hand: UnlockedKeys, form: dict[str, str]) -> None:
                 # The ledger takes disputes of records only, and a pharmacy's entry is none.
                 await node.visits.question(patient, f"{form.get('about', '')} {words}")
             else:
-                await node.disputes.dispute(record, words, by=hand)
+                await node.disputes.dispute(record, words, by=unlocked_keys)
         case "ask":
             await node.visits.question(patient, form.get("words", ""))
         case "take-back" | "end-own":
@@ -210,7 +216,9 @@ async def _do(site: Site, hand: UnlockedKeys, form: dict[str, str]) -> None:
             days = DAYS.get(form.get("days", "365"), 0)
             until = node.desk.days.begins_ms(node.desk.days.this_day() + days + 1) if days else 0
             for key in facility_parties(node.desk, form["place"]):
-                await node.consent.grant(patient, key, by=hand, categories=chosen, until_ms=until)
+                await node.consent.grant(
+                    patient, key, by=unlocked_keys, categories=chosen, until_ms=until
+                )
 
 
 def _square(code: str) -> Markup:
@@ -222,37 +230,41 @@ def _square(code: str) -> Markup:
 async def _record(
     site: Site,
     request: web.Request,
-    hand: UnlockedKeys,
+    unlocked_keys: UnlockedKeys,
     fault: P2pmedError | None = None,
     checked: CheckedPack | None = None,
     scanned: str = "",
 ) -> web.StreamResponse:
     node, insured = site.node, Covered(policies=(), claims=())
     with_closed = "closed" in request.query
-    with node.opener.lent(hand.patient, hand.secrets), node.reader.by_patient():
-        person = await person_of(node, hand.patient, "")
+    with node.opener.lent(unlocked_keys.patient, unlocked_keys.secrets), node.reader.by_patient():
+        person = await person_of(node, unlocked_keys.patient, "")
         items = [item for item in story_entries(person) if not is_aside(item)]
         days = await history(node, person, items, None if "show" in request.query else SHOWN)
         is_whole = "all" in request.query
-        events = await node.audit.readers(hand.patient, searches=0 if is_whole else SEARCHES)
-        cards = node.audit.cards_made(hand.patient)
-        changes = await rights_changed(node, hand.patient)
+        events = await node.audit.readers(
+            unlocked_keys.patient, searches=0 if is_whole else SEARCHES
+        )
+        cards = node.audit.cards_made(unlocked_keys.patient)
+        changes = await rights_changed(node, unlocked_keys.patient)
         opened = list(_readers(node, events, cards, changes))
-        allowed = node.consent.overview(hand.patient).readers
-        disputes = {each.record: each for each in await node.disputes.of(hand.patient)}
-        sheet, _, left_out = await node.takehome.sheet(hand.patient, with_closed, lambda line: line)
-        cover = node.claims.cover(hand.patient)
+        allowed = node.consent.overview(unlocked_keys.patient).readers
+        disputes = {each.record: each for each in await node.disputes.of(unlocked_keys.patient)}
+        sheet, _, left_out = await node.takehome.sheet(
+            unlocked_keys.patient, with_closed, lambda line: line
+        )
+        cover = node.claims.cover(unlocked_keys.patient)
         with suppress(Denied, NotFound):  # a passphrase may close the category
-            insured = node.scheme.cover(hand.patient)
-        recalled = await recalled_for(node, hand.patient, person.items)
+            insured = node.scheme.cover(unlocked_keys.patient)
+        recalled = await recalled_for(node, unlocked_keys.patient, person.items)
     return site.show(
         request,
         "own.html",
         400 if fault else 200,
         me=person,
-        is_linked=len(node.linking.person(hand.patient)) > 1,
+        is_linked=len(node.linking.person(unlocked_keys.patient)) > 1,
         with_closed=with_closed,
-        author=hand.patient + OWN,
+        author=unlocked_keys.patient + OWN,
         now=await in_thread_if_many(
             len(person.items), now, person.current(person.records()), person.chart
         ),

@@ -86,13 +86,15 @@ async def card_shown(site: Site, request: web.Request) -> web.StreamResponse:
     patient, form = site.handles.patient(handle), await posted(request, "card")
     card, ticked = form.get("card", ""), [each for each, _ in PARTS if f"part {each}" in form]
     try:
-        hand = await opened_card(node, card, form.get("pin", ""))
+        unlocked_keys = await opened_card(node, card, form.get("pin", ""))
     except REQUEST_ERRORS as error:
         again = card if isinstance(error, Denied) else ""  # after a wrong PIN, no second scan
         return await ask_for_card(site, request, card=again, ticked=form, fault=error)
-    whose = hand.patient if hand.patient in node.linking.person(patient) else patient
+    whose = (
+        unlocked_keys.patient if unlocked_keys.patient in node.linking.person(patient) else patient
+    )
     try:
-        await node.consent.treat(whose, card=hand, categories=ticked)
+        await node.consent.treat(whose, card=unlocked_keys, categories=ticked)
     except (*INPUT_ERRORS, Denied) as error:
         return await ask_for_card(site, request, ticked=form, fault=error)
     raise web.HTTPSeeOther(f"/p/{handle}")

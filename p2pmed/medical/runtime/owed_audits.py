@@ -51,7 +51,7 @@ class OwedAudits:
     def __init__(self, node: Any, home: Path | None) -> None:
         self._node = node
         self._folder = home / FOLDER if home else None
-        self._in_hand: set[Path] = set()
+        self._in_progress: set[Path] = set()
         """Notes whose audit entries a task is writing."""
         self._paying: set[asyncio.Task[None]] = set()
         self._is_running = False
@@ -89,13 +89,13 @@ class OwedAudits:
         except OSError as error:
             log.warning("a reading could not be noted: %s", type(error).__name__)
             return None
-        self._in_hand.add(path)
+        self._in_progress.add(path)
         return path
 
     def release(self, note: Path | None, *, is_audited: bool) -> None:
         """Delete a note whose audit entries are durable, or leave it for ``pay_soon``."""
         if note is not None:
-            self._in_hand.discard(note)
+            self._in_progress.discard(note)
             if is_audited:
                 with contextlib.suppress(OSError):
                     note.unlink()
@@ -104,8 +104,10 @@ class OwedAudits:
         """Begin to write the audit entries of the notes that were left."""
         if not (self._is_running and self._folder and self._folder.is_dir()):
             return
-        if notes := [each for each in sorted(self._folder.glob("*")) if each not in self._in_hand]:
-            self._in_hand.update(notes)
+        if notes := [
+            each for each in sorted(self._folder.glob("*")) if each not in self._in_progress
+        ]:
+            self._in_progress.update(notes)
             task = asyncio.create_task(self._pay_all(notes), context=contextvars.Context())
             self._paying.add(task)
             task.add_done_callback(self._paying.discard)

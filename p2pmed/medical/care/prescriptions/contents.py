@@ -74,7 +74,7 @@ class PrescriptionContent(Wire):
         return spelled_out(self.directions)
 
 
-class Handed(Wire):
+class PharmacyDispensing(Wire):
     """What a pharmacy gave, and to whom: the sheet goes home with the patient."""
 
     patient: Line
@@ -113,15 +113,18 @@ def seal_prescribed(
     return _sealed(contents, key_of(decided.key_or(usual), place.patient), place, entropy)
 
 
-def seal_handed(
-    handed: Handed, *, key: bytes, place: SealBinding, entropy: Entropy
+def seal_dispensing(
+    dispensed: PharmacyDispensing, *, key: bytes, place: SealBinding, entropy: Entropy
 ) -> SealedContent:
     """Encrypt a pharmacy's dispensing record with its prescription's ``key``."""
-    return _sealed(handed, key, place, entropy)
+    return _sealed(dispensed, key, place, entropy)
 
 
 def _sealed(
-    contents: PrescriptionContent | Handed, key: bytes, place: SealBinding, entropy: Entropy
+    contents: PrescriptionContent | PharmacyDispensing,
+    key: bytes,
+    place: SealBinding,
+    entropy: Entropy,
 ) -> SealedContent:
     named = _named(key, entropy.token(16))
     raw = codec.encode(contents)
@@ -138,12 +141,12 @@ def open_prescribed(
     return codec.decode(_opened(sealed, key, place), PrescriptionContent, limit=CONTENT_BYTES_MAX)
 
 
-def open_handed(sealed: SealedContent, *, key: bytes, place: SealBinding) -> Handed:
-    """Decrypt a pharmacy's dispensing record, as encrypted by ``seal_handed``.
+def open_dispensing(sealed: SealedContent, *, key: bytes, place: SealBinding) -> PharmacyDispensing:
+    """Decrypt a pharmacy's dispensing record, as encrypted by ``seal_dispensing``.
 
     Raises ``DecodeError`` for a wrong key or invalid content.
     """
-    return codec.decode(_opened(sealed, key, place), Handed, limit=CONTENT_BYTES_MAX)
+    return codec.decode(_opened(sealed, key, place), PharmacyDispensing, limit=CONTENT_BYTES_MAX)
 
 
 def _opened(sealed: SealedContent, key: bytes, place: SealBinding) -> bytes:

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from p2pmed.errors import INPUT_ERRORS
 from p2pmed.functions.typed_lookups import day_text
-from p2pmed.medical.care.prescriptions.contents import Handed, PrescriptionContent
+from p2pmed.medical.care.prescriptions.contents import PharmacyDispensing, PrescriptionContent
 from p2pmed.medical.care.prescriptions.goods import FilledGoods, after_goods, goods_in
 from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescription
 from p2pmed.medical.care.prescriptions.privacy import secret_in
@@ -97,7 +97,7 @@ def prescribed_order(
     return old_records.read_label(said.medicine, said.unit, dose, said.full_directions, row)
 
 
-def handed_as(said: PrescriptionContent, medicine: str) -> Substitute:
+def dispensed_as(said: PrescriptionContent, medicine: str) -> Substitute:
     """What a pharmacy hands over, as ``substitute``. It goes by the label, which every one has."""
     order = old_records.read_steps(said.medicine, said.unit, said.full_directions)
     order = order or prescribed_order(said, None)
@@ -185,7 +185,7 @@ def dispense_json(
     found: FoundPrescription,
     patient: bytes,
     row: GivenRow,
-    handed: Handed,
+    dispensed: PharmacyDispensing,
     noted: NotedOrder | None = None,
     *,
     wall: int,
@@ -196,22 +196,22 @@ def dispense_json(
     """Build the MedicationDispense of a fill; ``before`` counts the units of earlier fills."""
     said, terms = found.prescribed, found.terms
     assert said is not None
-    own = None if handed.medicine else noted  # a substitute has its own strength and dose
-    other = {"wasSubstituted": True, "reason": [{"text": handed.reason}]}
+    own = None if dispensed.medicine else noted  # a substitute has its own strength and dose
+    other = {"wasSubstituted": True, "reason": [{"text": dispensed.reason}]}
     return fhir_json(
         resourceType=DISPENSE,
         meta=meta_of(secret or secret_in(said)),
         extension=_extensions(own) or course_json(prescribed_order(said, noted)),
         status="entered-in-error" if row.undone else "completed",
-        **_handed_members(said, row, handed, bill),
+        **_dispensed_members(said, row, dispensed, bill),
         subject=patient_reference(patient),
-        performer=[{"actor": {"display": handed.pharmacy or row.place}}],
+        performer=[{"actor": {"display": dispensed.pharmacy or row.place}}],
         authorizingPrescription=[{"identifier": _identifier(found.id)}],
         **_supplied_days(terms, before, row.quantity),
         whenHandedOver=instant_of(wall),
-        note=[{"text": handed.reason}] if handed.reason and not handed.medicine else None,
-        dosageInstruction=_given_dosages(said, handed.medicine, own),
-        substitution=other if handed.medicine else None,
+        note=[{"text": dispensed.reason}] if dispensed.reason and not dispensed.medicine else None,
+        dosageInstruction=_given_dosages(said, dispensed.medicine, own),
+        substitution=other if dispensed.medicine else None,
     )
 
 
@@ -224,19 +224,19 @@ def _supplied_days(terms: Terms, before: int, quantity: int) -> dict[str, Any]:
     }
 
 
-def _handed_members(
-    said: PrescriptionContent, row: GivenRow, handed: Handed, bill: bytes
+def _dispensed_members(
+    said: PrescriptionContent, row: GivenRow, dispensed: PharmacyDispensing, bill: bytes
 ) -> dict[str, Any]:
-    packs = after_goods(handed)[:-1] if count_in(handed) else after_goods(handed)
-    text = handed.medicine or said.medicine
+    packs = after_goods(dispensed)[:-1] if count_in(dispensed) else after_goods(dispensed)
+    text = dispensed.medicine or said.medicine
     text = (
         pack_text(text, *(read_stored_sentence(each, "packed") for each in packs))
         if packs
         else text
     )
-    if goods := goods_in(handed):
+    if goods := goods_in(dispensed):
         return goods_members(goods, text, bill)
-    count, unit = count_in(handed) or (row.quantity, said.unit)
+    count, unit = count_in(dispensed) or (row.quantity, said.unit)
     return goods_members(FilledGoods(count=count, unit=unit), text, b"")
 
 
@@ -267,7 +267,7 @@ def _given_dosages(
     said: PrescriptionContent, other: str, noted: NotedOrder | None
 ) -> list[dict[str, Any]]:
     try:
-        given = handed_as(said, other)
+        given = dispensed_as(said, other)
         if given.order and given.order.steps and given.worth != 1:  # a label's taper has no codes
             return dosages_json(replace(given.order, instruction=_further(given)[1])) or []
         return _dosages(given.prescribed, noted)

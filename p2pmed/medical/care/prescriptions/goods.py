@@ -1,7 +1,8 @@
 """The goods with which a prescription was filled: product, amount and lots. Pure.
 
-They are lines of ``Handed.packs``, sealed with the prescription's key and so as restricted as its
-medicine. A further field would close the whole entry to clinics that run an earlier release.
+They are lines of ``PharmacyDispensing.packs``, sealed with the prescription's key and so as
+restricted as its medicine. A further field would close the whole entry to clinics that run an
+earlier release.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from p2pmed.medical.care.prescriptions.contents import PACKS_MAX, Handed
+from p2pmed.medical.care.prescriptions.contents import PACKS_MAX, PharmacyDispensing
 from p2pmed.medical.supply.medicines.dispensed_lots import BILL_BYTES
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit
 from p2pmed.values import Redacted
@@ -41,7 +42,7 @@ class FilledGoods(Redacted, kw_only=True):
     """Whether the patient's record did not open at the pharmacy."""
 
     def lines(self) -> tuple[str, ...]:
-        """Spell it for ``Handed.packs``."""
+        """Spell it for ``PharmacyDispensing.packs``."""
         names = {"gtin": self.gtin, "item": self.code, "of": self.name}
         product = next(f"{word} {value}" for word, value in names.items() if value)
         product = f"{self.donated} free {product}" if self.donated else product
@@ -50,7 +51,7 @@ class FilledGoods(Redacted, kw_only=True):
 
 
 def joined_to_fit(lines: tuple[str, ...]) -> tuple[str, ...]:
-    """Join lots and serial numbers if ``Handed.packs`` has too few lines for them."""
+    """Join lots and serial numbers if ``PharmacyDispensing.packs`` has too few lines for them."""
     if len(lines) <= PACKS_MAX:
         return lines
     first, *numbers, last = lines  # the last may be a substitute's count
@@ -58,13 +59,15 @@ def joined_to_fit(lines: tuple[str, ...]) -> tuple[str, ...]:
     return first, *(", ".join(numbers[at : at + _IN_ONE_LINE]) for at in starts), last
 
 
-def _lines(handed: Handed) -> tuple[str, ...]:
-    return handed.packs[0], *(each for line in handed.packs[1:] for each in _JOINT.split(line))
+def _lines(dispensed: PharmacyDispensing) -> tuple[str, ...]:
+    return dispensed.packs[0], *(
+        each for line in dispensed.packs[1:] for each in _JOINT.split(line)
+    )
 
 
-def goods_in(handed: Handed) -> FilledGoods | None:
+def goods_in(dispensed: PharmacyDispensing) -> FilledGoods | None:
     """Read the goods of a supply; ``None`` for one from before version 0.8."""
-    if not (found := _PRODUCT.fullmatch(handed.packs[0]) if handed.packs else None):
+    if not (found := _PRODUCT.fullmatch(dispensed.packs[0]) if dispensed.packs else None):
         return None
     how, count, unit, donated, word, product = found.groups()
     return FilledGoods(
@@ -74,15 +77,15 @@ def goods_in(handed: Handed) -> FilledGoods | None:
         code=product if word == "item" else "",
         gtin=product if word == "gtin" else "",
         name=product if word == "of" else "",
-        lots=tuple(each.removeprefix(_LOT) for each in _lines(handed) if each.startswith(_LOT)),
+        lots=tuple(each.removeprefix(_LOT) for each in _lines(dispensed) if each.startswith(_LOT)),
         is_for_customer=how == "sold",
     )
 
 
-def after_goods(handed: Handed) -> tuple[str, ...]:
-    """The other lines of ``Handed.packs``: serial numbers, and a substitute's count."""
-    goods = goods_in(handed)
-    return _lines(handed)[len(goods.lines()) :] if goods else handed.packs
+def after_goods(dispensed: PharmacyDispensing) -> tuple[str, ...]:
+    """The other lines of ``PharmacyDispensing.packs``: serial numbers, and a substitute's count."""
+    goods = goods_in(dispensed)
+    return _lines(dispensed)[len(goods.lines()) :] if goods else dispensed.packs
 
 
 def bill_of_supply(key: bytes, given: bytes) -> bytes:

@@ -12,11 +12,11 @@ from p2pmed.functions.typed_lookups import day_at, day_text
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive, PrescriptionIssue
-from p2pmed.medical.care.prescriptions.contents import Handed, names_of, unwrapped_key
+from p2pmed.medical.care.prescriptions.contents import PharmacyDispensing, names_of, unwrapped_key
 from p2pmed.medical.care.prescriptions.fhir import DISPENSE, goods_members
 from p2pmed.medical.care.prescriptions.goods import FilledGoods, bill_of_supply, goods_in
 from p2pmed.medical.care.prescriptions.in_records import GAVE
-from p2pmed.medical.care.prescriptions.prescription_answer import handed_of
+from p2pmed.medical.care.prescriptions.prescription_answer import dispensed_of
 from p2pmed.medical.care.prescriptions.prescription_lookup import opened
 from p2pmed.medical.care.prescriptions.rows import GIVEN
 from p2pmed.medical.fhir.json import parse_json
@@ -118,18 +118,18 @@ def fill_of(desk: NodeDesk, given: bytes) -> Fill | None:
     name, row = entry.envelope.subject, GIVEN.get(desk.state(), body.prescription, given)
     reported = (*body.told, *_note_for_prescriber(desk, body))
     key = unwrapped_key(reported, desk.secrets(), network=desk.network, name=name) or b""
-    handed = handed_of(desk, given, key)
-    if row is None or handed is None or (goods := goods_in(handed)) is None:
+    dispensed = dispensed_of(desk, given, key)
+    if row is None or dispensed is None or (goods := goods_in(dispensed)) is None:
         return None
     return Fill(
         id=given,
         subject=name,
-        patient_name=handed.patient,
+        patient_name=dispensed.patient,
         day=body.day,
         goods=goods,
         bill=bill_of_supply(key, given),
         is_undone=bool(row.undone),
-        customer=_customer(desk, body, handed, goods),
+        customer=_customer(desk, body, dispensed, goods),
     )
 
 
@@ -141,7 +141,7 @@ def _note_for_prescriber(desk: NodeDesk, body: PrescriptionGive) -> tuple[Wrappe
 
 
 def _customer(
-    desk: NodeDesk, body: PrescriptionGive, handed: Handed, goods: FilledGoods
+    desk: NodeDesk, body: PrescriptionGive, dispensed: PharmacyDispensing, goods: FilledGoods
 ) -> _Customer | None:
     """Build the key by which a pharmacy groups one customer's prescriptions.
 
@@ -149,8 +149,8 @@ def _customer(
     """
     if not goods.is_for_customer:
         return None
-    person = handed.patient, handed.birth, handed.reach
-    if handed.reach or len(handed.birth) == len("2000-01-31"):
+    person = dispensed.patient, dispensed.birth, dispensed.reach
+    if dispensed.reach or len(dispensed.birth) == len("2000-01-31"):
         return (b"", *person)
     written = desk.find(body.prescription)  # a sheet can be filled before its entry is here
     return (written.author, *person) if written else None

@@ -27,7 +27,7 @@ from p2pmed.medical.care.prescriptions.fhir import (
 )
 from p2pmed.medical.care.prescriptions.goods import bill_of_supply
 from p2pmed.medical.care.prescriptions.origins import origin_of
-from p2pmed.medical.care.prescriptions.prescription_answer import handed_of
+from p2pmed.medical.care.prescriptions.prescription_answer import dispensed_of
 from p2pmed.medical.care.prescriptions.prescription_lookup import (
     FoundPrescription,
     is_ours,
@@ -302,8 +302,8 @@ def _note(
         resource = with_origin(resource, origin_of(node, patient, entry.id))
     else:
         kind, row = DISPENSE, dict(found.facts.written).get(entry.id)
-        handed = handed_of(node.desk, entry.id, found.key)
-        if row is None or handed is None:
+        dispensed = dispensed_of(node.desk, entry.id, found.key)
+        if row is None or dispensed is None:
             return None
         assert found.key is not None  # it has opened
         bill = bill_of_supply(found.key, entry.id)
@@ -311,7 +311,7 @@ def _note(
             found,
             patient,
             row,
-            handed,
+            dispensed,
             noted,
             wall=wall,
             secret=secret,

@@ -13,7 +13,7 @@ from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.medical.care.prescriptions.goods import FilledGoods, after_goods
-from p2pmed.medical.care.prescriptions.prescription_answer import handed_of
+from p2pmed.medical.care.prescriptions.prescription_answer import dispensed_of
 from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescription, written_at
 from p2pmed.medical.care.prescriptions.questions import is_same
 from p2pmed.medical.earlier.stored_english import value_in
@@ -47,7 +47,7 @@ async def hand_out(
     had = {}
     for code in codes:
         # Before a power cut, say, and the prescription has not heard of it.
-        if left := _handed(node, found, code.gtin, code.serial, since):
+        if left := _dispensing_entries(node, found, code.gtin, code.serial, since):
             had[code] = sum(_quantity(node, code, each) for each in left)
         if not left or _is_here(node, code):
             _check(node, found, code)
@@ -95,7 +95,7 @@ def _check(node: Ledger, found: FoundPrescription, code: PackCode) -> None:
         )
 
 
-def _handed(
+def _dispensing_entries(
     node: PrescriptionsContext,
     found: FoundPrescription,
     gtin: str,
@@ -115,9 +115,9 @@ def _handed(
     ]
 
 
-def _quantity(node: Ledger, code: PackCode, handed: bytes) -> int:
+def _quantity(node: Ledger, code: PackCode, dispensed: bytes) -> int:
     """How much that was; 0 if nobody has said what a pack holds."""
-    part = PARTS.get(node.state(), unit_key(code.gtin, code.serial), b"\x00", handed)
+    part = PARTS.get(node.state(), unit_key(code.gtin, code.serial), b"\x00", dispensed)
     pack = Pack(gtin=code.gtin, serial=code.serial)
     return part.quantity if part else left_in(node.state(), pack)
 
@@ -152,10 +152,12 @@ async def take_back(node: PrescriptionsContext, found: FoundPrescription, given:
     """What never left the counter is on the shelf again: not what was given of the same pack
     before.
     """
-    handed, until = handed_of(node.desk, given), written_at(node.desk, given)
+    dispensed, until = dispensed_of(node.desk, given), written_at(node.desk, given)
     others = [written_at(node.desk, each) for each, _ in found.facts.written]
     since = max((each for each in others if each < until), default=0)
-    serials = {value_in(e, "packed", "pack") or e for e in after_goods(handed)} if handed else set()
+    serials = (
+        {value_in(e, "packed", "pack") or e for e in after_goods(dispensed)} if dispensed else set()
+    )
     state, shelf = node.state(), shelf_of(node.state(), node.key)
     back = []
     for pack, _ in [
@@ -163,7 +165,7 @@ async def take_back(node: PrescriptionsContext, found: FoundPrescription, given:
     ]:
         gtin, serial, key = pack.gtin, pack.serial, unit_key(pack.gtin, pack.serial)
         has_parts = next(PARTS.scan(state, key, b"\x00"), None) is not None
-        left = _handed(node, found, gtin, serial, since, until)
+        left = _dispensing_entries(node, found, gtin, serial, since, until)
         back += [(gtin, serial, entry_id if has_parts else b"") for entry_id in left]
     for gtin, serial, part in back:
         body = ReturnPack(gtin=gtin, serial=serial, reason="undone", on_counter=True, part=part)

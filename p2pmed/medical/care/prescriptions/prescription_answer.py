@@ -15,9 +15,9 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.care.prescriptions.answers import Given, Line, Shown, Waiting
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive, PrescriptionRefusal
 from p2pmed.medical.care.prescriptions.contents import (
-    Handed,
+    PharmacyDispensing,
     PrescriptionContent,
-    open_handed,
+    open_dispensing,
     unwrapped_key,
 )
 from p2pmed.medical.care.prescriptions.fhir import NotedOrder, label_text, prescribed_order
@@ -146,21 +146,21 @@ def _may_answer(desk: Desk, found: FoundPrescription, dated: AsOf) -> bool:
 
 
 def _gift(desk: Desk, found: FoundPrescription, entry_id: bytes, row: GivenRow) -> Given:
-    handed = handed_of(desk, entry_id, found.key)
+    dispensed = dispensed_of(desk, entry_id, found.key)
     return Given(
         id=entry_id,
         day=day_text(row.day),
         place=row.place,
         quantity=row.quantity,
-        medicine=handed.medicine if handed else "",
-        reason=handed.reason if handed else "",
-        amount=read_stored_sentence(handed.packs[-1], "count")
-        if handed and count_in(handed)
+        medicine=dispensed.medicine if dispensed else "",
+        reason=dispensed.reason if dispensed else "",
+        amount=read_stored_sentence(dispensed.packs[-1], "count")
+        if dispensed and count_in(dispensed)
         else "",
     )
 
 
-def handed_of(desk: Desk, given: bytes, key: bytes | None = None) -> Handed | None:
+def dispensed_of(desk: Desk, given: bytes, key: bytes | None = None) -> PharmacyDispensing | None:
     """What was handed over by the transaction ``given``: opened with the prescription's ``key``, or
     by the place that gave it. ``None`` if it is not here, or closed.
     """
@@ -174,7 +174,7 @@ def handed_of(desk: Desk, given: bytes, key: bytes | None = None) -> Handed | No
         return None
     place = SealBinding(network=desk.network, patient=name, author=entry.author)
     try:
-        return open_handed(body.sealed, key=key, place=place)
+        return open_dispensing(body.sealed, key=key, place=place)
     except DecodeError:
         return None
 

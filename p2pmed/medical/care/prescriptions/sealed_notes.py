@@ -6,7 +6,11 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.fields import check_body
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive
-from p2pmed.medical.care.prescriptions.contents import Handed, seal_handed, wrap_for_readers
+from p2pmed.medical.care.prescriptions.contents import (
+    PharmacyDispensing,
+    seal_dispensing,
+    wrap_for_readers,
+)
 from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescription
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.sealed_body import SealBinding
@@ -25,7 +29,7 @@ def supply_of(
     said = found.prescribed
     assert said is not None  # ``ask_about`` has seen it
     assert found.key is not None
-    handed = Handed(
+    dispensed = PharmacyDispensing(
         patient=said.patient,
         birth=said.birth,
         reach=said.reach,
@@ -34,14 +38,14 @@ def supply_of(
         packs=packs,
         pharmacy=desk.clinic_name(),
     )
-    check_body(handed)
+    check_body(dispensed)
     place = SealBinding(network=desk.network, patient=found.name, author=desk.key)
     return PrescriptionGive(
         prescription=found.id,
         day=desk.days.this_day(),
         quantity=quantity,
         told=reported_here(desk, found),
-        sealed=seal_handed(handed, key=found.key, place=place, entropy=desk.entropy),
+        sealed=seal_dispensing(dispensed, key=found.key, place=place, entropy=desk.entropy),
     )
 
 

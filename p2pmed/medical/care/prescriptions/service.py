@@ -62,7 +62,7 @@ from p2pmed.medical.care.prescriptions.contents import (
 )
 from p2pmed.medical.care.prescriptions.fhir import (
     NotedOrder,
-    handed_as,
+    dispensed_as,
     label_doubts,
     label_of,
     prescribed_order,
@@ -82,7 +82,12 @@ from p2pmed.medical.care.prescriptions.loose import FromShelf, booking_of, from_
 from p2pmed.medical.care.prescriptions.origins import outside_a_visit, restriction_of
 from p2pmed.medical.care.prescriptions.packs import hand_out, take_back
 from p2pmed.medical.care.prescriptions.prescribers import prescriber_faults, refuse_unqualified
-from p2pmed.medical.care.prescriptions.prescription_answer import handed_of, line, shown, unfinished
+from p2pmed.medical.care.prescriptions.prescription_answer import (
+    dispensed_of,
+    line,
+    shown,
+    unfinished,
+)
 from p2pmed.medical.care.prescriptions.prescription_draft import (
     Wanted,
     counting_unit,
@@ -282,7 +287,7 @@ class Prescriptions:
         self._refuse(found)
         unchecked = (*ask_about(self._desk, found, medicine, reason), *self._cautions(found))
         assert found.prescribed is not None
-        other, left = handed_as(found.prescribed, medicine), left_of(self._desk, found)
+        other, left = dispensed_as(found.prescribed, medicine), left_of(self._desk, found)
         count = whole = quantity or other.count(left)
         if 0 < count - other.count(left) < pack:
             count = other.count(left)  # the last pack is given whole, and nothing is owed
@@ -944,11 +949,11 @@ class Prescriptions:
         """
         entries, ended = list(self._node.desk.about(name)), revoked(self._node)
         for entry in entries:
-            if entry.id not in ended and (handed := handed_of(self._desk, entry.id)):
+            if entry.id not in ended and (dispensed := dispensed_of(self._desk, entry.id)):
                 issued = [each.id for each in entries if each.kind == KIND]
                 self._audit_soon((opened(self._desk, each) for each in issued), issued)
-                reported = {"name": handed.patient, "birth_date": handed.birth}
-                return {**reported, "phone": handed.reach}
+                reported = {"name": dispensed.patient, "birth_date": dispensed.birth}
+                return {**reported, "phone": dispensed.reach}
         return {}
 
     async def against(

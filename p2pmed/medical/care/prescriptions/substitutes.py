@@ -14,7 +14,7 @@ from typing import Final
 import msgspec
 
 from p2pmed.errors import Conflict, Invalid
-from p2pmed.medical.care.prescriptions.contents import Handed, PrescriptionContent
+from p2pmed.medical.care.prescriptions.contents import PharmacyDispensing, PrescriptionContent
 from p2pmed.medical.supply.medicines.dosing.quantities import (
     NUMBER,
     PARTS,
@@ -171,9 +171,9 @@ def _can_take(dose: Fraction, unit: Unit) -> bool:
     return not dose * (1 if unit in _WHOLE else PARTS[unit is Unit.ML]) % 1
 
 
-def count_in(handed: Handed) -> tuple[int, Unit] | None:
+def count_in(dispensed: PharmacyDispensing) -> tuple[int, Unit] | None:
     """How much was handed over, where that is not the count of the prescribed units."""
-    found = _COUNT.fullmatch(handed.packs[-1]) if handed.packs else None
+    found = _COUNT.fullmatch(dispensed.packs[-1]) if dispensed.packs else None
     return (int(found[1]), Unit(found[2])) if found else None
 
 

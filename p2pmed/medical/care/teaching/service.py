@@ -132,18 +132,22 @@ class Teaching:
         node, found = self._node, self._node.consultations.one(consult)
         self._island.must_treat()
         patient, now = found.patient, node.opener.now_ms()
-        hand = speaking_for(card, patient, node.state(), now)
+        unlocked_keys = speaking_for(card, patient, node.state(), now)
         if is_person_erased(node.state(), patient):
             raise Conflict("a registration of this person was erased")
         if self.terms(found) is not None:
             hint = "to change the consent, withdraw it first: `p2pmed teaching revoke`"
             raise Conflict("the patient has consented already", hint=hint)
         at = max(now, (found.row.teach_hlc >> 16) + 1)  # after a withdrawal, by any clock
-        terms = Terms(consult, at, until_ms, pictures, hand.under, node.desk.entropy.token(16))
-        proof = hand.secrets.sign(signed_message(PURPOSE, node.network, patient, [terms.number]))
+        terms = Terms(
+            consult, at, until_ms, pictures, unlocked_keys.under, node.desk.entropy.token(16)
+        )
+        proof = unlocked_keys.secrets.sign(
+            signed_message(PURPOSE, node.network, patient, [terms.number])
+        )
         body = TeachingConsent(terms=terms, proof=proof)
         node.desk.must_know([body])
-        refs = node.consent.refs(patient, consult, hand.custody, hand.under)
+        refs = node.consent.refs(patient, consult, unlocked_keys.custody, unlocked_keys.under)
         return (await node.submit_drafts([Draft(body=body, subject=patient, refs=refs)]))[-1]
 
     def terms(self, found: Consultation) -> Terms | None:
@@ -174,8 +178,15 @@ class Teaching:
         patient, now = found.patient, node.opener.now_ms()
         others = (each for each in node.linking.person(patient) if each != patient)
         is_linked = card is not None and card.patient in others  # it ends them, but erases nothing
-        hand = speaking_for(card, patient, node.state(), now) if card and not is_linked else None
-        if not (hand or is_linked or found.mine or is_of_this_place(node.desk, found.row.author)):
+        unlocked_keys = (
+            speaking_for(card, patient, node.state(), now) if card and not is_linked else None
+        )
+        if not (
+            unlocked_keys
+            or is_linked
+            or found.mine
+            or is_of_this_place(node.desk, found.row.author)
+        ):
             raise Denied("this case is not addressed to this device or its facility")
         numbers = [n for n, each in CONSENTS.scan(node.state(), patient) if each.consult == consult]
         if not numbers:
@@ -187,12 +198,14 @@ class Teaching:
             say("the end of the consent"), say("repeat the action: nothing will be saved twice")
         )
         receipt = await self._end(patient, consult, numbers)
-        if hand and hand.owner and teaching_leave(found.row, now):
-            await node.consultations.teach(consult, by=hand, until_ms=1)
+        if unlocked_keys and unlocked_keys.owner and teaching_leave(found.row, now):
+            await node.consultations.teach(consult, by=unlocked_keys, until_ms=1)
         kept = [case for case in cases if (entry := node.find(case)) and not entry.is_blank]
-        if hand and kept:
-            await node.erasure.shred(patient, kept, reason=ShredReason.PATIENT_WISH, by=hand)
-        return TakenBack(receipt=receipt, cases=len(cases), erased=bool(hand))
+        if unlocked_keys and kept:
+            await node.erasure.shred(
+                patient, kept, reason=ShredReason.PATIENT_WISH, by=unlocked_keys
+            )
+        return TakenBack(receipt=receipt, cases=len(cases), erased=bool(unlocked_keys))
 
     async def _end(self, patient: bytes, consult: bytes, targets: Sequence[bytes]) -> Receipt:
         self._island.must_treat()

@@ -74,7 +74,7 @@ class DoseStock:
         members.setdefault("identifier", []).append({"system": BOOKING, "value": number.hex()})
         resource = json.dumps(members, ensure_ascii=False, separators=(",", ":")).encode()
         receipt = await self._node.patients.add(resource, patient=made.patient, rows=rows)
-        if not self._is_handed(number):  # it went back as a referral's result
+        if not self._is_deducted(number):  # it went back as a referral's result
             await self._node.medicines.loose.store_rows([*rows])
         DEDUCTED.put(desk.disk, number, self._noted(receipt.id))
         return receipt
@@ -83,7 +83,7 @@ class DoseStock:
         """Take a written dose off the shelf, once, in place of its earlier versions."""
         await self._node.medicines.loose.refresh()
         numbers = self._numbers(dose, dose.record)
-        if not numbers or any(map(self._is_handed, numbers)) or self.is_in_a_sum(dose):
+        if not numbers or any(map(self._is_deducted, numbers)) or self.is_in_a_sum(dose):
             return
         await self.take_back(dose)
         if rows := self._rows(dose, numbers[0]):
@@ -93,7 +93,7 @@ class DoseStock:
     async def take_back(self, dose: Dose) -> None:
         """Put a dose back on the shelf, under whichever of its versions it was deducted."""
         await self._node.medicines.loose.refresh()
-        for number in self._handed(dose):
+        for number in self._deducted_numbers(dose):
             await self._put_back(number)
 
     async def follow(self, doses: Iterable[Dose]) -> None:
@@ -116,7 +116,7 @@ class DoseStock:
 
     def is_in_a_sum(self, dose: Dose) -> bool:
         """Whether the end of a session under older rules has booked this dose with others."""
-        if dose.day is None or self._handed(dose):
+        if dose.day is None or self._deducted_numbers(dose):
             return False
         vials = [row.vial for _, row in self._vials.numbered(dose.vial)]
         item, day = vials[0].item if vials else None, (dose.day - EPOCH).days
@@ -146,14 +146,14 @@ class DoseStock:
         await self._node.medicines.loose.take_back(number)
         DEDUCTED.put(self._desk.disk, number, None)
 
-    def _is_handed(self, number: bytes) -> bool:
+    def _is_deducted(self, number: bytes) -> bool:
         return handed_at(self._desk, number) is not None
 
-    def _handed(self, dose: Dose) -> list[bytes]:
+    def _deducted_numbers(self, dose: Dose) -> list[bytes]:
         """The numbers under which any version of a dose has left the shelf."""
         versions = all_versions(self._desk.state(), dose.record)
         numbers = (number for each in versions for number in self._numbers(dose, each))
-        return [*filter(self._is_handed, numbers)]
+        return [*filter(self._is_deducted, numbers)]
 
     def _numbers(self, dose: Dose, version: bytes) -> list[bytes]:
         """The number that a dose was written with; else one under each of its patient's keys."""

@@ -36,7 +36,7 @@ from p2pmed.medical.patient.chart import (
 from p2pmed.medical.patient.chart.medicines import MEDICINE, is_stop
 from p2pmed.medical.patient.chart.problems import diagnoses_in
 from p2pmed.medical.record.origins import VISIT_ID, event_in
-from p2pmed.medical.supply.medicines.fhir import is_from_its_order, is_handed_out
+from p2pmed.medical.supply.medicines.fhir import is_dispense_done, is_from_its_order
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
 from p2pmed.medical.supply.medicines.stored_medication import order_in
 from p2pmed.sentences import first_term, say, say_as
@@ -165,7 +165,7 @@ def _named_on(opened: OpenedChart, *, with_closed: bool) -> Container[bytes]:
 
 
 def _at_home(parts: Iterable[SourceRecord]) -> tuple[bytes, ...]:
-    return tuple(record for record, e in parts if is_handed_out(e) and is_empty(e))
+    return tuple(record for record, e in parts if is_dispense_done(e) and is_empty(e))
 
 
 def _once_each(charges: Iterable[Charge], parts: Iterable[SourceRecord]) -> Iterator[Charge]:

@@ -37,7 +37,7 @@ from p2pmed.medical.care.visits.next_visit import (
 )
 from p2pmed.medical.care.visits.orders import shared_orders, unsigned_orders
 from p2pmed.medical.care.visits.orders.dispensation import (
-    Handed,
+    DispensedOrders,
     Overrides,
     Wanted,
     earlier_orders,
@@ -160,20 +160,20 @@ async def save(
     # Under older rules each pack is stored at once, and the next one's check must see it.
     opened = None if any(each.pack for each in products) else draft.opened
     wanted = Wanted(products, overrides, opened, is_new=True)
-    handed = await hand_out(node, written, now.about, wanted, draft.findings)
-    keep_negative_tests(node, written, draft, handed)
+    dispensed = await hand_out(node, written, now.about, wanted, draft.findings)
+    keep_negative_tests(node, written, draft, dispensed)
     written.offer_apart(now.about.visit)
     add_encounter(node, written, draft, FINISHED)
-    answer = await answer_of(node, draft, written, await written.write(), measured, handed)
-    needs = overrides.missing_for(handed.giving.stopped)
+    answer = await answer_of(node, draft, written, await written.write(), measured, dispensed)
+    needs = overrides.missing_for(dispensed.giving.stopped)
     return replace(answer, to_do=(*to_do, *answer.to_do), held_needs=needs)
 
 
 def keep_negative_tests(
-    node: VisitsContext, written: RecordBatch, draft: VisitDraft, handed: Handed
+    node: VisitsContext, written: RecordBatch, draft: VisitDraft, dispensed: DispensedOrders
 ) -> None:
     """Add the negative skin tests of the orders that are held, and so have no record."""
-    held = (each.ordered for each in handed.giving.stopped if not is_positive(each.ordered))
+    held = (each.ordered for each in dispensed.giving.stopped if not is_positive(each.ordered))
     for raw in skin_results(node, draft.now, held):
         written.offer(raw)
 
@@ -310,29 +310,29 @@ async def answer_of(
     written: VisitRecords,
     receipts: Sequence[Receipt],
     measured: Mapping[int, Sequence[str]],
-    handed: Handed,
+    dispensed: DispensedOrders,
 ) -> Recorded:
     """Build the ``Recorded`` result that tells the user what was saved of a visit.
 
     ``measured`` has the names of the measurements by their receipt.
     """
-    now, said, giving, next_day = draft.now, draft.said, handed.giving, draft.next_day
+    now, said, giving, next_day = draft.now, draft.said, dispensed.giving, draft.next_day
     saved = [e for e in draft.readings if any(e.name in of for of in measured.values())]
-    medicines = (*handed.given, *draft.visit.takes)
+    medicines = (*dispensed.given, *draft.visit.takes)
     follow = _inherited(written, draft.visit.note.strip(), medicines, giving.given)
     follow += tuple(map(concept_text, draft.telling))
     texts = draft.told, draft.signs, medicines, [*map(as_written, said.closed)]
     secret, left_open = closed_and_open(*texts, now.about.catalogue, now.about.restricted)
     held = {each.ordered for each in giving.stopped}
     orders = zip(draft.visit.orders, draft.ordered, strict=True)
-    again, usually = await _if_unplanned(node, draft, handed)
+    again, usually = await _if_unplanned(node, draft, dispensed)
     return Recorded(
         receipt=receipts[-1],
         measured=as_measured(saved, measured, receipts, day_text(now.day)),
         questions=replace(draft, readings=tuple(saved)).questions,
         danger=draft.danger,
         planned=day_text(next_day) if next_day is not None else "",
-        given=handed.given,
+        given=dispensed.given,
         held_because={each.text: each.against for each in giving.stopped},
         held_orders=tuple(order for order, products in orders if not held.isdisjoint(products)),
         encounter=now.about.visit,
@@ -340,7 +340,7 @@ async def answer_of(
         short=_short(now, giving.given, next_day),
         again=again,
         usually=usually,
-        packs=handed.refused,
+        packs=dispensed.refused,
         allergies=giving.despite,
         is_grave=any(each.grave for each in giving.given),
         withheld=written.withheld,
@@ -454,11 +454,13 @@ def as_measured(
     )
 
 
-async def _if_unplanned(node: VisitsContext, draft: VisitDraft, handed: Handed) -> tuple[int, int]:
+async def _if_unplanned(
+    node: VisitsContext, draft: VisitDraft, dispensed: DispensedOrders
+) -> tuple[int, int]:
     """``Recorded.again`` and ``Recorded.usually``."""
     if draft.next_day is not None or (draft.now.coming and not draft.now.is_early):
         return 0, 0
-    usually = await proposed_days(node, draft, handed.giving.given, handed.checked)
+    usually = await proposed_days(node, draft, dispensed.giving.given, dispensed.checked)
     return _days_until_again(node, draft), usually
 
 

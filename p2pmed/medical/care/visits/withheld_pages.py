@@ -22,8 +22,8 @@ def add_withheld(site: Site) -> None:
                 await visits.discard(patient)
                 raise web.HTTPSeeOther(f"/p/{handle}")
             card, pin = form.get("card", ""), form.get("pin", "")
-            hand = await opened_card(site.node, card, pin) if card else None
-            await visits.complete(patient, card=hand)
+            unlocked_keys = await opened_card(site.node, card, pin) if card else None
+            await visits.complete(patient, card=unlocked_keys)
         except REQUEST_ERRORS as error:
             return await asked(request, error)
         return await asked(request, saved=True)

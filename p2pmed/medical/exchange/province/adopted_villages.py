@@ -229,7 +229,9 @@ async def compare_packs(homes: Mapping[bytes, OperatorPort]) -> None:
         ledger, compared = home.ledger or b"", Rows(home.desk.disk, "compared", _Compared)
         start, top = (compared.get(ledger) or _Compared(0)).height, home.desk.chains.height(ledger)
         for height in range(start + 1, top + 1):
-            for entry in [e for e in brought(home, ledger, height) if e.kind in spends.HANDED]:
+            for entry in [
+                e for e in brought(home, ledger, height) if e.kind in spends.DISPENSE_TYPES
+            ]:
                 await _report(homes, entry)
             await yield_to_loop()
         if top > start:

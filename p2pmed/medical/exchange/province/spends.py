@@ -24,8 +24,8 @@ from p2pmed.medical.supply.drugs.rows import PEDIGREE, UNITS, UnitState, unit_ke
 from p2pmed.values import Value
 from p2pmed.wire.hashing import digest
 
-HANDED: Final = ("drug.dispense", "drug.part")
-_OF_PACKS: Final = (*HANDED, "drug.return")
+DISPENSE_TYPES: Final = ("drug.dispense", "drug.part")
+_OF_PACKS: Final = (*DISPENSE_TYPES, "drug.return")
 KINDS: Final = (*_OF_PACKS, *(f"prescription.{each}" for each in ("issue", "give", "undo", "end")))
 USES_MAX: Final = 1_024
 
@@ -44,7 +44,7 @@ def mark_for(desk: Desk, state: Readable, entry: Entry) -> Mark | None:
         return None
     if entry.kind in _OF_PACKS:
         key = unit_key(getattr(body, "gtin", ""), getattr(body, "serial", ""))
-        uses = tuple(Use(each, 0, 1) for each in _handed(desk, state, key)[-USES_MAX:])
+        uses = tuple(Use(each, 0, 1) for each in _dispensing_entries(desk, state, key)[-USES_MAX:])
         return Mark(digest("spent pack", key)[:16], True, uses, None)
     facts = facts_of(state, getattr(body, "prescription", entry.id))
     terms = facts.row.terms if facts.row else None
@@ -57,13 +57,13 @@ def mark_for(desk: Desk, state: Readable, entry: Entry) -> Mark | None:
     )
 
 
-def _handed(desk: Desk, state: Readable, key: bytes) -> list[bytes]:
+def _dispensing_entries(desk: Desk, state: Readable, key: bytes) -> list[bytes]:
     """The transactions by which a pack, or some of it, left a counter."""
     found: list[bytes] = []
     for _, step in PEDIGREE.scan(state, key, b"\x00"):
         entry = desk.find(step.id)
         body = desk.body(entry) if entry else None
-        if entry is not None and entry.kind in HANDED:
+        if entry is not None and entry.kind in DISPENSE_TYPES:
             found.append(step.id)
         elif isinstance(body, ReturnPack) and body.on_counter:
             found = [each for each in found if each != body.part] if body.part else found[:-1]

@@ -49,7 +49,7 @@ COMPLETED: Final = {
     "ServiceRequest": "completed",
 }
 """Types of which something that is completed no longer goes on, or was done once."""
-NONE_HANDED_OUT: Final = "from the supply at home"
+NONE_DISPENSED: Final = "from the supply at home"
 NOT_CONFIRMED: Final = "not confirmed"
 """Of a number that is *preliminary*: somebody was asked to look at it again. A preliminary report
 is confirmed, and more of it will follow.
@@ -93,7 +93,7 @@ def standing_marks(members: Mapping[str, Any]) -> Iterator[str]:
             continue
         code = _code(value)
         if (kind, code) == ("MedicationDispense", "completed") and is_empty(members):
-            yield NONE_HANDED_OUT
+            yield NONE_DISPENSED
         elif code and (code not in AS_IT_READS or (code == "completed" and kind in COMPLETED)):
             yield status_text(kind, code)
         elif not code and isinstance(value, dict):

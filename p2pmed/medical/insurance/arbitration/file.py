@@ -51,11 +51,11 @@ OFFICE_STEPS: Final = ("arbitration.seat", "arbitration.close")
 ENDED: Final = (Stage.CLOSED, Stage.WITHDRAWN, Stage.UNREADABLE)
 
 
-def speaker_of(hand: UnlockedKeys, name: bytes) -> PersonKeys:
+def speaker_of(unlocked_keys: UnlockedKeys, name: bytes) -> PersonKeys:
     """The patient's keys for the dispute ``name``: the same with every later card, and nobody can
     tell whose they are.
     """
-    seed = hand.secrets.sign(cbor.encode(["p2pmed/1", PURPOSE, name]), generation=0)
+    seed = unlocked_keys.secrets.sign(cbor.encode(["p2pmed/1", PURPOSE, name]), generation=0)
     return PersonKeys(digest("arbitration sign", seed), digest("arbitration box", seed))
 
 

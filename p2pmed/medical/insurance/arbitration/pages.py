@@ -56,10 +56,10 @@ class _Pages:
     def card(self, request: web.Request) -> UnlockedKeys | None:
         if not request.path.startswith(OWN):
             return None
-        hand = self.site.shared(cards_on).hand(self.site.visitors.name(request))
-        if hand is None:
+        unlocked_keys = self.site.shared(cards_on).hand(self.site.visitors.name(request))
+        if unlocked_keys is None:
             raise web.HTTPSeeOther("/mine")
-        return hand
+        return unlocked_keys
 
     def page(
         self, request: web.Request, template: str, result: ButtonResult, **more: Any

@@ -221,8 +221,8 @@ class Bills:
         names, firsts = _visit_names((*reported.names, secret), self._receipts.places())
         rows = self._receipts.of_visit(names)
         receipts = self._receipts.all_of(rows)
-        handed, by_id = _hand_overs_in(visit), dict(zip(dict(rows), receipts, strict=True))
-        paid_for = HandOverPayments(self._node, self._receipts, [*handed, *taken_back], by_id)
+        dispensed, by_id = _hand_overs_in(visit), dict(zip(dict(rows), receipts, strict=True))
+        paid_for = HandOverPayments(self._node, self._receipts, [*dispensed, *taken_back], by_id)
         self.hand_overs[visit.record] = paid_for
         sales = [(row, paid) for row, paid in receipts if not row.body.claim]
         claims = [(row.body.claim, paid) for row, paid in receipts if row.body.claim]
@@ -259,7 +259,7 @@ class Bills:
             visit=visit.record,
             day=day_text(visit.first_day),
             currency=currency,
-            lines=tuple(self._as_shown(each, named, handed) for each in lines),
+            lines=tuple(self._as_shown(each, named, dispensed) for each in lines),
             receipts=shown,
             names=names,
             claim=reported.claim.claim if reported.claim else None,
@@ -282,10 +282,10 @@ class Bills:
         return replace(bill, second_receipt=second_receipt(self._desk, bill))
 
     def _as_shown(
-        self, line: BillLine, named: set[str], handed: Sequence[BilledHandOver]
+        self, line: BillLine, named: set[str], dispensed: Sequence[BilledHandOver]
     ) -> BillLine:
         """What only a receipt names is shown as that receipt is."""
-        if any(each.record == line.record for each in handed):
+        if any(each.record == line.record for each in dispensed):
             return replace(line, is_hand_over=True)
         is_open = line.record or line.is_claimed or line.name in named or line.item in BALANCES
         return line if is_open else replace(line, name="")

@@ -24,7 +24,7 @@ from p2pmed.medical.insurance.cashier.answers import ReceiptLine
 from p2pmed.medical.insurance.cashier.counter import BelongsInRecord
 from p2pmed.medical.insurance.cashier.rules import LINES_MAX, Method
 from p2pmed.medical.insurance.cashier.service import receipt_shown
-from p2pmed.medical.insurance.cashier.unpaid_goods import HandedOutToday
+from p2pmed.medical.insurance.cashier.unpaid_goods import DispensedToday
 from p2pmed.medical.insurance.scheme import counted_name
 from p2pmed.medical.pages.downloads import download
 from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
@@ -354,7 +354,7 @@ async def _sell(site: Site, typed: StoreroomForm) -> ButtonResult:
             short=bool(typed["short"]),
             **_how(typed),
         )
-    except HandedOutToday as asked:
+    except DispensedToday as asked:
         # Ticks take the place of the hint, which has ids.
         equal = [(e, await _payer(site, e.patient)) for e in asked.equal if e.patient]
         return ButtonResult(fault=Conflict(asked.sentence, code=asked.code), found=equal)

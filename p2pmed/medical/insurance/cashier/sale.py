@@ -31,8 +31,8 @@ from p2pmed.medical.insurance.cashier.rules import (
 from p2pmed.medical.insurance.cashier.settlements import OpenHandOver
 from p2pmed.medical.insurance.cashier.typed_lines import sold_line
 from p2pmed.medical.insurance.cashier.unpaid_goods import (
+    DispensedToday,
     EqualGoods,
-    HandedOutToday,
     Units,
     UnpaidGoods,
     as_equal,
@@ -136,7 +136,7 @@ class Sale:
         already_left: bool = False,
         new_sale: bool = False,
     ) -> UnsignedReceipt:
-        """Build the receipt and its goods. Raises ``HandedOutToday``, and as ``take``."""
+        """Build the receipt and its goods. Raises ``DispensedToday``, and as ``take``."""
         if already_left and new_sale:
             raise Invalid(say("choose either “new sale” or “already left the stock”, not both"))
         if pays:
@@ -146,7 +146,7 @@ class Sale:
             await self._name_open_bills()
         else:
             if not new_sale and (equal := await self._equal_goods()):
-                raise HandedOutToday(equal)
+                raise DispensedToday(equal)
             await self.take()
         patients = filter(self._node.patients.is_known, sorted(self._named))
         await self._node.reader.reading(lines=((each, Category.GENERAL) for each in patients))

@@ -44,7 +44,7 @@ class EqualGoods(Redacted, kw_only=True):
     """What ``pays`` takes. Empty for a visit's medicine, which is paid on its bill."""
 
 
-class HandedOutToday(Conflict):
+class DispensedToday(Conflict):
     """A sale does not say whether it pays for equal goods that left today."""
 
     code = "handed-out-today"

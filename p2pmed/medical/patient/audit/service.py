@@ -280,8 +280,8 @@ class Audit:
     def _patients_own(self, patient: bytes) -> dict[bytes, bytes | BoxSecret]:
         held: dict[bytes, bytes | BoxSecret] = dict(self._node.opener.secrets(patient))
         with contextlib.suppress(*REQUEST_ERRORS):
-            hand = self._node.hooks.alone(patient)
-            return {**held, **hand.secrets.box_secrets()}
+            unlocked_keys = self._node.hooks.alone(patient)
+            return {**held, **unlocked_keys.secrets.box_secrets()}
         return held
 
     def _event(

@@ -92,10 +92,15 @@ class Custodians:
         return b""
 
     def rekey(
-        self, hand: UnlockedKeys, custody: Custody, *, request: bytes, kept: Mapping[bytes, CardRow]
+        self,
+        unlocked_keys: UnlockedKeys,
+        custody: Custody,
+        *,
+        request: bytes,
+        kept: Mapping[bytes, CardRow],
     ) -> PatientRekey:
         """The transaction that changes the patient's key, signed with the key before it."""
-        patient, network = hand.patient, self._node.network
+        patient, network = unlocked_keys.patient, self._node.network
         cards = tuple(
             MasterWrap(
                 card=name,
@@ -106,13 +111,13 @@ class Custodians:
         body = PatientRekey(
             patient_key=custody.secrets.patient_key,
             holding=custody.holding,
-            before=hand.custody,
+            before=unlocked_keys.custody,
             request=request,
             cards=cards,
             proof=b"",
         )
         message = signed_message("rekey", network, patient, body.words)
-        return msgspec.structs.replace(body, proof=hand.secrets.sign(message))
+        return msgspec.structs.replace(body, proof=unlocked_keys.secrets.sign(message))
 
     def alone(self, patient: bytes) -> UnlockedKeys:
         """The patient's keys, where this clinic or device alone keeps them. Raises ``Denied``."""
@@ -145,39 +150,45 @@ class Custodians:
 
         Her earlier keys come along if they open here, and so do her cards.
         """
-        node, hand = self._node, None
+        node, unlocked_keys = self._node, None
         entry, old = self._current(patient)
         me, cards = member(node.state(), node.key), cards_of(node.state(), patient)
         with contextlib.suppress(Denied):
-            hand = self.alone(patient)
+            unlocked_keys = self.alone(patient)
         if old.generation >= GENERATIONS_MAX - GENERATIONS_SPARED or not node.desk.knows(
             CUSTODY, 1
         ):
             return
         if me is None or me.revoked or is_put_out(node.state(), me):
             return
-        if hand is None and (cards or not may_take_custody(node.state(), patient, me)):
+        if unlocked_keys is None and (cards or not may_take_custody(node.state(), patient, me)):
             return
-        secrets = hand.secrets if hand else PatientSecrets.generate(node.desk.entropy)
+        secrets = (
+            unlocked_keys.secrets if unlocked_keys else PatientSecrets.generate(node.desk.entropy)
+        )
         while secrets.generation <= old.generation:
             secrets = secrets.renewed(node.desk.entropy)
         custodians = self.choose(b"") if cards else [node.consent.facility.custodian_key()]
         custody = Custody.made(patient, secrets, custodians, node.network, node.desk.entropy)
-        body = self._replacing(patient, entry, custody, hand)
+        body = self._replacing(patient, entry, custody, unlocked_keys)
         refs = node.consent.refs(patient, entry, *node.consent.standing(patient))
         await node.submit_drafts([Draft(body=body, subject=patient, refs=refs)])
         await node.catch_up()
 
     def _replacing(
-        self, patient: bytes, before: bytes, custody: Custody, hand: UnlockedKeys | None
+        self, patient: bytes, before: bytes, custody: Custody, unlocked_keys: UnlockedKeys | None
     ) -> PatientRekey | PatientCustody:
-        if hand and (cards := cards_of(self._node.state(), patient)):
+        if unlocked_keys and (cards := cards_of(self._node.state(), patient)):
             good = {e: row for e, row in cards.items() if row.kind == CardKind.PATIENT}
             kept = {name: row for name, row in good.items() if not row.revoked}
-            return self.rekey(hand, custody, request=b"", kept=kept)
+            return self.rekey(unlocked_keys, custody, request=b"", kept=kept)
         body = PatientCustody(custody.secrets.patient_key, custody.holding, before, b"")
         message = signed_message("custody", self._node.network, patient, body.words)
-        return msgspec.structs.replace(body, proof=hand.secrets.sign(message)) if hand else body
+        return (
+            msgspec.structs.replace(body, proof=unlocked_keys.secrets.sign(message))
+            if unlocked_keys
+            else body
+        )
 
     def _own_shares(self, patient: bytes, holding: Holding) -> list[SecretShare]:
         found = []

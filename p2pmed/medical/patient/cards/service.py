@@ -277,9 +277,9 @@ class Cards:
 
         Raises what ``open`` raises.
         """
-        hand = await self.open(text, pin=pin)
-        with self._node.opener.lent(hand.patient, hand.secrets):
-            yield hand
+        unlocked_keys = await self.open(text, pin=pin)
+        with self._node.opener.lent(unlocked_keys.patient, unlocked_keys.secrets):
+            yield unlocked_keys
 
     async def open(self, text: str, *, pin: str = "") -> UnlockedKeys:
         """Unlock and return the patient's keys, from the card's text and PIN.
@@ -312,7 +312,7 @@ class Cards:
         if is_guess:
             await self._count_try(scanned.card.card)
         try:
-            hand = await self._unlock(scanned.card, issue, pin)
+            unlocked_keys = await self._unlock(scanned.card, issue, pin)
         except Denied:
             if is_guess:
                 self._node.sessions._device_staff.note("card_pin_failed")
@@ -320,7 +320,7 @@ class Cards:
         if is_guess:
             TRIES.put(self._node.desk.disk, scanned.card.card, None)
             await self._node.desk.flush()
-        return hand
+        return unlocked_keys
 
     async def _unlock(self, card: Card, issue: CardIssue, pin: str) -> UnlockedKeys:
         """Outer spaces are no part of a PIN, except on a card that an earlier version made so."""
@@ -328,7 +328,7 @@ class Cards:
             with contextlib.suppress(Denied):
                 return await self._unlock(card, issue, bare)
         secret = await asyncio.to_thread(card_secret_key, card, pin, issue.pin)
-        return self._hand(card, issue, secret)
+        return self._unlock_keys(card, issue, secret)
 
     async def _count_try(self, card: bytes) -> None:
         """Count a PIN on the disk before it is looked at. Raises ``Denied`` after too many."""
@@ -351,7 +351,7 @@ class Cards:
             raise Unavailable("the record for this card has not arrived yet")
         return body
 
-    def _hand(self, card: Card, issue: CardIssue, secret: bytes) -> UnlockedKeys:
+    def _unlock_keys(self, card: Card, issue: CardIssue, secret: bytes) -> UnlockedKeys:
         patient, network = card.patient, self._node.network
         for key in reversed(patient_keys(self._node.state(), patient)):
             holding, wrapped = self.holding(key.entry), b""
@@ -449,20 +449,24 @@ class Cards:
 
     @counts_as("make")
     async def issue(
-        self, hand: UnlockedKeys, *, pin: str = "", cost: Cost = PIN_COST
+        self, unlocked_keys: UnlockedKeys, *, pin: str = "", cost: Cost = PIN_COST
     ) -> PrintedCard:
-        """Issue another card to a patient whose keys (``hand``) are unlocked.
+        """Issue another card to a patient whose keys (``unlocked_keys``) are unlocked.
 
         Raises ``Denied`` for a delegate.
         """
-        holding = self.holding(hand.custody)
-        if not hand.owner or holding is None:
+        holding = self.holding(unlocked_keys.custody)
+        if not unlocked_keys.owner or holding is None:
             raise Denied(
                 "a new card needs the patient's current card, or approval from two key holders"
             )
-        custody = Custody(secrets=hand.secrets, holding=holding, master=hand.master)
-        blank = self._blank(hand.patient, holding.generation)
-        draft = await self._issue(blank, CardKind.PATIENT, pin, custody, hand.custody, cost)
+        custody = Custody(
+            secrets=unlocked_keys.secrets, holding=holding, master=unlocked_keys.master
+        )
+        blank = self._blank(unlocked_keys.patient, holding.generation)
+        draft = await self._issue(
+            blank, CardKind.PATIENT, pin, custody, unlocked_keys.custody, cost
+        )
         await self._node.submit_drafts([draft])
         return self._printed(blank)
 
@@ -530,7 +534,7 @@ class Cards:
         From then on the clinic alone no longer holds the patient's key. Raises ``Denied`` if this
         device cannot get that key, or if the card would open what its maker may not read.
         """
-        node, hand = self._node, await self.custodians.for_first_card(patient)
+        node, unlocked_keys = self._node, await self.custodians.for_first_card(patient)
         if not node.desk.reads_records():
             others = (
                 e for e in node.desk.about(patient) if e.envelope.actor != node.sessions._actor
@@ -543,7 +547,7 @@ class Cards:
                     hint="whoever makes a card could read the record with it",
                     code="staff-role",
                 )
-        return await self.renew(hand, pin=pin, cost=cost)
+        return await self.renew(unlocked_keys, pin=pin, cost=cost)
 
     @counts_as("report_lost")
     async def revoke(self, card: bytes, *, reason: str = "lost") -> Receipt:
@@ -634,8 +638,10 @@ class Cards:
 
         All older cards are revoked. Raises ``Denied`` if too few have.
         """
-        hand, released = self.custodians.joined(patient, request)
-        return await self.renew(hand, pin=pin, request=request, released=released, cost=cost)
+        unlocked_keys, released = self.custodians.joined(patient, request)
+        return await self.renew(
+            unlocked_keys, pin=pin, request=request, released=released, cost=cost
+        )
 
     async def release_by_family(
         self, patient: bytes, request: bytes, text: str, person: PersonKeys

@@ -394,7 +394,7 @@ def _on(item: ChartItem, today: date) -> ChartItem:
     members = item.resource
     if members.get("resourceType") == HANDED_OUT:
         given = days_of(item.day)
-        if given is None or not _was_handed_out(members):
+        if given is None or not _was_dispensed(members):
             return replace(item, state=FactState.NONE)
         days = supply_days(members)
         is_dated = bool(item.until) and days is not None
@@ -626,10 +626,10 @@ def _is_same_row(one: ChartItem, other: ChartItem) -> bool:
 
 
 def _is_given(item: ChartItem) -> bool:
-    return item.is_supply and _was_handed_out(item.resource)
+    return item.is_supply and _was_dispensed(item.resource)
 
 
-def _was_handed_out(members: Mapping[str, Any]) -> bool:
+def _was_dispensed(members: Mapping[str, Any]) -> bool:
     return members.get("status", "completed") == "completed" or "whenHandedOver" in members
 
 
@@ -743,8 +743,8 @@ def dose_text(members: Mapping[str, Any]) -> str:
 def _supply_order(item: ChartItem) -> tuple[str, str, int, str]:
     """By time; of supplies of one moment, such as two bags, the longest counts last."""
     members = item.resource
-    handed = text_or_empty(members.get("whenHandedOver"))
-    return item.day, handed, supply_days(members) or 0, dose_text(members)
+    dispensed = text_or_empty(members.get("whenHandedOver"))
+    return item.day, dispensed, supply_days(members) or 0, dose_text(members)
 
 
 def _is_refill(supply: tuple[str, str], last: tuple[str, str], days: int, left: int) -> bool:
@@ -769,7 +769,7 @@ def _with_supplied_days(items: Sequence[ChartItem]) -> list[ChartItem]:
     for (*_, dose), at in sorted((_supply_order(each), at) for at, each in enumerate(items)):
         item = items[at]
         days, given = supply_days(item.resource), first_day(max(item.day, start_of(item.resource)))
-        if days is None or given is None or not _was_handed_out(item.resource):
+        if days is None or given is None or not _was_dispensed(item.resource):
             continue
         end, last_dose, last_name = ends.get(keys[at], (given, dose, item.name))
         is_refill = _is_refill((dose, item.name), (last_dose, last_name), days, (end - given).days)

@@ -169,8 +169,8 @@ class KeyRotator:
             return True
         if not rows and has_made_key(state, patient, node.key):
             return True
-        hand = node.opener.hand(patient)
-        secrets = hand or getattr(node.consent.own_place.hand(patient), "secrets", None)
+        unlocked_keys = node.opener.hand(patient)
+        secrets = unlocked_keys or getattr(node.consent.own_place.hand(patient), "secrets", None)
         return bool(secrets and keys and secrets.sign_key == keys[-1].sign_key)
 
     async def before_writing(self, patient: bytes, cases: Sequence[Entry] = ()) -> bool:

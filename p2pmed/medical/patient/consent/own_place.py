@@ -193,14 +193,14 @@ class OwnPlace:
             wanted |= {(patient, key.public): scope for patient in alone}
         drafts = []
         for (patient, reader), scope in wanted.items():
-            hand = self.hand(patient)
-            if hand is None and reader == own:
+            unlocked_keys = self.hand(patient)
+            if unlocked_keys is None and reader == own:
                 continue  # the patient's card gives it
             with contextlib.suppress(
                 Denied, NotFound
             ):  # closed here: another device of the place gives it
                 grant = self._node.consent.grant_draft
-                drafts.append(grant(patient, reader, categories=scope, by=hand))
+                drafts.append(grant(patient, reader, categories=scope, by=unlocked_keys))
         if drafts:
             await self._node.submit_drafts(drafts)
         return len({draft.subject for draft in drafts})

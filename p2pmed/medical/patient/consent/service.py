@@ -556,7 +556,7 @@ class Consent:
         records need the patient's card for a restricted category.
         """
         is_ordinary_only = card is None and not self._node.desk.reads_records()
-        with at_hand(self._node, patient, card) as hand:
+        with at_hand(self._node, patient, card) as unlocked_keys:
             if request:
                 requested = self.requests.named(patient, request)
                 reader, purpose = requested.requester_key, Purpose(requested.purpose)
@@ -576,7 +576,7 @@ class Consent:
                 categories=chosen,
                 purpose=purpose,
                 until_ms=until_ms,
-                by=hand,
+                by=unlocked_keys,
                 answers=request,
             )
 
@@ -634,14 +634,14 @@ class Consent:
     async def _grant_a_day(
         self, patient: bytes, card: UnlockedKeys, chosen: set[Category], shown_ms: int
     ) -> Receipt:
-        with at_hand(self._node, patient, card) as hand:
+        with at_hand(self._node, patient, card) as unlocked_keys:
             return await self.grant(
                 patient,
                 self.own_key(),
                 categories=[each for each in EVERY_CATEGORY if each in chosen],
                 since_ms=shown_ms,
                 until_ms=shown_ms + DAY_MS,
-                by=hand,
+                by=unlocked_keys,
             )
 
     def open_until(self, patient: bytes) -> int:
@@ -728,9 +728,13 @@ class Consent:
         patient = self.declining.returning(patient or (card.patient if card else None), name, born)
         if card is None and not self._node.desk.reads_records():
             self._must_be_ordinary(chosen_categories(categories))
-        with at_hand(self._node, patient, card or self.declining.key_without_card(patient)) as hand:
+        with at_hand(
+            self._node, patient, card or self.declining.key_without_card(patient)
+        ) as unlocked_keys:
             key = self.own_key()
-            return await self.grant(patient, key, categories=categories, until_ms=until_ms, by=hand)
+            return await self.grant(
+                patient, key, categories=categories, until_ms=until_ms, by=unlocked_keys
+            )
 
     def _is_clinics(self, patient: bytes, grant: bytes) -> bool:
         """Whether a grant is to one of this clinic's keys, or to one that this device holds."""

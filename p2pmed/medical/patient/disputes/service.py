@@ -117,12 +117,12 @@ class Disputes:
         """Record that the patient disputes a record."""
         if card is None:
             raise Invalid("the patient's card is needed", hint="give --card FILE, or --card -")
-        with at_hand(self._node, ward or card.patient, card) as hand:
-            assert hand is not None  # a card is here
-            names = (entry.id for entry in self._node.patients.about(hand.patient))
+        with at_hand(self._node, ward or card.patient, card) as unlocked_keys:
+            assert unlocked_keys is not None  # a card is here
+            names = (entry.id for entry in self._node.patients.about(unlocked_keys.patient))
             found = find_one(names, record, "record", "see `p2pmed patient timeline`")
-            receipt = await self.dispute(found, words, by=hand)
-        return Raised(receipt=receipt, patient=hand.patient)
+            receipt = await self.dispute(found, words, by=unlocked_keys)
+        return Raised(receipt=receipt, patient=unlocked_keys.patient)
 
     @act(CARE, name="disputes", reads=True, words=listed, reads_to="show")
     async def overview(

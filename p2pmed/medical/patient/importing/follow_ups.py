@@ -29,7 +29,7 @@ LANDING_MS: Final = 1_000
 """A write that was cancelled may still be on its way."""
 
 _numbers: Final = count()
-_in_hand: Final = set[bytes]()
+_in_progress: Final = set[bytes]()
 """The rows whose work a task of this process is doing."""
 
 
@@ -81,11 +81,11 @@ def if_restricted(patient: bytes, resource: Resource, *gone: bytes) -> dict[byte
 @contextmanager
 def holding(desk: Desk, keys: Sequence[bytes]) -> Iterator[None]:
     """No other task takes these rows during the block; they are deleted if it reaches its end."""
-    _in_hand.update(keys)
+    _in_progress.update(keys)
     try:
         yield
     finally:
-        _in_hand.difference_update(keys)
+        _in_progress.difference_update(keys)
     for key in keys:
         FOLLOW_UPS.put(desk.disk, key, None)
 
@@ -93,5 +93,5 @@ def holding(desk: Desk, keys: Sequence[bytes]) -> Iterator[None]:
 def left_behind(desk: Desk) -> Iterator[tuple[bytes, FollowUp]]:
     """Yield the rows on which no task works; the caller may wait between two."""
     for key, _ in [*FOLLOW_UPS.rows(desk.disk)]:
-        if key not in _in_hand and (value := FOLLOW_UPS.get(desk.disk, key)):
+        if key not in _in_progress and (value := FOLLOW_UPS.get(desk.disk, key)):
             yield key, msgspec.msgpack.decode(value, type=FollowUp)

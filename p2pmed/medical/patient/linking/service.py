@@ -272,9 +272,9 @@ class Linking:
             await self.link(waiting.visit, waiting.patient, reason=VISIT)
         if (shown := self._openings.pop(waiting.visit, None)) and is_good:
             with suppress(P2pmedError):  # a wrong PIN, say: she shows the card again
-                hand = await desk.hand(shown.card, shown.pin)
+                unlocked_keys = await desk.hand(shown.card, shown.pin)
                 await self._node.consent.open_for_a_day(
-                    waiting.patient, hand, shown.categories, shown.shown_ms
+                    waiting.patient, unlocked_keys, shown.categories, shown.shown_ms
                 )
         AWAITED.put(desk.disk, waiting.visit, None)
         await desk.flush()

@@ -449,8 +449,8 @@ class Opener:
         if held is None or held.stamp != stamp or any(map(self._node.find, held.missing)):
             self._held.pop(patient, None)  # what is told to watchers names today's grants
             ring = self._unwrapped(state, patient, grants, epochs, limits)
-            handing = (*(grant.row.entry for grant in grants), *epochs, *fresh)
-            missing = tuple(name for name in handing if self._node.find(name) is None)
+            key_entries = (*(grant.row.entry for grant in grants), *epochs, *fresh)
+            missing = tuple(name for name in key_entries if self._node.find(name) is None)
             ids = tuple(grant.id for grant in grants)
             held = _Held(stamp=stamp, ring=ring, grants=ids, seen=seen, missing=missing)
             self._keep(patient, held)

@@ -76,16 +76,20 @@ class UnlockedKeys(Redacted, kw_only=True, eq=False):
         return replace(self, patient=patient, under=delegation, master=b"", custody=b"")
 
 
-def speaking_for(hand: UnlockedKeys, patient: bytes, state: Readable, now_ms: int) -> UnlockedKeys:
+def speaking_for(
+    unlocked_keys: UnlockedKeys, patient: bytes, state: Readable, now_ms: int
+) -> UnlockedKeys:
     """The hand as the patient's own, or as that of a guardian who speaks for the patient.
 
     Raises ``Invalid`` or ``NotFound`` for anybody else's.
     """
-    if hand.patient == patient:
-        return hand
+    if unlocked_keys.patient == patient:
+        return unlocked_keys
     for name, row in DELEGATIONS.scan(state, patient):
-        if row.sign_key == hand.secrets.sign_key and delegation_holds(state, patient, name, now_ms):
-            return hand.standing_in(patient, name)
+        if row.sign_key == unlocked_keys.secrets.sign_key and delegation_holds(
+            state, patient, name, now_ms
+        ):
+            return unlocked_keys.standing_in(patient, name)
     raise (NotFound if patient_row(state, patient) is None else Invalid)(
         "that card is neither the patient's nor a guardian's",
         hint="appoint a guardian with `p2pmed patient delegate`",
@@ -103,6 +107,6 @@ def at_hand(
     if card is None:
         yield None
         return
-    hand = speaking_for(card, patient, node.state(), node.opener.now_ms())
-    with node.opener.lent(patient, hand.secrets):
-        yield hand
+    unlocked_keys = speaking_for(card, patient, node.state(), node.opener.now_ms())
+    with node.opener.lent(patient, unlocked_keys.secrets):
+        yield unlocked_keys

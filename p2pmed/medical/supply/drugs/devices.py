@@ -52,20 +52,22 @@ def implant_of(state: Readable, code: PackCode, name: str = "") -> Implant:
 
 
 def as_device(
-    node: Records, patient: bytes, handing: dispensed_packs.Handing, implant: Implant
-) -> dispensed_packs.Handing:
+    node: Records, patient: bytes, dispensing: dispensed_packs.PackToDispense, implant: Implant
+) -> dispensed_packs.PackToDispense:
     """Record an item that leaves the stock as an implanted device, not as a dispensed medicine.
 
     The medicine's note is dropped, but for the name of its bill.
     """
-    body = handing.body
+    body = dispensing.body
     resource = implant_record(patient, implant, node.desk.clock.wall_ms())
-    if handing.resource and (bill := bill_name(parse_json(handing.resource, "record"))):
+    if dispensing.resource and (bill := bill_name(parse_json(dispensing.resource, "record"))):
         resource = encode_json(
             {**parse_json(resource, "record"), "identifier": bill_json(bytes.fromhex(bill))}
         )
     return replace(
-        handing, body=replace(body, note=None) if hasattr(body, "note") else body, resource=resource
+        dispensing,
+        body=replace(body, note=None) if hasattr(body, "note") else body,
+        resource=resource,
     )
 
 
@@ -76,8 +78,8 @@ def take_from_shelf(node: Records, records: RecordBatch, patient: bytes, code: P
     is_here = row and row.state is UnitState.HELD and row.holder in shelf_of(state, desk.key)
     if row and is_here and desk.knows(dispensed_packs.DISPENSED, 2):
         pack = replace(code, lot=row.lot)
-        handing = dispensed_packs.written(node, patient, pack, compared=True, happened=True)
-        records.local.append(dispensed_packs.waiting_row(node, handing))
+        dispensing = dispensed_packs.written(node, patient, pack, compared=True, happened=True)
+        records.local.append(dispensed_packs.waiting_row(node, dispensing))
 
 
 def is_pack_of(state: Readable, shelf: Container[bytes], gtin: str, serial: str) -> bool:

@@ -71,10 +71,10 @@ class PackUndoing:
                 rows += freed
                 if to and freed:
                     taken = {each.envelope.subject for each in self._desk.held_back.among(rows)}
-                    handing = dispensed_packs.written(
+                    dispensing = dispensed_packs.written(
                         self._node, to, code, compared=True, happened=True, taken=taken
                     )
-                    rows.append(dispensed_packs.waiting_row(self._node, handing))
+                    rows.append(dispensed_packs.waiting_row(self._node, dispensing))
             yield rows
 
     def _freed(self, record: Entry, code: PackCode) -> Iterator[tuple[bytes, bytes | None]]:
@@ -109,13 +109,13 @@ class PackUndoing:
             )
 
 
-def is_undone(node: Records, handed: Entry, gtin: str, serial: str) -> bool:
-    """Whether the next step of a pack after ``handed`` says that it never left the counter."""
+def is_undone(node: Records, dispensed: Entry, gtin: str, serial: str) -> bool:
+    """Whether the next step of a pack after ``dispensed`` says that it never left the counter."""
     life = pedigree(node.state(), gtin, serial)
-    for step in life[life.index(handed.id) + 1 :][:1] if handed.id in life else ():
+    for step in life[life.index(dispensed.id) + 1 :][:1] if dispensed.id in life else ():
         entry = node.find(step) or node.desk.held_back.find(step)
         body = node.body(entry) if entry else None
-        return isinstance(body, ReturnPack) and body.on_counter and body.part in (b"", handed.id)
+        return isinstance(body, ReturnPack) and body.on_counter and body.part in (b"", dispensed.id)
     return False
 
 

@@ -110,12 +110,14 @@ def _note(act: Act[Any], view: View, lot: str, holder: bytes, *, refused: bool) 
     """Store a hand-over, and open its discrepancies; the others that gave the same whole pack."""
     body, name, named = act.body, act.entry.id, lot_key(act.body.gtin, lot)
     key = b"\x00".join((named, body.serial.encode("ascii"), b""))
-    row = rivals.Handed(holder, rivals.written_ms(act), isinstance(body, HandOver), refused)
-    earlier = rivals.HANDED.scan(view, key) if row.whole else ()
+    row = rivals.DispensedPackRow(
+        holder, rivals.written_ms(act), isinstance(body, HandOver), refused
+    )
+    earlier = rivals.DISPENSED_PACKS.scan(view, key) if row.whole else ()
     others = [other for other, each in earlier if each.whole and (refused or each.refused)]
     for other in others:
         record_discrepancy(view, Rejection.UNIT_DISPENSED.value, other, name, act.context.time_ms)
-    rivals.HANDED.put(view, row, key, name)
+    rivals.DISPENSED_PACKS.put(view, row, key, name)
     if (known := LOTS.get(view, named)) and known.recalled:
         at = 2**62 if known.recall in act.entry.envelope.refs else row.written
         rivals.compare_with_recall(act, view, known.recall, name, at)

@@ -75,7 +75,7 @@ class Part(Value, kw_only=True):
     """What is counted: "tablet"; empty if nobody has said."""
 
 
-class Handing(Redacted, kw_only=True):
+class PackToDispense(Redacted, kw_only=True):
     """A pack that is about to be handed out."""
 
     body: Wire
@@ -99,7 +99,7 @@ def written(
     order: Mapping[str, Any] = _NO_ORDER,
     for_customer: bool = False,
     is_held: bool = False,
-) -> Handing:
+) -> PackToDispense:
     """The transaction that hands a pack to ``patient``, under a name that is not ``taken``.
 
     Raises ``InvalidTransaction``, which names the field, and ``NotFound`` or ``Conflict`` where
@@ -123,7 +123,7 @@ def written(
                 ),
                 code="older-rules",
             )
-        return Handing(body=plain, subject=patient, resource=b"")
+        return PackToDispense(body=plain, subject=patient, resource=b"")
     entropy, network = node.desk.entropy, node.network
     # A pack that ``is_held`` back loses its note, so its name must have the customer's mark.
     key = None if for_customer and is_held else next(iter(medicine_keys(node, patient)), None)
@@ -151,7 +151,9 @@ def written(
         seal_patient(patient, each, network=network, name=name) for each in place_keys(node)
     )
     body = HandOver(gtin=gtin, serial=serial, told=reported, note=note, happened=happened)
-    return Handing(body=_part_of(body, part) if part else body, subject=name, resource=resource)
+    return PackToDispense(
+        body=_part_of(body, part) if part else body, subject=name, resource=resource
+    )
 
 
 def is_customer(node: Records, patient: bytes) -> bool:
@@ -160,34 +162,34 @@ def is_customer(node: Records, patient: bytes) -> bool:
         return next(iter(medicine_keys(node, patient)), None) is None
 
 
-def hold_back(node: Records, records: RecordBatch, handing: Handing) -> bool:
+def hold_back(node: Records, records: RecordBatch, dispensing: PackToDispense) -> bool:
     """Put a pack into ``records``, and its transaction among those that wait outside the log.
 
     ``False`` under older rules, which name the patient. Raises ``Conflict`` if the ledger would
     refuse it; if that is for another transaction, as with a copy, the attempt waits as evidence.
     """
-    body, held = handing.body, node.desk.held_back
+    body, held = dispensing.body, node.desk.held_back
     if not isinstance(body, HandOver | PartOver):
         return False
     beside = held.among(records.local)
-    verdict = held.verdict(body, handing.subject, after=beside)
+    verdict = held.verdict(body, dispensing.subject, after=beside)
     if verdict.other in [each.id for each in beside]:
         return True  # it was scanned twice
     if not verdict.applied:
         if verdict.other:
             tried = msgspec.structs.replace(body, note=None)
-            records.local.append(held.evidence(tried, handing.subject))
+            records.local.append(held.evidence(tried, dispensing.subject))
         raise Conflict(node.desk.meaning(verdict.code), code="refused")
-    records.offer(handing.resource)
-    records.local.append(waiting_row(node, handing))
+    records.offer(dispensing.resource)
+    records.local.append(waiting_row(node, dispensing))
     return True
 
 
-def waiting_row(node: Records, handing: Handing) -> tuple[bytes, bytes]:
+def waiting_row(node: Records, dispensing: PackToDispense) -> tuple[bytes, bytes]:
     """The row of a pack that is held back, and has an entry in the record."""
     # By the time it is written the patient has it, whatever became known meanwhile.
-    late = msgspec.structs.replace(handing.body, note=None, happened=True)
-    return node.desk.held_back.row(late, handing.subject)
+    late = msgspec.structs.replace(dispensing.body, note=None, happened=True)
+    return node.desk.held_back.row(late, dispensing.subject)
 
 
 def _part_of(body: HandOver, part: Part) -> PartOver:
@@ -244,14 +246,14 @@ def _what(entry: Entry, body: Wire | None) -> tuple[object, ...]:
     return entry.author, *(getattr(body, name, None) for name in ("gtin", "serial", "quantity"))
 
 
-def refuse_repeated(node: Records, patient: bytes, handing: Handing) -> None:
+def refuse_repeated(node: Records, patient: bytes, dispensing: PackToDispense) -> None:
     """Raises ``Conflict`` if this was written here before, and would be refused again."""
-    body = handing.body
+    body = dispensing.body
     if not isinstance(body, HandOver | PartOver):
         return
     what = (node.key, body.gtin, body.serial, getattr(body, "quantity", None))
     if any(_what(each, node.body(each)) == what for each in entries_of(node, patient)):
-        verdict = node.desk.held_back.verdict(body, handing.subject)
+        verdict = node.desk.held_back.verdict(body, dispensing.subject)
         if not verdict.applied:
             raise Conflict(
                 say(

@@ -337,7 +337,7 @@ def _checked_lines(answer: Mapping[str, Any]) -> list[str]:
         )
         result = say("{0}; {1}; last at {2}", word, say_code(answer["status"]), place)
         return [*compare, result, *([warm] if answer["warm"] else [])]
-    return [*compare, say("{0}; {1}", word, _handed_words(answer["handed"], place))]
+    return [*compare, say("{0}; {1}", word, _dispensed_text(answer["handed"], place))]
 
 
 def _not_checked(answer: Mapping[str, Any]) -> str:
@@ -347,13 +347,13 @@ def _not_checked(answer: Mapping[str, Any]) -> str:
     return say("whether it is still good; it was {0} at {1}", status, place)
 
 
-def _handed_words(handed: Mapping[str, Any] | None, place: str) -> str:
-    day = say("on {0} ", minute_text(handed["wall"])[:10]) if handed else ""
-    if handed and handed["yours"]:
+def _dispensed_text(dispensed: Mapping[str, Any] | None, place: str) -> str:
+    day = say("on {0} ", minute_text(dispensed["wall"])[:10]) if dispensed else ""
+    if dispensed and dispensed["yours"]:
         return say("yours: it was handed to this patient {0}by {1}", day, place)
-    if handed and handed["here"] and handed["patient"]:
+    if dispensed and dispensed["here"] and dispensed["patient"]:
         return say(
-            "handed out here {0}to patient {1}, and to nobody else", day, handed["patient"][:12]
+            "handed out here {0}to patient {1}, and to nobody else", day, dispensed["patient"][:12]
         )
     return say(
         "handed out {0}by {1}: valid only for the patient who received it (--card)",

@@ -31,7 +31,7 @@ from p2pmed.medical.supply.drugs.pack_trace import patient_of, shown_patient
 from p2pmed.medical.supply.drugs.queries import UnitStatus, VerifyReason, shelf_of, verify_unit
 from p2pmed.medical.supply.drugs.questions import GTIN_DIGITS, pack_shown, pack_thing, read_code
 from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, UnitRow, UnitState, lot_key, unit_key
-from p2pmed.medical.supply.drugs.unbooked_packs import handed_by_lost_device, handed_elsewhere
+from p2pmed.medical.supply.drugs.unbooked_packs import dispensed_by_lost_device, dispensed_elsewhere
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.mesh.membership import member
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 PACK = "09506000134352"
 
 
-PERHAPS_HANDED_OUT: Final = say(
+PERHAPS_DISPENSED: Final = say(
     "It may have been handed out: its place wrote so, and the county refused that entry."
 )
 DECIDED_ELSEWHERE: Final = say(
@@ -156,16 +156,18 @@ class PackChecks:
         found = verify_unit(state, code.gtin, code.serial, code.lot, code.expiry or 0, time_ms=now)
         if row is None and not as_of.checked:  # nobody has found a mismatch
             found = replace(found, reason=VerifyReason.NO_REASON)
-        handed = None
+        dispensed = None
         if row is not None and found.status is UnitStatus.DISPENSED:
             with with_card(self._node, card):
-                handed = self._handed(row, card.patient if card is not None else patient or b"")
+                dispensed = self._dispensed_text(
+                    row, card.patient if card is not None else patient or b""
+                )
         its_lot = row.lot if row else code.lot  # a recall may come from where the pack's news is
         known = LOTS.get(state, lot_key(code.gtin, its_lot)) if its_lot else None
         recalled = known is not None and known.recalled
         expired = row is not None and now >= (row.expiry + 1) * DAY_MS
         barred = tuple(bars(state, code.gtin, code.serial, row, now)) if row else ()
-        own = handed is not None and handed.yours and found.reason is VerifyReason.NO_REASON
+        own = dispensed is not None and dispensed.yours and found.reason is VerifyReason.NO_REASON
         usable = found.verified or (own and not (barred or found.recalled_like))
         warm = used_of(self._desk, ColdItem(code.gtin, code.lot, code.serial), "") if row else None
         is_sure = own or (as_of.is_current and not doubt)
@@ -178,7 +180,7 @@ class PackChecks:
             last=found.last or None,
             recalled=recalled,
             expired=expired,
-            handed=handed,
+            handed=dispensed,
             lot=found.lot or None,
             expiry=day_text(row.expiry) if row else None,
             unseen=unseen,
@@ -218,11 +220,11 @@ class PackChecks:
         thing = pack_thing(desk, code)
         doubts: dict[bytes, str] = {}
         if row.holder in shelf_of(state, desk.key):
-            doubts = handed_by_lost_device(desk, code.gtin, code.serial)
+            doubts = dispensed_by_lost_device(desk, code.gtin, code.serial)
         elif desk.counties and (refused := desk.asking.result(thing, REFUSED_HANDOVER)):
-            doubts[refused] = PERHAPS_HANDED_OUT
+            doubts[refused] = PERHAPS_DISPENSED
         elif as_of.source == OWN.source:
-            carried = handed_elsewhere(desk, code.gtin, code.serial, row)
+            carried = dispensed_elsewhere(desk, code.gtin, code.serial, row)
             doubts = {
                 e.id: DECIDED_ELSEWHERE for e in carried if e.kind == dispensed_packs.DISPENSED
             }
@@ -231,10 +233,10 @@ class PackChecks:
         who = card.patient if card is not None else patient
         with with_card(self._node, card):
             own = dispensed_packs.entries_of(self._node, who) if who else []
-        if not (handed := next((each.id for each in own if each.id in doubts), b"")):
+        if not (dispensed := next((each.id for each in own if each.id in doubts), b"")):
             return state, tuple(dict.fromkeys(doubts.values()))
         layer = Layer(state)
-        UNITS.put(layer, replace(row, state=UnitState.DISPENSED, last=handed), key)
+        UNITS.put(layer, replace(row, state=UnitState.DISPENSED, last=dispensed), key)
         return layer, ()
 
     def recalled_from(self, patient: bytes, *, devices: Iterable[Implant] = ()) -> tuple[str, ...]:
@@ -258,7 +260,7 @@ class PackChecks:
                 found[f"{pack_name(state, own_place(self._desk), gtin) or gtin}, {row.lot}"] = None
         return tuple(found)
 
-    def _handed(self, row: UnitRow, who: bytes) -> HandedPack | None:
+    def _dispensed_text(self, row: UnitRow, who: bytes) -> HandedPack | None:
         """When a pack was handed out; to whom, for the place that did so and for the patient."""
         entry = self._desk.find(row.last) or self._desk.held_back.find(row.last)
         if entry is None:

@@ -319,7 +319,7 @@ def _apply_recall_7(act: Act[Recall], view: View) -> None:
     """Hand-overs that were written after it may have arrived before it."""
     base_recall.apply(act, view)
     rivals.RECALLS.put(view, rivals.Written(rivals.written_ms(act)), act.entry.id)
-    for _, name, row in list(rivals.handed_of(view, act.body.gtin, act.body.lot)):
+    for _, name, row in list(rivals.dispensed_of(view, act.body.gtin, act.body.lot)):
         rivals.compare_with_recall(act, view, act.entry.id, name, row.written)
 
 

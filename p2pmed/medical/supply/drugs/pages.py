@@ -330,10 +330,10 @@ def _is_pack_code(node: Node, text: str) -> bool:
 async def _called(site: Site, request: web.Request, typed: Form) -> PackButtonResult:
     """Somebody on the list was called."""
     outcome = choice(CallOutcome, typed["reason"])
-    handed = site.handles.patient(typed["one"]) if typed["one"] else b""
+    dispensed = site.handles.patient(typed["one"]) if typed["one"] else b""
     who = site.handles.patient(typed["who"]).hex() if typed["who"] else ""
     await site.node.drugs.called(
-        typed["pack"], typed["lot"], typed["serial"], outcome, who=who, handed=handed
+        typed["pack"], typed["lot"], typed["serial"], outcome, who=who, handed=dispensed
     )
     return await _calls(site, request, typed)
 

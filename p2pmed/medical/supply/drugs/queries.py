@@ -21,7 +21,7 @@ from p2pmed.medical.supply.drugs.barred_packs import bars
 from p2pmed.medical.supply.drugs.custody import one_shelf
 from p2pmed.medical.supply.drugs.likeness import recalled_like, units_like
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
-from p2pmed.medical.supply.drugs.rivals import COPIES, handed_of
+from p2pmed.medical.supply.drugs.rivals import COPIES, dispensed_of
 from p2pmed.medical.supply.drugs.rows import (
     GONE,
     LOT_UNITS,
@@ -192,7 +192,7 @@ def holders_of_lot(view: Readable, gtin: str, lot: str) -> tuple[LotReach, ...]:
     for _, copy in COPIES.scan(view, gtin.encode("ascii")):
         if copy.lot == lot and copy.left != 0:
             insort(found[copy.holder][UnitState.HELD], (copy.serial, b""))
-    for serial, name, rival in handed_of(view, gtin, lot):
+    for serial, name, rival in dispensed_of(view, gtin, lot):
         if rival.refused:
             insort(found[rival.holder][UnitState.DISPENSED], (serial, name))
     return tuple(
@@ -204,8 +204,8 @@ def holders_of_lot(view: Readable, gtin: str, lot: str) -> tuple[LotReach, ...]:
             gone=tuple(serial for state in GONE for serial, _ in states[state]),
             reached=sum(
                 call.reached
-                for _, handed in states[UnitState.DISPENSED]
-                if (call := CALLS.get(view, handed)) is not None
+                for _, dispensed in states[UnitState.DISPENSED]
+                if (call := CALLS.get(view, dispensed)) is not None
             ),
         )
         for holder, states in sorted(found.items())

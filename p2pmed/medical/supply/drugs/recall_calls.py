@@ -98,9 +98,9 @@ class RecallCalls:
         prescribed = await self._node.hooks.lot_prescribed(code, lot)
         return LotAccounts(self._desk, self._is_named).of(code, lot, prescribed)
 
-    def _is_named(self, handed: Entry) -> bool:
+    def _is_named(self, dispensed: Entry) -> bool:
         """The pack of a sale is handed to nobody."""
-        return patient_of(self._desk, handed) is not None
+        return patient_of(self._desk, dispensed) is not None
 
     def _lot_named(self, gtin: str, lot: str) -> tuple[str, str]:
         """The code of a listed medicine, or else a GTIN; and the lot's number."""
@@ -184,12 +184,12 @@ class RecallCalls:
         return found
 
     async def _contacts(
-        self, gtin: str, lot: str, handed: list[bytes]
+        self, gtin: str, lot: str, dispensed: list[bytes]
     ) -> dict[bytes, tuple[bytes, Contact]]:
         """By transaction: the patient whose record is closed here, and the contact for recalls."""
         if not (self._desk.handles_medicines() and Recalls(self._desk).of(gtin, lot)):
             return {}
-        whose = {by: self._patient(by) for by in handed}
+        whose = {by: self._patient(by) for by in dispensed}
         kept = await contacts(self._node, whose.values())
         return {by: (who, kept[who]) for by, who in whose.items() if who in kept}
 
@@ -231,15 +231,15 @@ class RecallCalls:
                     found.append((serial, entry.id, entry.envelope.wall, patient))
         return found
 
-    def _outcome(self, handed: bytes) -> str:
+    def _outcome(self, dispensed: bytes) -> str:
         """What came of a call, for this place."""
-        row = CALLS.get(self._desk.state(), handed)
+        row = CALLS.get(self._desk.state(), dispensed)
         entry = self._desk.find(row.entry) if row is not None else None
         body = self._desk.body(entry) if entry is not None else None
         if row is None or not isinstance(body, CalledPatient):
             return ""
         network, secrets = self._desk.network, self._desk.secrets()
-        said = sealed_patient(body.told, secrets, network=network, name=handed)
+        said = sealed_patient(body.told, secrets, network=network, name=dispensed)
         closed = CallOutcome.STOPPED if row.reached else CallOutcome.VISIT
         return said.rstrip(b"\0").decode("ascii") if said else closed.value
 
@@ -293,16 +293,16 @@ class RecallCalls:
         return CalledOne(receipt=receipt, reached=listed.reached, patients=len(listed.patients))
 
     async def _hand_overs(
-        self, gtin: str, lot: str, pack: str, digits: str, handed: bytes
+        self, gtin: str, lot: str, pack: str, digits: str, dispensed: bytes
     ) -> dict[bytes, bytes]:
-        """By transaction, who got some of a pack; ``digits`` and ``handed`` narrow that down."""
+        """By transaction, who got some of a pack; ``digits`` and ``dispensed`` narrow that down."""
         await self._write_waiting(gtin, pack)
         given = {by: (each, self._patient(by)) for each, by in self._given(gtin, lot)}
         left = {by: (each, name) for each, by, _, name in await self._given_by_closed(gtin, lot)}
         which = {
             by: name
             for by, (each, name) in (given | left).items()
-            if each == pack and handed in (b"", by) and name.hex().startswith(digits)
+            if each == pack and dispensed in (b"", by) and name.hex().startswith(digits)
         }
         rule = self._node.desk.kind("recall.called", 1)
         if which.keys() - given.keys() and rule and rule.since < FOR_CLOSED_SINCE:
@@ -320,20 +320,22 @@ class RecallCalls:
             receipt = await self._desk.submit(validated_body(lambda body=body: body))  # type: ignore[misc]
         return receipt
 
-    def _patient(self, handed: bytes) -> bytes:
+    def _patient(self, dispensed: bytes) -> bytes:
         """Who got it; where that is closed, the transaction stands for one person."""
-        entry = self._desk.find(handed)
-        return (patient_of(self._desk, entry) if entry else None) or handed
+        entry = self._desk.find(dispensed)
+        return (patient_of(self._desk, entry) if entry else None) or dispensed
 
-    def _call(self, gtin: str, serial: str, handed: bytes, outcome: CallOutcome) -> CalledPatient:
+    def _call(
+        self, gtin: str, serial: str, dispensed: bytes, outcome: CallOutcome
+    ) -> CalledPatient:
         said = outcome.value.encode("ascii").ljust(OUTCOME_BYTES, b"\0")
         return CalledPatient(
             gtin=gtin,
             serial=serial,
-            handed=handed,
+            handed=dispensed,
             reached=outcome in REACHED,
             told=tuple(
-                seal_patient(said, each, network=self._desk.network, name=handed)
+                seal_patient(said, each, network=self._desk.network, name=dispensed)
                 for each in dispensed_packs.place_keys(self._node)
             ),
         )

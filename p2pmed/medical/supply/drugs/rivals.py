@@ -33,7 +33,7 @@ class Copy(Wire):
     """``None`` while it is unopened."""
 
 
-class Handed(Wire):
+class DispensedPackRow(Wire):
     """A pack, or part of one, that a patient got."""
 
     holder: Bytes32
@@ -50,7 +50,7 @@ class Written(Wire):
 
 COPIES: Final = Table("pack_copy", Copy, b"uy")
 """Key: GTIN (14) + serial + 00 + the commission (32)."""
-HANDED: Final = Table("pack_handed", Handed, b"uh")
+DISPENSED_PACKS: Final = Table("pack_handed", DispensedPackRow, b"uh")
 """Key: GTIN (14) + lot + 00 + serial + 00 + the transaction (32)."""
 RECALLS: Final = Table("recall_written", Written, b"uw")
 """Key: the transaction (32)."""
@@ -67,9 +67,11 @@ def written_ms(act: Act[Any]) -> int:
     return act.entry.envelope.hlc >> 16
 
 
-def handed_of(view: Readable, gtin: str, lot: str) -> Iterator[tuple[str, bytes, Handed]]:
+def dispensed_of(
+    view: Readable, gtin: str, lot: str
+) -> Iterator[tuple[str, bytes, DispensedPackRow]]:
     """Serial, transaction and row of each hand-over from a lot."""
-    for key, row in HANDED.scan(view, lot_key(gtin, lot), b"\x00"):
+    for key, row in DISPENSED_PACKS.scan(view, lot_key(gtin, lot), b"\x00"):
         yield key[:-33].decode("ascii"), key[-32:], row
 
 

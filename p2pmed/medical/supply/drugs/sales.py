@@ -34,9 +34,9 @@ def pack_sale(node: Records, name: bytes, pack: PackCode) -> Wire:
     return body
 
 
-def is_sale(desk: Desk, handed: bytes) -> bool:
+def is_sale(desk: Desk, dispensed: bytes) -> bool:
     """Whether a transaction of this place sold a pack at the counter, to nobody by name."""
-    entry = desk.find(handed)
+    entry = desk.find(dispensed)
     if entry is None or not isinstance(body := desk.body(entry), HandOver):
         return False
     is_named = body.note or body.happened or is_for_customer(body, entry.envelope.subject)

@@ -95,8 +95,8 @@ from p2pmed.medical.supply.drugs.rows import OPENED, SHIPMENTS, UNITS, Pack, uni
 from p2pmed.medical.supply.drugs.shelves import Shelves
 from p2pmed.medical.supply.drugs.transfers import Transfer
 from p2pmed.medical.supply.drugs.unbooked_packs import (
-    handed_by_lost_device,
-    handed_elsewhere,
+    dispensed_by_lost_device,
+    dispensed_elsewhere,
     late_hand_overs,
 )
 from p2pmed.medical.supply.medicines.argument_types import Because, Happened, Second
@@ -445,8 +445,8 @@ class Drugs:
         lacks_steps = False
         if isinstance(found, PackTrace) and as_of.source == OWN.source:
             row = UNITS.get(self._desk.state(), unit_key(found.gtin, found.serial))
-            lacks_steps = bool(handed_elsewhere(self._desk, found.gtin, found.serial, row))
-            lacks_steps |= bool(handed_by_lost_device(self._desk, found.gtin, found.serial))
+            lacks_steps = bool(dispensed_elsewhere(self._desk, found.gtin, found.serial, row))
+            lacks_steps |= bool(dispensed_by_lost_device(self._desk, found.gtin, found.serial))
         return replace(found, record_incomplete=lacks_steps or not as_of.is_current, as_of=as_of)
 
     def _traced(self, gtin: str, serial: str, lot: str, *, backwards: bool) -> PackTrace | LotTrace:
@@ -544,17 +544,17 @@ class Drugs:
             arguments = _DispenseArguments(
                 drug, because, second, happened, part, prescription, bool(lot)
             )
-            handing, named, judged, warning = await self._prepared(
+            dispensing, named, judged, warning = await self._prepared(
                 records, patient, code, arguments
             )
             device = is_device(self._desk.state(), code.gtin)
             unchecked = () if device else self._gaps(patient, drug or self.name_of(gtin), judged)
-            if late := handed_by_lost_device(self._desk, code.gtin, code.serial):
+            if late := dispensed_by_lost_device(self._desk, code.gtin, code.serial):
                 unchecked = (*unchecked, *dict.fromkeys(late.values()))
             expired = self._is_expired(code.gtin, code.serial)
-            receipt, held = await self._held_back(records, handing, warning, device=device)
-        pack, body = Pack(gtin=code.gtin, serial=code.serial), handing.body
-        receipt = receipt or await self._write_at_once(patient, handing, records)
+            receipt, held = await self._held_back(records, dispensing, warning, device=device)
+        pack, body = Pack(gtin=code.gtin, serial=code.serial), dispensing.body
+        receipt = receipt or await self._write_at_once(patient, dispensing, records)
         await self._desk.held_back.make_room()
         return HandedOut(
             receipt=receipt,
@@ -570,11 +570,11 @@ class Drugs:
         )
 
     async def _write_at_once(
-        self, patient: bytes, handing: dispensed_packs.Handing, records: RecordBatch
+        self, patient: bytes, dispensing: dispensed_packs.PackToDispense, records: RecordBatch
     ) -> Receipt:
         """Write a dispensing that is not held back."""
-        receipt = await self._desk.submit(handing.body, patient=handing.subject)
-        if getattr(handing.body, "note", None):  # else no key of hers finds it
+        receipt = await self._desk.submit(dispensing.body, patient=dispensing.subject)
+        if getattr(dispensing.body, "note", None):  # else no key of hers finds it
             await send_home(self._node, patient, [receipt])
         if records and receipt.verdict.applied:  # under older rules, which name the patient
             await records.write()
@@ -583,7 +583,7 @@ class Drugs:
     async def _held_back(
         self,
         records: RecordBatch,
-        handing: dispensed_packs.Handing,
+        dispensing: dispensed_packs.PackToDispense,
         warning: bytes,
         *,
         device: bool,
@@ -596,7 +596,7 @@ class Drugs:
             with suppress(*INPUT_ERRORS, Denied):  # closed here, or refused: as any other pack
                 if warning:
                     records.add(warning)
-                if dispensed_packs.hold_back(self._node, records, handing):
+                if dispensed_packs.hold_back(self._node, records, dispensing):
                     held = HeldPack(id=self._desk.held_back.among(records.local)[-1].id)
                     return (await records.write())[-1], held
         return None, None
@@ -625,9 +625,9 @@ class Drugs:
         arguments = _DispenseArguments(
             drug, because, second, happened, encounter=encounter, ordered=ordered
         )
-        handing, _, _, warning = await self._prepared(records, patient, code, arguments)
-        if not dispensed_packs.hold_back(self._node, records, handing):
-            receipt = await self._desk.submit(handing.body, patient=handing.subject)
+        dispensing, _, _, warning = await self._prepared(records, patient, code, arguments)
+        if not dispensed_packs.hold_back(self._node, records, dispensing):
+            receipt = await self._desk.submit(dispensing.body, patient=dispensing.subject)
             if not receipt.verdict.applied:
                 raise Conflict(receipt.meaning, code="refused")
         if warning:
@@ -635,7 +635,7 @@ class Drugs:
 
     async def _prepared(
         self, records: RecordBatch, patient: bytes, code: PackCode, arguments: _DispenseArguments
-    ) -> tuple[dispensed_packs.Handing, str, CheckedMedicine | None, bytes]:
+    ) -> tuple[dispensed_packs.PackToDispense, str, CheckedMedicine | None, bytes]:
         """A pack that has passed the gate, what it is called, the gate's findings, and the
         warning for the day's list if they were not answered in full.
         """
@@ -646,7 +646,7 @@ class Drugs:
         is_unanswered = judged and not judged.passes(
             arguments.because, seconded=bool(arguments.second)
         )
-        handing = dispensed_packs.written(
+        dispensing = dispensed_packs.written(
             self._node,
             patient,
             code,
@@ -663,15 +663,15 @@ class Drugs:
         )
         if not is_medicine:
             implant = implant_of(self._desk.state(), code, arguments.drug)
-            handing = as_device(self._node, patient, handing, implant)
+            dispensing = as_device(self._node, patient, dispensing, implant)
         if arguments.happened:
-            dispensed_packs.refuse_repeated(self._node, patient, handing)
+            dispensed_packs.refuse_repeated(self._node, patient, dispensing)
         else:
-            self._must_be_fit(code, handing)
+            self._must_be_fit(code, dispensing)
         warning = b""
         if judged and is_unanswered:
             warning = self._node.medicines.warning(patient, judged, why, arguments.encounter)
-        return handing, named, judged, warning
+        return dispensing, named, judged, warning
 
     def _is_customer(
         self, patient: bytes, arguments: _DispenseArguments, *, is_medicine: bool
@@ -683,7 +683,7 @@ class Drugs:
             self._node, patient
         )
 
-    def _must_be_fit(self, code: PackCode, handing: dispensed_packs.Handing) -> None:
+    def _must_be_fit(self, code: PackCode, dispensing: dispensed_packs.PackToDispense) -> None:
         """Refuse an expired or recalled pack that the ledger would let pass.
 
         The ledger goes by UTC, and after a leap keeps its time until somebody confirms the date. It
@@ -695,7 +695,7 @@ class Drugs:
             why = say("pack {0} is of lot {1}, which was recalled", code.serial, row.lot)
         elif self._is_expired(code.gtin, code.serial):
             why = say("this pack has expired")
-        if why and self._desk.held_back.verdict(handing.body, handing.subject).applied:
+        if why and self._desk.held_back.verdict(dispensing.body, dispensing.subject).applied:
             raise Conflict(why, hint="take another one")
 
     def _order_of(self, arguments: _DispenseArguments, *, is_medicine: bool) -> ProductOrder | None:

@@ -44,7 +44,7 @@ HANDOVERS: Final = View(
 )
 
 
-def handed_elsewhere(desk: Desk, gtin: str, serial: str, row: UnitRow | None) -> list[Entry]:
+def dispensed_elsewhere(desk: Desk, gtin: str, serial: str, row: UnitRow | None) -> list[Entry]:
     """Find records that another facility dispensed a drug pack still counted as in stock.
 
     Dispensings of parts of the pack count too.
@@ -117,7 +117,7 @@ def late_hand_overs(desk: NodeDesk, shelf: Sequence[bytes]) -> Iterator[LateHand
                 )
 
 
-def handed_by_lost_device(desk: NodeDesk, gtin: str, serial: str) -> dict[bytes, str]:
+def dispensed_by_lost_device(desk: NodeDesk, gtin: str, serial: str) -> dict[bytes, str]:
     """Find a pack's hand-overs by revoked or expired computers, each with its warning."""
     late = late_hand_overs(desk, shelf_of(desk.state(), desk.key))
     found = (e.entry.id for e in late if e.is_open and (e.gtin, e.serial) == (gtin, serial))

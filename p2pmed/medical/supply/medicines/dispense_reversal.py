@@ -62,7 +62,7 @@ async def withdraw(
     # What a hospital gave a referred patient went back to her clinic, and has no row.
     if row.retracted if row else not (returned_entry(node, record) and booking_of(dispense)):
         return await node.patients.take_back(patient, record, reason=reason)
-    is_medicine = row and fhir.is_handed_out(dispense)
+    is_medicine = row and fhir.is_dispense_done(dispense)
     rest = await _rest_of_infusion(node, patient, record, dispense) if is_medicine else []
     order = [*rest, (record, dispense)]
     records = [key for key, _ in order]
@@ -84,6 +84,6 @@ async def _rest_of_infusion(
     given = [
         (key, members)
         for key, members in opened.records
-        if key in own and fhir.is_handed_out(members) and record_row(node.state(), key)
+        if key in own and fhir.is_dispense_done(members) and record_row(node.state(), key)
     ]
     return undone_with(record, given, cache(lambda e: medicines.code_of(e) or e.casefold()))

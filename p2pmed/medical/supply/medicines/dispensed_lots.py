@@ -24,7 +24,7 @@ DONATED: Final = "urn:p2pmed:donated"
 """The system of the number of units that came from donated lots."""
 
 
-class HandedLot(Redacted):
+class DispensedLot(Redacted):
     """A lot of which a patient got something."""
 
     code: str
@@ -59,7 +59,7 @@ def donated_in(members: Mapping[str, Any]) -> int:
     return next((int(each[:9]) for each in _numbers(members, DONATED) if each.isdecimal()), 0)
 
 
-def lots_in(members: Mapping[str, Any]) -> list[HandedLot]:
+def lots_in(members: Mapping[str, Any]) -> list[DispensedLot]:
     """List the lots that a FHIR MedicationDispense handed over, loose or in packs."""
     if (members.get("resourceType"), members.get("status")) != ("MedicationDispense", "completed"):
         return []
@@ -70,7 +70,7 @@ def lots_in(members: Mapping[str, Any]) -> list[HandedLot]:
     if gtins and not lots:  # a pack's record has its lot in the medicine's text
         lots = [value_in(words, "given", "lot")]
     name = value_in(words, "given", "drug") or concept_text(concept) if lots else ""
-    return [HandedLot(code, str(name), lot, bool(gtins)) for lot in lots if lot]
+    return [DispensedLot(code, str(name), lot, bool(gtins)) for lot in lots if lot]
 
 
 def _numbers(members: Mapping[str, Any], system: str) -> Iterator[str]:

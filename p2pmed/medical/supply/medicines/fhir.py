@@ -226,7 +226,7 @@ def given_in(members: Mapping[str, Any]) -> tuple[str, bool] | None:
     return name, kind == "Immunization"
 
 
-def is_handed_out(members: Mapping[str, Any]) -> bool:
+def is_dispense_done(members: Mapping[str, Any]) -> bool:
     """Whether a resource is a MedicationDispense that has happened."""
     return members.get("resourceType") == "MedicationDispense" and given_in(members) is not None
 

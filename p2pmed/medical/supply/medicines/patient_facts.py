@@ -233,7 +233,7 @@ def known_of(chart: Chart, *, closed: bool, erased: bool = False) -> PatientFact
     uncoded = dict.fromkeys(each.words for each in said if each.waits)
     proposed = tuple(each for words in uncoded for each in proposed_in(catalogue, words, True))
     over = assumed_over(chart.medicines, str(today - timedelta(RECENT_DAYS)))
-    lately = sorted(_handed_out_lately(recent, today), key=lambda e: -e[0])
+    lately = sorted(_dispensed_lately(recent, today), key=lambda e: -e[0])
     found = (each for each in barred if each.ground in (BarReason.FINDING, BarReason.WORDS))
     quoted = [each.record for each in results.unread] + [each.record for each in waiting]
     quoted += (each.record for each in (*over, *recent, *found))
@@ -306,7 +306,7 @@ def _past_codes(chart: Chart) -> tuple[str, ...]:
     return tuple(dict.fromkeys(code for each in sure for code in each.codes))
 
 
-def _handed_out_lately(supplies: Iterable[ChartItem], day: date) -> Iterator[tuple[int, ChartItem]]:
+def _dispensed_lately(supplies: Iterable[ChartItem], day: date) -> Iterator[tuple[int, ChartItem]]:
     """Each supply of the last ``LATELY_DAYS`` before today, with the days since."""
     since, today = str(day - timedelta(LATELY_DAYS)), str(day)
     for each in supplies:
@@ -317,10 +317,12 @@ def _handed_out_lately(supplies: Iterable[ChartItem], day: date) -> Iterator[tup
 def _recent(chart: Chart) -> Iterator[ChartItem]:
     """Yield the dated supplies whose interactions may still go on."""
     since = str(chart.day - timedelta(AFTER_DAYS_MAX + LATELY_DAYS))  # with a treatment's start
-    return (e for e in _handed_out(chart) if (str(e.covers[1]) if e.covers else e.day) >= since)
+    return (
+        e for e in _dispensed_items(chart) if (str(e.covers[1]) if e.covers else e.day) >= since
+    )
 
 
-def _handed_out(chart: Chart) -> Iterator[ChartItem]:
+def _dispensed_items(chart: Chart) -> Iterator[ChartItem]:
     """Yield every supply that has a whole date, also those of an earlier dose."""
     medicines, whole = chart.medicines, len(str(chart.day))
     for each in (*medicines.items, *medicines.past, *medicines.replaced):

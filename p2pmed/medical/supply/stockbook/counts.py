@@ -42,15 +42,15 @@ from p2pmed.medical.supply.stockbook.views import changes_after
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
 
-HANDED: Final = LocalTable(b"med.when", erased="never")
-"""By a dispensing's number, a ``HandedAt``. In the book its time would identify the patient."""
+DISPENSE_TIMES: Final = LocalTable(b"med.when", erased="never")
+"""By a dispensing's number, a ``DispensedAt``. In the book its time would identify the patient."""
 RECENT_DAYS: Final = 62
 """An empty lot that was last counted before that is looked at only when the book is settled."""
 LotAt: TypeAlias = tuple[MovementEnd, str, str]
 """A shelf, an item and a lot."""
 
 
-class HandedAt(Wire):
+class DispensedAt(Wire):
     """When loose goods were handed out, as a hybrid clock, and by which computer."""
 
     moment: Hlc
@@ -68,10 +68,10 @@ class WaitingMove(NamedTuple):
     """When it was written, if it has no number."""
 
 
-def handed_at(desk: Desk, number: bytes) -> HandedAt | None:
+def handed_at(desk: Desk, number: bytes) -> DispensedAt | None:
     """``None`` for an earlier release's dispensing, or one whose note does not open here."""
-    raw = HANDED.get(desk.disk, number)
-    return codec.decode(raw, HandedAt) if raw else None
+    raw = DISPENSE_TIMES.get(desk.disk, number)
+    return codec.decode(raw, DispensedAt) if raw else None
 
 
 def has_timed_counts(desk: Desk) -> bool:
@@ -119,9 +119,9 @@ def book_by(
     differences = {row.id for _, row in SETTLED.scan(state, key)}
     for entry, number, change in changes_after(desk, key, count.day, count.moment):
         if number:
-            if (handed := handed_at(desk, number)) is None:
+            if (dispensed := handed_at(desk, number)) is None:
                 return None
-            total += change if handed.moment > count.moment else 0
+            total += change if dispensed.moment > count.moment else 0
         elif entry not in differences and not LOT_COUNTS.get(state, key, entry):
             total += change
     # What was gone before the count will still be taken off the book.
@@ -129,7 +129,7 @@ def book_by(
 
 
 def _is_before(desk: Desk, move: WaitingMove, count: LotCount) -> bool:
-    moment = handed.moment if (handed := handed_at(desk, move.number)) else move.moment
+    moment = dispensed.moment if (dispensed := handed_at(desk, move.number)) else move.moment
     return moment <= count.moment if moment else move.day <= count.day
 
 

@@ -170,7 +170,7 @@ def _counts(desk: Desk, device: bytes, number: bytes) -> bool:
 
 def may_book(desk: Desk, device: bytes, number: bytes) -> bool:
     """Whether a computer books a dispensing: its own, or that of one that is revoked."""
-    author = handed.by if (handed := handed_at(desk, number)) else desk.key
+    author = dispensed.by if (dispensed := handed_at(desk, number)) else desk.key
     row = member(desk.state(), author)
     return device == author or bool(row and row.revoked)
 

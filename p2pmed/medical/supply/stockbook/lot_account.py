@@ -155,12 +155,12 @@ class LotAccounts:
         yield "came", full, 0
         parts = [*PARTS.scan(self._state, key, b"\x00")] if size else []
         for entry, part in parts:
-            yield self._handed(entry, part.quantity)
+            yield self._dispensed_row(entry, part.quantity)
         left = opened.left if opened and size else full
         if not self._is_here(row.holder) or row.state is UnitState.IN_TRANSIT:
             yield "sent", left, 0
         elif row.state is UnitState.DISPENSED:
-            yield self._handed(row.last, left)
+            yield self._dispensed_row(row.last, left)
         elif row.state is not UnitState.LOST:
             yield "here" if row.state is UnitState.HELD else "discarded", left, 0
 
@@ -172,7 +172,7 @@ class LotAccounts:
         sent = (each.author for each in steps if each.kind == "drug.ship")
         return self._is_here(holder) or any(map(self._is_here, sent))
 
-    def _handed(self, key: bytes, quantity: int) -> tuple[str, int, int]:
+    def _dispensed_row(self, key: bytes, quantity: int) -> tuple[str, int, int]:
         entry = self._desk.find(key) or self._desk.find_held_back(key)
         if entry is None or not self._is_here(entry.author):
             return "sent", quantity, 0

@@ -40,7 +40,7 @@ from p2pmed.medical.supply.drugs import (
 from p2pmed.medical.supply.shops import facility_of, is_shop, shop_of, store_place
 from p2pmed.medical.supply.stale_figures import other_givers
 from p2pmed.medical.supply.stockbook.count_rules import newest_count
-from p2pmed.medical.supply.stockbook.counts import HANDED, HandedAt, handed_at
+from p2pmed.medical.supply.stockbook.counts import DISPENSE_TIMES, DispensedAt, handed_at
 from p2pmed.medical.supply.stockbook.current_shelf import (
     BACK,
     UNBOOKED,
@@ -143,12 +143,16 @@ def notes_for(
 
 
 def _note_of(desk: NodeDesk, rows: Sequence[tuple[bytes, bytes | None]]) -> _ShelfNote:
-    times, packs, lines = _under(HANDED, rows), dict(pack_lines(desk, rows)), list[_NotedLine]()
+    times, packs, lines = (
+        _under(DISPENSE_TIMES, rows),
+        dict(pack_lines(desk, rows)),
+        list[_NotedLine](),
+    )
     patient = max(packs.values(), default=b"")
     for number, raw in _under(UNBOOKED, rows).items():
         row = codec.decode(raw, Dispensing)
         patient = patient or sealed_patient(desk, row.told, desk.key) or b""
-        lines.append(_line(number, row, codec.decode(times[number], HandedAt)))
+        lines.append(_line(number, row, codec.decode(times[number], DispensedAt)))
     missed = tuple((e, codec.decode(raw, GivenItem)) for e, raw in _under(SUPPLIED, rows).items())
     return _ShelfNote(patient, tuple(lines), tuple(_under(BACK, rows)), tuple(packs), missed)
 
@@ -180,25 +184,25 @@ async def notify_new_readers(node: Records) -> None:
 def _own_rows(desk: NodeDesk) -> Iterator[list[tuple[bytes, bytes | None]]]:
     """Each is looked up again, since it may be taken back while the last one's note is written."""
     for number, row in dispensings(desk):
-        handed = handed_at(desk, number) or _of_earlier_release(desk, row)
-        if handed and handed.by == desk.key and UNBOOKED.get(desk.disk, number):
+        dispensed = handed_at(desk, number) or _of_earlier_release(desk, row)
+        if dispensed and dispensed.by == desk.key and UNBOOKED.get(desk.disk, number):
             yield [
                 UNBOOKED.row(number, codec.encode(row)),
-                HANDED.row(number, codec.encode(handed)),
+                DISPENSE_TIMES.row(number, codec.encode(dispensed)),
             ]
     for entry in desk.held_back.own():
         if desk.held_back.find(entry.id):
             yield [(desk.held_back.dropped(entry)[0], entry.raw)]
 
 
-def _of_earlier_release(desk: Desk, row: Dispensing) -> HandedAt | None:
+def _of_earlier_release(desk: Desk, row: Dispensing) -> DispensedAt | None:
     """Date a dispensing from before 0.8.0, which stored no time, at the start of its day.
 
     It is ``None`` if a stock count has written those goods off already.
     """
     if any(is_written_off(desk.state(), row, part) for part in row.parts):
         return None
-    return HandedAt(desk.days.begins_ms(row.day) << 16, desk.key)
+    return DispensedAt(desk.days.begins_ms(row.day) << 16, desk.key)
 
 
 def _under(table: LocalTable, rows: Sequence[tuple[bytes, bytes | None]]) -> Mapping[bytes, bytes]:
@@ -206,10 +210,10 @@ def _under(table: LocalTable, rows: Sequence[tuple[bytes, bytes | None]]) -> Map
     return {key.removeprefix(start): raw for key, raw in rows if raw and key.startswith(start)}
 
 
-def _line(number: bytes, row: Dispensing, handed: HandedAt) -> _NotedLine:
+def _line(number: bytes, row: Dispensing, dispensed: DispensedAt) -> _NotedLine:
     lots = tuple((each.lot, each.quantity, each.counted[:_MARK_BYTES]) for each in row.parts)
     shelf = row.source
-    return _NotedLine(number, row.day, handed.moment, row.item, shelf.kind, shelf.name, lots)
+    return _NotedLine(number, row.day, dispensed.moment, row.item, shelf.kind, shelf.name, lots)
 
 
 def read_some_notes(node: Records) -> bool:
@@ -277,7 +281,7 @@ def _copy_dispensing(desk: Desk, line: _NotedLine, patient: bytes, entry: Entry)
     state, place, author = desk.state(), own_place(desk), entry.author
     is_of_shop = is_shop(state, author, entry.envelope.hlc)
     shelf = MovementEnd(shop_of(place) if is_of_shop else place, line.kind, line.shelf)
-    HANDED.put(desk.disk, line.number, codec.encode(HandedAt(line.moment, author)))
+    DISPENSE_TIMES.put(desk.disk, line.number, codec.encode(DispensedAt(line.moment, author)))
     # Its return may be in a log that was read first.
     if BACK.get(desk.disk, line.number) is not None:
         return

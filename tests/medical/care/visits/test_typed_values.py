@@ -26,7 +26,7 @@ from p2pmed.medical import (
     Unit,
     VisitDiagnosis,
 )
-from p2pmed.medical.care.prescriptions.fhir import handed_as, label_of
+from p2pmed.medical.care.prescriptions.fhir import dispensed_as, label_of
 from p2pmed.medical.care.prescriptions.prescription_lookup import find_prescription
 from p2pmed.medical.care.visits.orders import unsigned_orders
 from p2pmed.medical.care.visits.orders.medicine_fields import fields_of, orders_in
@@ -187,11 +187,11 @@ async def label_is_right(node, patient, order):
     """The label has every word, and tablets of half the strength are twice as many."""
     [line] = node.prescriptions.unfinished(patient=patient).prescriptions
     found = find_prescription(node.desk, line.prescription.hex())
-    dose, directions = label_of(handed_as(found.prescribed, ""))
+    dose, directions = label_of(dispensed_as(found.prescribed, ""))
     assert all(each in dose + directions for each in (*said(order)[3], order.directions))
     assert dose or not taken(order)
     if order.medicine.startswith("Prednisolone") and taken(order) and not order.directions:
-        other = handed_as(found.prescribed, HALF)
+        other = dispensed_as(found.prescribed, HALF)
         later = (order.evening_dose, *(each.dose for each in order.steps))
         doses = [spelled(one_dose(order, each) * 2) for each in (order.dose, *later) if each]
         assert re.findall(r"(\S+)\stablet", label_of(other)[0])[: len(doses)] == doses

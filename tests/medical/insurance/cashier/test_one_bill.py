@@ -7,7 +7,7 @@ from toy_scheme import Village
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook
-from p2pmed.medical.insurance.cashier.unpaid_goods import EqualGoods, HandedOutToday
+from p2pmed.medical.insurance.cashier.unpaid_goods import DispensedToday, EqualGoods
 
 TABLETS, OTHER = "Paracetamol 500 mg tablet", "Amlodipine 5 mg tablet"
 
@@ -134,7 +134,7 @@ async def test_a_false_debt_of_older_rules_is_ended(house, monkeypatch, at_zero)
 
 
 async def asked_about(node, *lines):
-    with pytest.raises(HandedOutToday) as asked:
+    with pytest.raises(DispensedToday) as asked:
         await node.cashier.sell(lines=lines)
     return asked.value
 

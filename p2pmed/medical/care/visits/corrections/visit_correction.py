@@ -34,7 +34,7 @@ from p2pmed.medical.care.visits.measurements.number_checks import MeasuredValue
 from p2pmed.medical.care.visits.measurements.urgency import mark
 from p2pmed.medical.care.visits.orders import unsigned_orders
 from p2pmed.medical.care.visits.orders.dispensation import (
-    Handed,
+    DispensedOrders,
     Overrides,
     Wanted,
     hand_out,
@@ -71,7 +71,7 @@ from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retractions import retraction
 from p2pmed.medical.supply.drugs import read_code
 from p2pmed.medical.supply.medicines.dispense_reversal import returning
-from p2pmed.medical.supply.medicines.fhir import LOT, dispense_json, is_handed_out
+from p2pmed.medical.supply.medicines.fhir import LOT, dispense_json, is_dispense_done
 from p2pmed.medical.supply.medicines.gate import CheckedMedicine
 from p2pmed.medical.supply.medicines.infusions import with_infusions
 from p2pmed.medical.supply.medicines.lots.booking_numbers import booking_of
@@ -120,7 +120,7 @@ def _follower(gone: Sequence[SourceRecord], reason: str) -> Callable[[bytes], di
         subject = _subject(parse_json(raw, "record"))
         if subject is None or (before := earlier.pop(subject, None)) is None:
             return {}
-        if is_handed_out(before[1]):  # its stock returns with its retraction
+        if is_dispense_done(before[1]):  # its stock returns with its retraction
             origin = Origin(order=origin_in(before[1]).order, corrects=first_record(*before))
             return {"about": before[0], "origin": origin}
         return {"instead": before[0], "reason": reason, "origin": _first_diagnosis(before[1])}
@@ -423,8 +423,8 @@ class VisitCorrection:
         written.corrects = self._may_stay(has_withdrawals=bool(gone))
         measured, to_do = await self._add_facts(written, staying, there, reason)
         to_do += await self._prescribe(written, overrides)
-        handed, reworded = await self._hand_out(written, overrides, reason)
-        visit_writer.keep_negative_tests(node, written, draft, handed)
+        dispensed, reworded = await self._hand_out(written, overrides, reason)
+        visit_writer.keep_negative_tests(node, written, draft, dispensed)
         written.offer_apart(draft.now.about.visit)
         if gone or self._gone or draft.visit.orders or set(made) - there - {b""}:
             to_do += [*await self._against_kept(), *self._out_of_reach()]
@@ -438,7 +438,7 @@ class VisitCorrection:
             receipts = await written.write()
         if refused := next((each for each in receipts if not each.verdict.applied), None):
             raise Conflict(refused.meaning, code="refused")
-        answer = await visit_writer.answer_of(node, draft, written, receipts, measured, handed)
+        answer = await visit_writer.answer_of(node, draft, written, receipts, measured, dispensed)
         removed = (*(record for record, _ in gone), *(e for e in cancelled if e not in stay))
         entries = (VisitEntry(record=e, text=stored.opened.said[e][0].shown()) for e in removed)
         to_do += await node.hooks.money_to_settle(patient, answer.receipt.id)
@@ -487,7 +487,7 @@ class VisitCorrection:
         stored, said = self._stored, self._stored.opened.said
         has_formula = any(e.get("resourceType") == FORMULA for _, e in stored.parts[OTHER])
         others = (each for each in stored.parts[OTHER] if not fhir.readings_of(each[1]))
-        left = [r for r, e in others if not (has_formula and is_handed_out(e))]
+        left = [r for r, e in others if not (has_formula and is_dispense_done(e))]
         left = [*filter(self._untouched.__contains__, left)]  # a skin test may be entered again
         yield from (_not_changed(said[record][0].shown()) for record in left)
         # A test's result alone corrects nothing on which a prescription rested.
@@ -580,7 +580,7 @@ class VisitCorrection:
 
     async def _hand_out(
         self, written: VisitRecords, answers: Overrides, reason: str
-    ) -> tuple[Handed, set[bytes]]:
+    ) -> tuple[DispensedOrders, set[bytes]]:
         """Add the new and changed orders; also the records of packs that only get other words."""
         node, draft = self._node, self._draft
         products = self._products(reason)
@@ -594,14 +594,14 @@ class VisitCorrection:
         reworded = {code: members for code, (_, members) in same.items()}
         wanted = Wanted(products, answers, draft.opened, self._returned(), reworded)
         facts = [each for each in draft.facts if each not in written.resources]
-        handed = await hand_out(node, written, draft.now.about, wanted, facts)
-        if handed.refused:
-            raise Conflict(join_sentences(" ", handed.refused), code="refused")
-        if held := self._unforeseen(handed):
+        dispensed = await hand_out(node, written, draft.now.about, wanted, facts)
+        if dispensed.refused:
+            raise Conflict(join_sentences(" ", dispensed.refused), code="refused")
+        if held := self._unforeseen(dispensed):
             if not held[0].against:
                 raise Conflict(say("CHECK FIRST: {0}", join_sentences("; ", held[0].to_check)))
             raise held[0].refusal(answers.because, seconded=bool(answers.second))
-        return handed, {record for record, _ in same.values()}
+        return dispensed, {record for record, _ in same.values()}
 
     def _products(self, reason: str) -> Sequence[ProductOrder]:
         products = self._draft.products
@@ -637,16 +637,16 @@ class VisitCorrection:
                 yield lot, min(amount, taken.get(lot, 0))
             amount -= taken.get(lot, 0)
 
-    def _unforeseen(self, handed: Handed) -> list[CheckedMedicine]:
+    def _unforeseen(self, dispensed: DispensedOrders) -> list[CheckedMedicine]:
         """What is held, but for an order that its own skin test stops: that result is saved."""
         stopped = (each for each in self._draft.ordered if any(map(is_positive, each)))
         foreseen = [*chain(*stopped)]
-        return [each for each in handed.giving.stopped if each.ordered not in foreseen]
+        return [each for each in dispensed.giving.stopped if each.ordered not in foreseen]
 
     async def _against_kept(self) -> list[str]:
         """What the corrected facts newly say against the orders that stay, as a weight may."""
         kept = (each.order for each in self._kept if not each.to_sign)
-        herbs = (order_in(e).product for _, e in self._stored.parts[OTHER] if is_handed_out(e))
+        herbs = (order_in(e).product for _, e in self._stored.parts[OTHER] if is_dispense_done(e))
         given = (*kept, *(MedicationOrder(medicine=each) for each in herbs))
         # As if prescribed: they have left the stock already.
         orders = (replace(each, at_pharmacy=True, is_dose=False) for each in given)

@@ -27,7 +27,7 @@ from p2pmed.medical.patient.chart.medicines import MEDICINE, fills_order, is_sin
 from p2pmed.medical.patient.chart.sources import first_day
 from p2pmed.medical.record.origins import event_in, first_record, is_dose, origin_in
 from p2pmed.medical.supply.medicines.dosing.dosage import is_unedited
-from p2pmed.medical.supply.medicines.fhir import LIST, LOT, given_in, is_handed_out
+from p2pmed.medical.supply.medicines.fhir import LIST, LOT, given_in, is_dispense_done
 from p2pmed.medical.supply.medicines.forms import INSULIN, Dose, Route
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
@@ -125,7 +125,7 @@ def dose_count(order: MedicineOrder) -> int:
 
 def first_dose(item: ChartItem) -> GivenDose | None:
     """The dose that staff gave with an order; ``None`` if it was only handed out or prescribed."""
-    if not is_handed_out(item.resource) or not is_free_text(item.resource):
+    if not is_dispense_done(item.resource) or not is_free_text(item.resource):
         return None
     order = _order(item)
     if not (order.frequency and is_given_by_staff(order) and _began_at_once(item)):

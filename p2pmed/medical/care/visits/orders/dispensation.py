@@ -91,7 +91,7 @@ class Wanted(Redacted):
         )
 
 
-class Handed(Redacted, kw_only=True):
+class DispensedOrders(Redacted, kw_only=True):
     """What became of them."""
 
     giving: Giving
@@ -149,7 +149,7 @@ async def hand_out(
     about: VisitSubject,
     wanted: Wanted,
     extra: Sequence[bytes],
-) -> Handed:
+) -> DispensedOrders:
     """Add loose medicines and packs to ``written``; ``extra`` are its findings.
 
     A medicine that is replaced stops only if the new one is given.
@@ -193,7 +193,7 @@ async def hand_out(
     done.sort(key=lambda each: bool(each.pack))
     for raw in (raw for each in done for raw in ends.get(each.instead, ())):
         written.offer(raw)
-    return Handed(
+    return DispensedOrders(
         giving=Giving(given=tuple(given), stopped=(*stopped, *barred)),
         given=tuple(pack_line(e) if e.pack else e.medicine for e in done if e.medicine),
         refused=tuple(
@@ -211,7 +211,7 @@ async def _open_for(
     wanted: Wanted,
     unwritten: Sequence[bytes],
 ) -> tuple[OpenedChart | None, ChartMaker | None]:
-    """The record against which loose medicines are checked, and ``Handed.checked``."""
+    """The record against which loose medicines are checked, and ``DispensedOrders.checked``."""
     if not (wanted.is_new and loose):
         return wanted.opened, None
     opened = await open_for_checks(node, about.patient, wanted.opened)

@@ -348,13 +348,13 @@ def _timing(order: MedicineOrder) -> Row:
 def proposals_in(
     typed: Typed,
     row_of: RowOf,
-    handed: Callable[[ProductOrder], MedicineOrder] = lambda one: one.order,
+    dispensed: Callable[[ProductOrder], MedicineOrder] = lambda one: one.order,
 ) -> list[Proposal]:
-    """The proposed amount for each row of medicines in a form, as it would be ``handed`` out."""
+    """The proposed amount for each row of medicines in a form, as it would be ``dispensed`` out."""
     found, entered = [Proposal()] * len(rows_in(typed)), _entered(typed, None)
     products = with_infusions([read_order(replace(e, amount=None), row_of) for _, e in entered])
     for (at, _), one in zip(entered, products, strict=True):
-        amount, unit = handed(one).quantity or one.order.proposed, one.order.product.unit
+        amount, unit = dispensed(one).quantity or one.order.proposed, one.order.product.unit
         found[at] = Proposal(amount, one.text, unit.word(2), _takes_additives(one))
     return found
 

@@ -19,7 +19,7 @@ from p2pmed.medical.patient.chart.medicines import dosages_of, without_extra_dos
 from p2pmed.medical.record.origins import is_dose
 from p2pmed.medical.supply.medicines.dosing.dosage import is_unedited
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit
-from p2pmed.medical.supply.medicines.fhir import is_deducted, is_handed_out
+from p2pmed.medical.supply.medicines.fhir import is_deducted, is_dispense_done
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
 from p2pmed.medical.supply.medicines.lots.booking_numbers import booking_of
 from p2pmed.medical.supply.medicines.order_reader import RowOf, read_order
@@ -108,7 +108,7 @@ def _several_bags(chart: Chart, name: str, row_of: RowOf) -> list[Part]:
     last = _last(chart, name)
     visit = last.resource.get("context") if last else None
     given = [e for _, e in chart.records if visit and e.get("context") == visit]
-    given = [*filterfalse(is_dose, filter(is_handed_out, given))]
+    given = [*filterfalse(is_dose, filter(is_dispense_done, given))]
     groups = ([given[at] for at in each] for each in stored_infusions(given))
     orders = [each for each in groups if order_in(each[0]).name == name]
     return _numbered(orders, row_of) if orders[1:] and max(map(len, orders)) > 1 else []
@@ -199,10 +199,12 @@ def _again(members: Members, name: str, row_of: RowOf) -> MedicationOrder:
         days = order.days + sum(each.days for each in order.steps)
         last = {"dose": order.steps[-1].dose, "times": times[-1] if times else 0}
         order = replace(order, **last, days=days, steps=())
-    return replace(order, amount=_handed_out(members, order_in(members, name, row_of), order))
+    return replace(order, amount=_dispensed_items(members, order_in(members, name, row_of), order))
 
 
-def _handed_out(members: Members, stored: StoredMedicine, order: MedicationOrder) -> int | None:
+def _dispensed_items(
+    members: Members, stored: StoredMedicine, order: MedicationOrder
+) -> int | None:
     """The typed amount to hand out again; ``None`` leaves it to the dose."""
     if not (order.amount and (booking_of(members) or stored.is_coded)):
         return None

@@ -18,7 +18,7 @@ from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.values import is_ingredient
 from p2pmed.medical.patient.chart import SourceRecord
 from p2pmed.medical.record.origins import is_dose, origin_in
-from p2pmed.medical.supply.medicines.fhir import is_from_its_order, is_handed_out, named_lot
+from p2pmed.medical.supply.medicines.fhir import is_dispense_done, is_from_its_order, named_lot
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
 from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms
 from p2pmed.medical.supply.medicines.parts import additive_of
@@ -45,7 +45,7 @@ class StoredOrder(Redacted, kw_only=True):
 
 def is_ordered(members: Mapping[str, Any]) -> bool:
     """Whether a FHIR resource is a dispensed medicine of its own, not part of a herbal formula."""
-    return is_from_its_order(members) or (is_handed_out(members) and not is_ingredient(members))
+    return is_from_its_order(members) or (is_dispense_done(members) and not is_ingredient(members))
 
 
 def stored_orders(

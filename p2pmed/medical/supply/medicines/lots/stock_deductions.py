@@ -42,7 +42,12 @@ from p2pmed.medical.supply.stockbook import (
 )
 from p2pmed.medical.supply.stockbook.boxes import boxed_products
 from p2pmed.medical.supply.stockbook.count_rules import newest_count
-from p2pmed.medical.supply.stockbook.counts import HANDED, HandedAt, WaitingMove, handed_at
+from p2pmed.medical.supply.stockbook.counts import (
+    DISPENSE_TIMES,
+    DispensedAt,
+    WaitingMove,
+    handed_at,
+)
 from p2pmed.medical.supply.stockbook.current_shelf import (
     BACK,
     UNBOOKED,
@@ -192,7 +197,7 @@ class LooseGoods:
         row = Dispensing(day, item, source, tuple(parts), reported)
         return [
             (UNBOOKED.prefix + number, codec.encode(row)),
-            (HANDED.prefix + number, codec.encode(HandedAt(moment or now, desk.key))),
+            (DISPENSE_TIMES.prefix + number, codec.encode(DispensedAt(moment or now, desk.key))),
         ]
 
     async def book(self, *, item: str = "", before: int = NEVER) -> int:
@@ -310,8 +315,8 @@ class LooseGoods:
         found, moments = Returned(), dict[str, int]()
         for each in (e for e in self._moves_under(numbers) if e.day >= since):
             found[each.goods] += each.quantity
-            if handed := handed_at(self._node.desk, each.number):
-                moments[each.goods[1]] = handed.moment
+            if dispensed := handed_at(self._node.desk, each.number):
+                moments[each.goods[1]] = dispensed.moment
         found.moments = moments
         return found
 
@@ -363,8 +368,8 @@ class LooseGoods:
     def is_counted_since(self, number: bytes, shelf: MovementEnd, item: str, lot: str) -> bool:
         """Whether a lot was counted after a dispensing, whose return then changes no amount."""
         desk = self._node.desk
-        count, handed = newest_count(desk.state(), shelf, item, lot), handed_at(desk, number)
-        return count is not None and handed is not None and count.moment >= handed.moment
+        count, dispensed = newest_count(desk.state(), shelf, item, lot), handed_at(desk, number)
+        return count is not None and dispensed is not None and count.moment >= dispensed.moment
 
     @asynccontextmanager
     async def returning(self, numbers: Iterable[bytes]) -> AsyncIterator[Rows]:
