@@ -28,7 +28,7 @@ from p2pmed.medical.record.emergency import Reason
 from p2pmed.medical.record.names.duplicates import BIRTH_REASONS
 from p2pmed.medical.supply.drugs.pack_trace import STEPS
 from p2pmed.medical.supply.drugs.service import CLOSED, NAMELESS
-from p2pmed.medical.supply.equipment.rules import Event, Standing
+from p2pmed.medical.supply.equipment.rules import EquipmentStatus, Event
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit
 from p2pmed.medical.supply.medicines.starter import StarterPart, source_of
 from p2pmed.replica.ordering.local_ledger import OTHER_RULES
@@ -111,7 +111,7 @@ def answered() -> Iterator[str | tuple[str, str]]:
 
 def decided() -> Iterator[str]:
     """What answers say of operations, devices and days."""
-    yield from (standing.value for standing in Standing)
+    yield from (standing.value for standing in EquipmentStatus)
     for name in (f"p2pmed.medical.{folder}" for folder in FOLDERS):
         # A small function may be one module, which has no ``formatters`` below it.
         if hasattr(import_module(name), "__path__") and find_spec(f"{name}.formatters"):

@@ -43,7 +43,7 @@ from p2pmed.aio.listener import (
     is_tunnelled,
     request_fault,
 )
-from p2pmed.discovery.channel_choice import QUIET_MS, Standing, survives
+from p2pmed.discovery.channel_choice import QUIET_MS, ChannelFacts, survives
 from p2pmed.discovery.diagnosis import Cause
 from p2pmed.discovery.doubles import DOUBLE_MS, Doubles
 from p2pmed.discovery.records import format_address
@@ -237,7 +237,7 @@ class Links:
         self._twins = Doubles(TWINS_MAX)
         self._own_twins: dict[str, Instant] = {}
         """Hosts from which somebody with this device's key has called, and when."""
-        self._links: dict[bytes, tuple[Connection, Standing]] = {}
+        self._links: dict[bytes, tuple[Connection, ChannelFacts]] = {}
         self._connections: dict[Connection, None] = {}
         self._dialling: dict[str, Dial] = {}
         """Dials without a link yet, by address."""
@@ -634,7 +634,7 @@ class Links:
 
     def _on_established(self, connection: Connection, event: Established) -> None:
         self._gate.welcome(connection.transport)
-        standing = Standing(
+        status = ChannelFacts(
             dialler=event.peer if connection.inbound else self._identity.device,
             boots=(connection.channel.boot, event.hello.boot),
             binding=connection.channel.binding,
@@ -651,10 +651,10 @@ class Links:
         if version < OLDEST_SERVED:
             self._reject(connection, up)
             return
-        if refusal := self._settle(event.peer, standing):
+        if refusal := self._settle(event.peer, status):
             connection.close(refusal)
             return
-        self._links[event.peer] = (connection, standing)
+        self._links[event.peer] = (connection, status)
         connection.established = True
         if not connection.inbound:
             self._dialling.pop(connection.address, None)
@@ -675,7 +675,7 @@ class Links:
         timer = asyncio.get_running_loop().call_later(TOO_OLD_HELD_S, connection.close, TOO_OLD)
         self._too_old[up.peer] = connection, timer
 
-    def _settle(self, peer: bytes, new: Standing) -> str:
+    def _settle(self, peer: bytes, new: ChannelFacts) -> str:
         """Make way for a new channel to ``peer``; or why it must go, in words."""
         if self._closing:
             return "closing"

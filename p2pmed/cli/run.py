@@ -117,7 +117,7 @@ async def serve(
         import asyncio
 
         from p2pmed.app.admin.control_client import is_served
-        from p2pmed.app.updates.trial import Standing, note
+        from p2pmed.app.updates.trial import TrialStatus, note
         from p2pmed.node.control.control_server import serve_control
         from p2pmed.node.home.kinds import has_medicine
         from p2pmed.node.hosting.bundled import medical_modules
@@ -151,7 +151,7 @@ async def serve(
             node.sessions._is_keeper_lasting = parsed.unattended
             _offer_device_secret(node)
         ports["web"], node.inner.adoptions.around = web, _adopted_pages
-        note(home, Standing.RUNS)
+        note(home, TrialStatus.RUNS)
         locked = node.has_medicine and not node.sessions.unlocked
         ready = {"ready": True, "device": node.key.hex(), "port": node.port, "locked": locked}
         ready |= {"web": web} if web else {}
@@ -234,24 +234,24 @@ def run_other_program(parsed: argparse.Namespace) -> int | None:
 
     import p2pmed
     from p2pmed.app.updates.installer import installation
-    from p2pmed.app.updates.trial import Standing, end_trial, read_trial, run_trial
+    from p2pmed.app.updates.trial import TrialStatus, end_trial, read_trial, run_trial
     from p2pmed.system.processes import become
 
     trial = read_trial(home)
-    if trial is None or trial.standing is Standing.FAILED:
+    if trial is None or trial.standing is TrialStatus.FAILED:
         return None
     try:
         place = installation()
     except INPUT_ERRORS:
         return None
     if trial.version == p2pmed.__version__:
-        if trial.standing is Standing.RUNS and place.starts(trial.version):
+        if trial.standing is TrialStatus.RUNS and place.starts(trial.version):
             end_trial(home)  # else it would speak against a version that is installed by hand
         return None
     if not place.has(trial.version):
         return None
     program = place.program(trial.version)
-    if trial.standing is Standing.RUNS:
+    if trial.standing is TrialStatus.RUNS:
         become([str(program), *sys.argv[1:]])
     parsed.known = asyncio.run(start_passphrase(parsed))
     status = run_trial(home, program, _run_options(parsed), parsed.known)

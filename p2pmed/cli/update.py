@@ -269,10 +269,10 @@ def _ready(parsed: argparse.Namespace) -> tuple[Path, Installation]:
 
 def _completed(home: Path, place: Installation) -> str:
     """Complete a change that was cut off after the node ran with the new program; its version."""
-    from p2pmed.app.updates.trial import Standing, end_trial, read_trial
+    from p2pmed.app.updates.trial import TrialStatus, end_trial, read_trial
 
     trial = read_trial(home)
-    if trial is None or trial.standing is not Standing.RUNS or not place.has(trial.version):
+    if trial is None or trial.standing is not TrialStatus.RUNS or not place.has(trial.version):
         return ""
     place.switch(trial.version)
     end_trial(home)
@@ -282,18 +282,18 @@ def _completed(home: Path, place: Installation) -> str:
 def _change(parsed: argparse.Namespace, home: Path, place: Installation, version: str) -> int:
     """Restart the node with ``version``, and keep it if it runs."""
     import p2pmed
-    from p2pmed.app.updates.trial import TRIAL_S_MAX, Standing, end_trial, read_trial
+    from p2pmed.app.updates.trial import TRIAL_S_MAX, TrialStatus, end_trial, read_trial
 
     if not parsed.now:
         with progress_bar(quiet=parsed.json) as report:
             call_node(parsed, "updating.turn", {"patience_s": parsed.patience}, report=report)
     call_node(parsed, "updating.restart", {"version": version})
     end = time.monotonic() + TRIAL_S_MAX + SPARE_S
-    while (trial := read_trial(home)) and trial.standing is Standing.TRIED:
+    while (trial := read_trial(home)) and trial.standing is TrialStatus.TRIED:
         if time.monotonic() > end:
             raise ConfigError("the node has not started again", hint="see its log")
         time.sleep(POLL_S)
-    if trial is None or trial.standing is Standing.FAILED:
+    if trial is None or trial.standing is TrialStatus.FAILED:
         end_trial(home)
         place.forget(set(place.versions()) - {version})
         raise ConfigError(

@@ -20,7 +20,7 @@ QUIET_MS: Final = 7_500
 assert QUIET_MS < PEER_SILENT_MS
 
 
-class Standing(Value, kw_only=True):
+class ChannelFacts(Value, kw_only=True):
     """What both ends of a channel know of it alike, and how long it has been quiet."""
 
     dialler: bytes
@@ -32,7 +32,7 @@ class Standing(Value, kw_only=True):
     quiet_ms: int = 0
 
 
-def survives(new: Standing, old: Standing) -> bool:
+def survives(new: ChannelFacts, old: ChannelFacts) -> bool:
     """Whether of two channels to one peer the new one is kept. Both ends decide alike.
 
     A side that restarted, woke or lost an address, or an old channel long silent: the new one.

@@ -114,7 +114,7 @@ class Report(Wire, tag=2):
     """The key of its envelope, if a former administrator may know the words."""
 
 
-class Standing(Value):
+class RolesInForce(Value):
     """The roles, or the removal, in force for a person or for one of her accounts."""
 
     roles: HeldRoles
@@ -221,14 +221,14 @@ class StaffList:
         """The keys of all accounts that a person has or had."""
         return sorted(k for k, e in self.accounts.items() if person_of(e.name) == person_of(name))
 
-    def standing(self, name: str, key: bytes = b"") -> Standing | None:
+    def standing(self, name: str, key: bytes = b"") -> RolesInForce | None:
         """The roles in force for a person, or for her account ``key``; ``None`` if unknown."""
         if not (found := self._counting(name, key)):
             return None
         returns = (e for e in self._about[person_of(name)].values() if e.origin is Basis.FIRST)
         if any(each.is_removal for each in found) or any(key in each.keys for each in returns):
-            return Standing(NO_ROLE, is_removed=True)
-        return Standing(reduce(lesser, (spelt_out(each.roles) for each in found)))
+            return RolesInForce(NO_ROLE, is_removed=True)
+        return RolesInForce(reduce(lesser, (spelt_out(each.roles) for each in found)))
 
     def _counting(self, name: str, key: bytes) -> list[Decision]:
         """An update lowers nobody: an inherited account goes by no other inherited one.
@@ -242,14 +242,14 @@ class StaffList:
         held = max(own, key=lambda each: len(covered_by(spelt_out(each.roles))))
         return [held, *(each for each in found if each.origin is not Basis.INHERITED)]
 
-    def due(self, account: Applied, last_administrator: str = "") -> Standing:
+    def due(self, account: Applied, last_administrator: str = "") -> RolesInForce:
         """The roles, or the removal, that a laptop must apply to an account."""
         found = None if account.is_fixed else self.standing(account.name, account.person)
         if found is None:
-            return Standing(spelt_out(account.roles))
+            return RolesInForce(spelt_out(account.roles))
         if person_of(account.name) != last_administrator or manages(found.roles):
             return found
-        return Standing(known_roles({*found.roles, StaffRole.ADMINISTRATOR}))
+        return RolesInForce(known_roles({*found.roles, StaffRole.ADMINISTRATOR}))
 
     def last_administrator(self, accounts: Sequence[Applied]) -> str:
         """Who stays an administrator against the decisions, since the clinic would have none.
@@ -266,7 +266,9 @@ class StaffList:
         found = self.in_force(name)
         if any(self.would_change(each) for each in self.unheard(name)):
             return "unheard"
-        if all(self.standing(name, key) == Standing(NO_ROLE, True) for key in _inherited(found)):
+        if all(
+            self.standing(name, key) == RolesInForce(NO_ROLE, True) for key in _inherited(found)
+        ):
             return ""
         if any(each.is_removal for each in found):
             return "removed-earlier"

@@ -51,7 +51,7 @@ class Revocation(Wire):
     """For people; it stands in the ledger in the clear, so it names no patient."""
 
 
-class Standing(Value, kw_only=True):
+class RevocationFacts(Value, kw_only=True):
     """What a ledger remembers of a member that bears on revoking."""
 
     key: bytes
@@ -72,7 +72,7 @@ _SUPERVISES: Final[Mapping[str, frozenset[str]]] = {
 """Whose credentials a role may revoke within its own place, besides those it issued."""
 
 
-def may_revoke(author: Standing, target: Standing) -> bool:
+def may_revoke(author: RevocationFacts, target: RevocationFacts) -> bool:
     """Whether ``author`` may revoke ``target``'s credential.
 
     A key may always give itself up; an issuer may take back what it issued; and a role that

@@ -43,12 +43,12 @@ def editions_of(kinds: Sequence[Kind[Any]]) -> Iterator[tuple[Kind[Any], ...]]:
     for choice in islice(product(*steps), EDITIONS_MAX):
         edition = dict(zip(makers, choice, strict=True))
         ours = edition.get(_OURS, math.inf)
-        standing = tuple(
+        current = tuple(
             kind for kind, maker in made if kind.needs <= ours and _stands(kind, edition[maker])
         )
-        yield standing
-        if any(kind.optional for kind in standing):
-            yield tuple(kind for kind in standing if not kind.optional)
+        yield current
+        if any(kind.optional for kind in current):
+            yield tuple(kind for kind in current if not kind.optional)
 
 
 def own_edition(kinds: Sequence[Kind[Any]]) -> int:

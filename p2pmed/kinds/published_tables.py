@@ -59,14 +59,14 @@ class PublishedTable(Table[RowT]):
     def get(self, view: Readable, *parts: bytes) -> RowT | None:
         """The row that counts under a key."""
         row = super().get(view, *parts)
-        return None if row is None else self._standing(view, b"".join(parts), row)
+        return None if row is None else self._current_row(view, b"".join(parts), row)
 
     def scan(self, view: Readable, *parts: bytes) -> Iterator[tuple[bytes, RowT]]:
         """The rows that count."""
         rows, start = super().scan(view, *parts), b"".join(parts)
         if not any(view.scan(WITHDRAWN.key(self.prefix, start))):
             return rows
-        found = ((key, self._standing(view, start + key, row)) for key, row in rows)
+        found = ((key, self._current_row(view, start + key, row)) for key, row in rows)
         return ((key, row) for key, row in found if row is not None)
 
     def parts_of(self, key: bytes, row: RowT) -> dict[bytes, Newest]:
@@ -81,7 +81,7 @@ class PublishedTable(Table[RowT]):
         """Raises ``DecodeError``."""
         return cast("Newest", codec.decode(raw, self.row))
 
-    def _standing(self, view: Readable, key: bytes, row: RowT) -> RowT | None:
+    def _current_row(self, view: Readable, key: bytes, row: RowT) -> RowT | None:
         found = (self._instead(view, *each) for each in self.parts_of(key, row).items())
         parts = [each for each in found if each is not None]
         return self.joined(parts) if parts else None

@@ -37,7 +37,7 @@ class Hooks(Protocol):
     def resolver(self) -> MedicineCodes:
         """What gives the words of medicines and allergies their codes here."""
 
-    async def with_standings(
+    async def with_statuses(
         self, patient: bytes, items: Sequence[TimelineItem], *, is_whole: bool = False
     ) -> list[TimelineItem]:
         """A patient's ``items``, each with what the chart makes of it."""

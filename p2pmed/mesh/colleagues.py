@@ -38,8 +38,8 @@ from p2pmed.mesh.membership import (
     is_distrusted,
     is_revoked,
     member,
+    revocation_facts,
     revoke_or_retire,
-    standing,
 )
 from p2pmed.mesh.successors import with_predecessors
 from p2pmed.values import replace
@@ -404,8 +404,8 @@ def _check_keep(act: Act[FacilityKeep], view: View) -> Checked:
     if lost is None:  # a village knows few of the county's devices
         may = not SUPERVISORS.isdisjoint(act.member.roles)
     else:
-        enrolled = standing(body.lost, as_enrolled(view, body.lost, lost))
-        may = may_revoke(standing(author, act.member), enrolled)
+        enrolled = revocation_facts(body.lost, as_enrolled(view, body.lost, lost))
+        may = may_revoke(revocation_facts(author, act.member), enrolled)
     named = filter(None, (member(view, each) for each in (*body.staying, *body.leaving)))
     is_within = all(place_covers(act.member.place, e.place) or e.issuer == author for e in named)
     return None if may and is_within else Rejection.ISSUER_NOT_ABOVE
@@ -436,7 +436,7 @@ def _may_drop(act: Act[FacilityKeep], view: Readable, device: bytes) -> bool:
     """A device that has not joined, such as a founder, goes only if the author could revoke it."""
     if (who := member(view, device)) is None or _has_joined(view, device):
         return True
-    return may_revoke(standing(act.entry.author, act.member), standing(device, who))
+    return may_revoke(revocation_facts(act.entry.author, act.member), revocation_facts(device, who))
 
 
 def _revoke_and_drop(act: Act[Any], view: View) -> None:

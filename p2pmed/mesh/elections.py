@@ -45,7 +45,7 @@ from p2pmed.mesh.motions import Motion, carries
 from p2pmed.mesh.seat_changes import Devices, FaultyCount, check_devices
 from p2pmed.mesh.seats import (
     STANDING,
-    Standing,
+    ValidatorRow,
     epoch_for,
     following_epoch,
     is_barred,
@@ -320,7 +320,7 @@ def _elect(act: Act[MeshElect], view: View) -> None:
     seal_with(view, epoch, following)
     for device in nodes_of(epoch):
         if following.index_of(device) is None and not is_barred(view, device):
-            STANDING.put(view, Standing(willing=True, quarantined=False), device)
+            STANDING.put(view, ValidatorRow(willing=True, quarantined=False), device)
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_ballot, _elect)

@@ -38,7 +38,7 @@ def expulsions_of(view: Readable, who: Member) -> list[Expulsion]:
     return [row for _, row in EXPULSIONS.scan(view, box_id(who.box_key)) if row.place == who.place]
 
 
-def standing_expulsions(view: Readable, who: Member) -> list[Expulsion]:
+def valid_expulsions(view: Readable, who: Member) -> list[Expulsion]:
     """The expulsions that still count: a revocation overrules a thief's, and a revoked rival's."""
     return [
         row
@@ -49,12 +49,12 @@ def standing_expulsions(view: Readable, who: Member) -> list[Expulsion]:
 
 def is_put_out(view: Readable, who: Member) -> bool:
     """Whether a colleague has put a device out, and it has not done the same to that one."""
-    return any(not row.is_mutual for row in standing_expulsions(view, who))
+    return any(not row.is_mutual for row in valid_expulsions(view, who))
 
 
 def rivals_of(view: Readable, who: Member) -> list[bytes]:
     """The working devices that have put a device out, while it put them out."""
-    return [row.by for row in standing_expulsions(view, who) if row.is_mutual]
+    return [row.by for row in valid_expulsions(view, who) if row.is_mutual]
 
 
 def forgive(view: View, device: bytes, epoch: int) -> None:

@@ -20,7 +20,7 @@ from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
-from p2pmed.mesh.membership import as_enrolled, member, standing
+from p2pmed.mesh.membership import as_enrolled, member, revocation_facts
 from p2pmed.mesh.restore_gaps import RESTORE_GAPS
 from p2pmed.mesh.successors import acts_as
 from p2pmed.values import Value
@@ -124,7 +124,7 @@ def may_answer(view: Readable, author: bytes, place: str, device: bytes) -> bool
     # A pharmacy may share its place with a clinic, and does not know the clinic's register.
     if place in (lost.place, enrolled.place) and not {*by.roles}.isdisjoint(lost.roles):
         return True
-    is_above = may_revoke(standing(author, by), standing(device, enrolled))
+    is_above = may_revoke(revocation_facts(author, by), revocation_facts(device, enrolled))
     return is_above or acts_as(view, author, device)
 
 

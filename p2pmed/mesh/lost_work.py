@@ -31,7 +31,7 @@ from p2pmed.mesh import outcomes
 from p2pmed.mesh.colleagues import stays_after
 from p2pmed.mesh.copies import SINCE, check_in_copy_log
 from p2pmed.mesh.discrepancies import withdraw_discrepancy
-from p2pmed.mesh.membership import as_enrolled, member, standing
+from p2pmed.mesh.membership import as_enrolled, member, revocation_facts
 from p2pmed.mesh.postponed_steps import is_postponed
 from p2pmed.mesh.renewals import is_lapsed
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
@@ -201,8 +201,8 @@ def _check_revoker(act: Act[Any], view: View) -> Checked:
     author, device = act.entry.author, act.body.device
     if author == device or (lost := member(view, device)) is None:  # the thief has that key
         return Rejection.ISSUER_NOT_ABOVE
-    enrolled = standing(device, as_enrolled(view, device, lost))
-    may = may_revoke(standing(author, act.member), enrolled)
+    enrolled = revocation_facts(device, as_enrolled(view, device, lost))
+    may = may_revoke(revocation_facts(author, act.member), enrolled)
     return None if may else Rejection.ISSUER_NOT_ABOVE
 
 

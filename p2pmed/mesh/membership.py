@@ -34,8 +34,8 @@ from p2pmed.identity.manifest import Manifest
 from p2pmed.identity.revocation import (
     EVERY_SERIAL,
     Revocation,
+    RevocationFacts,
     RevocationReason,
-    Standing,
     may_revoke,
 )
 from p2pmed.kinds.declarations import transaction
@@ -69,7 +69,7 @@ __all__ = [
     "member",
     "member_of",
     "proves_keys",
-    "standing",
+    "revocation_facts",
     "vote_keys",
 ]
 
@@ -280,19 +280,19 @@ def proves_keys(body: LogOpen, network: bytes, device: bytes) -> bool:
     )
 
 
-def standing(key: bytes, known: Member) -> Standing:
+def revocation_facts(key: bytes, known: Member) -> RevocationFacts:
     """What bears on revoking, of the member with this key."""
-    return Standing(key=key, roles=known.roles, place=known.place, issuer=known.issuer)
+    return RevocationFacts(key=key, roles=known.roles, place=known.place, issuer=known.issuer)
 
 
 def is_withdrawn(view: Readable, device: bytes, shown: Member) -> bool:
     """Whether a revocation that holds speaks of this credential, whatever log is here."""
-    target = standing(device, as_enrolled(view, device, shown))
+    target = revocation_facts(device, as_enrolled(view, device, shown))
     for rest, row in _REVOKED.scan(view, device):
         author, serial = rest[:32], rest[32:]
         if serial not in (EVERY_SERIAL, shown.serial):
             continue
-        revoker = Standing(key=author, roles=row.roles, place=row.place, issuer=row.issuer)
+        revoker = RevocationFacts(key=author, roles=row.roles, place=row.place, issuer=row.issuer)
         if may_revoke(revoker, target):
             return True
     return False
@@ -359,8 +359,8 @@ def _is_invitation(links: Sequence[Credential], shown: Member) -> bool:
 def _is_admitted(view: Readable, device: bytes, shown: Member) -> bool:
     return any(
         may_revoke(
-            Standing(key=author, roles=row.roles, place=row.place, issuer=row.issuer),
-            standing(device, shown),
+            RevocationFacts(key=author, roles=row.roles, place=row.place, issuer=row.issuer),
+            revocation_facts(device, shown),
         )
         for author, row in _ADMITTED.scan(view, device, shown.serial)
     )
@@ -433,7 +433,9 @@ def _check_revoke(act: Act[Revocation], view: View) -> Checked:
     if target is None:
         return None  # kept until the log opens: a revocation must not be lost by arriving early
     enrolled = as_enrolled(view, device, target)
-    if not may_revoke(standing(act.entry.author, act.member), standing(device, enrolled)):
+    if not may_revoke(
+        revocation_facts(act.entry.author, act.member), revocation_facts(device, enrolled)
+    ):
         return Rejection.ISSUER_NOT_ABOVE
     return None
 
@@ -475,7 +477,7 @@ def _check_admit(act: Act[CredentialAdmit], view: View) -> Checked:
     device = act.body.device
     target = member(view, device)
     if target is None or may_revoke(
-        standing(act.entry.author, act.member), standing(device, target)
+        revocation_facts(act.entry.author, act.member), revocation_facts(device, target)
     ):
         return None
     return Rejection.ISSUER_NOT_ABOVE

@@ -212,7 +212,7 @@ def lack_of(
     """Why ``actor`` holds no valid qualification for ``scope``, with or without a register."""
     best = 0
     for item in qualifications(view, actor):
-        rank = _standing(item, scope, time_ms, place)
+        rank = _validity_rank(item, scope, time_ms, place)
         if rank == len(_NEARER):
             return None
         best = max(best, rank)
@@ -230,7 +230,7 @@ _NEARER: Final = (
 _transaction: Final = Family(everywhere=True)
 
 
-def _standing(item: Qualification, scope: str, time_ms: int, place: str | None) -> int:
+def _validity_rank(item: Qualification, scope: str, time_ms: int, place: str | None) -> int:
     """How near one qualification is to validity: a place in ``_NEARER``, or beyond it."""
     if item.revoked:
         return 0

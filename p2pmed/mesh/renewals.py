@@ -26,7 +26,7 @@ from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import BlockContext, Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh import outcomes
-from p2pmed.mesh.membership import MEMBERS, member, standing
+from p2pmed.mesh.membership import MEMBERS, member, revocation_facts
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
 
@@ -78,7 +78,7 @@ def may_renew(author: bytes, by: Member, device: bytes, known: Member) -> bool:
         return False
     supervises = not RENEWING_ROLES.isdisjoint(by.roles)
     return author == known.issuer or (
-        supervises and may_revoke(standing(author, by), standing(device, known))
+        supervises and may_revoke(revocation_facts(author, by), revocation_facts(device, known))
     )
 
 

@@ -38,7 +38,7 @@ from p2pmed.mesh.motions import Motion, carries
 from p2pmed.mesh.seats import (
     KEYS,
     STANDING,
-    Standing,
+    ValidatorRow,
     VoteKey,
     epoch_for,
     following_epoch,
@@ -201,7 +201,7 @@ def _join(act: Act[MeshJoin], view: View) -> None:
     ledger's last 1,024 blocks, `vote_key_missing` without an unused vote key, `mesh_full` beyond
     256 devices.
     """
-    STANDING.put(view, Standing(willing=True, quarantined=False), act.entry.author)
+    STANDING.put(view, ValidatorRow(willing=True, quarantined=False), act.entry.author)
 
 
 def _comes_second(view: View, epoch: Epoch, leaving: Sequence[bytes]) -> bool:
@@ -245,7 +245,7 @@ def _apply_leave(act: Act[MeshLeave], view: View) -> None:
     quarantined = is_quarantined(view, device)
     if isinstance(following, Epoch) and epoch is not None:
         seal_with(view, epoch, following)
-    STANDING.put(view, Standing(willing=False, quarantined=quarantined), device)
+    STANDING.put(view, ValidatorRow(willing=False, quarantined=quarantined), device)
 
 
 def _changed(act: Act[MeshChange], view: View) -> Epoch | Rejection:

@@ -34,7 +34,7 @@ KEYS_AHEAD: Final = 2
 # --- what is kept ---------------------------------------------------------------------------
 
 
-class Standing(Wire):
+class ValidatorRow(Wire):
     """A device of the mesh that has, had or may have a seat."""
 
     willing: bool
@@ -50,13 +50,13 @@ class VoteKey(Wire):
     """Its device cannot sign with it any more, and said so."""
 
 
-STANDING: Final = Table("seat", Standing, b"se")
+STANDING: Final = Table("seat", ValidatorRow, b"se")
 """Key: device (32)."""
 KEYS: Final = Table("vote_key", VoteKey, b"vk")
 """Key: device (32) + public vote key (32)."""
 
 
-def standing(view: Readable, device: bytes) -> str:
+def validator_status(view: Readable, device: bytes) -> str:
     """``validator``, ``willing``, ``learner``, ``quarantined``, or empty: not of this mesh."""
     row = STANDING.get(view, device)
     epoch = next_epoch_of(view) or epoch_of(view)
@@ -71,7 +71,7 @@ def standing(view: Readable, device: bytes) -> str:
 
 def learners(view: Readable) -> list[tuple[bytes, str]]:
     """Devices of the mesh without a seat, and their standing, by device."""
-    rows = [(device, standing(view, device)) for device, _ in STANDING.scan(view)]
+    rows = [(device, validator_status(view, device)) for device, _ in STANDING.scan(view)]
     return [(device, word) for device, word in rows if word != "validator"]
 
 
@@ -147,7 +147,7 @@ def seal_with(view: View, epoch: Epoch, following: Epoch) -> None:
         KEYS.put(view, row, validator.node, validator.vote_key)
     for validator in epoch.validators:
         if following.index_of(validator.node) is None and not is_quarantined(view, validator.node):
-            STANDING.put(view, Standing(willing=False, quarantined=False), validator.node)
+            STANDING.put(view, ValidatorRow(willing=False, quarantined=False), validator.node)
     seal(view, following)
 
 
@@ -180,7 +180,7 @@ def exclude(view: View, device: bytes) -> bool:
     epoch = epoch_of(view)
     if epoch is None:
         return False
-    STANDING.put(view, Standing(willing=False, quarantined=True), device)
+    STANDING.put(view, ValidatorRow(willing=False, quarantined=True), device)
     pending = next_epoch_of(view)
     if pending is not None:
         left = [v for v in pending.validators if v.node != device]
@@ -204,7 +204,7 @@ def exclude(view: View, device: bytes) -> bool:
 def restore(view: View, device: bytes) -> None:
     """People decided: the device is a learner like any other, and may join again."""
     if is_quarantined(view, device):
-        STANDING.put(view, Standing(willing=False, quarantined=False), device)
+        STANDING.put(view, ValidatorRow(willing=False, quarantined=False), device)
 
 
 # --- what every change asks -----------------------------------------------------------------

@@ -23,7 +23,14 @@ from p2pmed.kinds.roles import SUPERVISORS
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
-from p2pmed.mesh.membership import INVITATION, MEMBERS, NAMED_KITS, FirstLaptop, member, standing
+from p2pmed.mesh.membership import (
+    INVITATION,
+    MEMBERS,
+    NAMED_KITS,
+    FirstLaptop,
+    member,
+    revocation_facts,
+)
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, Wire
 from p2pmed.wire.hashing import digest
 
@@ -175,7 +182,7 @@ def _check(act: Act[DeviceSucceed], view: View) -> Checked:
     elif (old.place, box_id(old.box_key)) != (body.place, body.box):
         return Rejection.MALFORMED
     else:
-        may = may_revoke(standing(author, act.member), standing(body.device, old))
+        may = may_revoke(revocation_facts(author, act.member), revocation_facts(body.device, old))
     return None if may else Rejection.ISSUER_NOT_ABOVE
 
 

@@ -45,7 +45,7 @@ from p2pmed.mesh.ledger_merge import MeshAdmit, MeshClose, MeshImport, admission
 from p2pmed.mesh.membership import is_revoked
 from p2pmed.mesh.rule_changes import MeshRules
 from p2pmed.mesh.seat_changes import MeshChange, MeshLeave
-from p2pmed.mesh.seats import standing
+from p2pmed.mesh.seats import validator_status
 from p2pmed.node.admin.merges import admission, is_admitted
 from p2pmed.replica import events
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
@@ -523,7 +523,7 @@ class Merges:
         state = self.villages[0][0].mesh.chain.state
         if awaited(state) or not self._is_at_rest():
             return False
-        if not all(standing(state, node.key) for node in self.clinics):
+        if not all(validator_status(state, node.key) for node in self.clinics):
             return False
         written = [(n, e) for n, e, _ in (*self._taken, *self._dispensed) if n in self.clinics]
         anchored = not self.counties or all(n.core.is_anchored(e) for n, e in written)

@@ -33,7 +33,7 @@ from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.mesh.elections import MeshBallot, MeshElect
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave
-from p2pmed.mesh.seats import learners, nodes_of, standing
+from p2pmed.mesh.seats import learners, nodes_of, validator_status
 from p2pmed.quorum.certificate import quorum_size
 from p2pmed.replica.ordering.local_ledger import LocalLedger
 from p2pmed.testing.clock import seeded
@@ -145,7 +145,7 @@ def _volunteer(mischief: Mischief, guest: SimNode, dice: Random) -> None:
     home, found = guest.home, _speaker(mischief, dice)
     if home is None or home.seat is not None or guest.key in mischief.simulation.suspects:
         return
-    if standing(home.chain.state, guest.key) != "willing":
+    if validator_status(home.chain.state, guest.key) != "willing":
         mischief.simulation.write(
             guest, MeshJoin(height=home.chain.height, digest=home.chain.head_digest)
         )

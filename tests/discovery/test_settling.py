@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from p2pmed.discovery.channel_choice import QUIET_MS, Standing, survives
+from p2pmed.discovery.channel_choice import QUIET_MS, ChannelFacts, survives
 
 OWN = b"\x00" * 32
 PEER = b"\x01" * 32
 
 
-def standing(dialler: bytes, binding: bytes, boot: bytes = b"b", quiet_ms: int = 0) -> Standing:
-    return Standing(dialler=dialler, boots=(b"a", boot), binding=binding, quiet_ms=quiet_ms)
+def standing(dialler: bytes, binding: bytes, boot: bytes = b"b", quiet_ms: int = 0) -> ChannelFacts:
+    return ChannelFacts(dialler=dialler, boots=(b"a", boot), binding=binding, quiet_ms=quiet_ms)
 
 
 @pytest.mark.parametrize("new_dialler", [OWN, PEER])

@@ -8,15 +8,17 @@ from p2pmed.errors import DecodeError
 from p2pmed.identity.revocation import (
     EVERY_SERIAL,
     Revocation,
+    RevocationFacts,
     RevocationReason,
-    Standing,
     may_revoke,
 )
 from p2pmed.wire import cbor, codec
 
 
-def member(key: int, *roles: str, place: str = "lin/wu", issuer: int = 99) -> Standing:
-    return Standing(key=bytes([key]) * 32, roles=roles, place=place, issuer=bytes([issuer]) * 32)
+def member(key: int, *roles: str, place: str = "lin/wu", issuer: int = 99) -> RevocationFacts:
+    return RevocationFacts(
+        key=bytes([key]) * 32, roles=roles, place=place, issuer=bytes([issuer]) * 32
+    )
 
 
 CASES = [
@@ -60,7 +62,9 @@ CASES = [
 
 
 @pytest.mark.parametrize(("what", "author", "target", "allowed"), CASES, ids=lambda x: str(x)[:40])
-def test_standing_decides(what: str, author: Standing, target: Standing, allowed: bool) -> None:
+def test_standing_decides(
+    what: str, author: RevocationFacts, target: RevocationFacts, allowed: bool
+) -> None:
     """Oneself, one's issuer, or a supervisor of all of one's roles in one's place."""
     assert may_revoke(author, target) is allowed, what
 

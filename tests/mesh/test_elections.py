@@ -19,7 +19,7 @@ from p2pmed.mesh.elections import (
 )
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.seat_changes import dismissal
-from p2pmed.mesh.seats import keys_ahead, standing
+from p2pmed.mesh.seats import keys_ahead, validator_status
 from p2pmed.quorum.certificate import Epoch
 
 EVERYBODY = tuple(range(1, 16))
@@ -130,7 +130,7 @@ def test_who_lost_its_seat_by_absence_is_a_candidate_again_when_it_votes() -> No
     for period in (6, 7):
         mesh.vote(period, *present)
     assert mesh.elect() == present
-    assert standing(mesh.view, device(2)) == "willing"
+    assert validator_status(mesh.view, device(2)) == "willing"
     assert turnout(mesh.view, mesh.epoch, mesh.now) == (13, 13)
     mesh.vote(7, 2)
     assert turnout(mesh.view, mesh.epoch, mesh.now) == (14, 14)

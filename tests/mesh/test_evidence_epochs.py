@@ -12,7 +12,7 @@ from p2pmed.ledger import epochs
 from p2pmed.ledger.evidence import EQUIVOCATION, Evidence
 from p2pmed.ledger.genesis import Genesis, ledger_id, sign_genesis
 from p2pmed.mesh.evidence import EvidenceReport, EvidenceSettle, Judgement, cases
-from p2pmed.mesh.seats import standing
+from p2pmed.mesh.seats import validator_status
 from p2pmed.quorum.certificate import Epoch, Validator, VoteKind, make_certificate, vote_bytes
 from p2pmed.wire import codec
 from p2pmed.wire.hashing import hash_bytes
@@ -102,7 +102,7 @@ def test_a_county_hears_of_a_village_s_liar_and_keeps_its_own_seats(
     report = EvidenceReport(proof=village.double_vote(liar))
     assert write(hamlet, county.id, "office", report) == "applied"
     assert is_suspended(hamlet.view, liar)
-    assert standing(hamlet.view, liar) == "validator"
+    assert validator_status(hamlet.view, liar) == "validator"
     assert epochs.next_epoch_of(hamlet.view) is None
 
 
@@ -116,19 +116,19 @@ def test_what_people_decide_of_one_ledger_s_case_does_not_touch_another_s(
     for ledger in (village, county):
         report = EvidenceReport(proof=ledger.double_vote(liar))
         assert write(hamlet, county.id, "office", report) == "applied"
-    assert standing(hamlet.view, liar) == "quarantined"
+    assert validator_status(hamlet.view, liar) == "quarantined"
     places = {row.ledger: place for _, place, row in cases(hamlet.view, liar)}
     settled = EvidenceSettle(
         device=liar, place=places[county.id], judgement=Judgement.RESTORED, reason="power_cut"
     )
     assert write(hamlet, county.id, "office", settled) == "applied"
     assert is_suspended(hamlet.view, liar), "the village's case stands"
-    assert standing(hamlet.view, liar) != "quarantined"
+    assert validator_status(hamlet.view, liar) != "quarantined"
     confirmed = EvidenceSettle(
         device=liar, place=places[village.id], judgement=Judgement.CONFIRMED, reason="seen"
     )
     assert write(hamlet, county.id, "office", confirmed) == "applied"
-    assert standing(hamlet.view, liar) != "quarantined"
+    assert validator_status(hamlet.view, liar) != "quarantined"
 
 
 def test_evidence_of_an_epoch_that_is_over_takes_the_seat_of_the_one_in_force(
@@ -144,7 +144,7 @@ def test_evidence_of_an_epoch_that_is_over_takes_the_seat_of_the_one_in_force(
     liar = hamlet.key("Mu")
     report = EvidenceReport(proof=village.double_vote(liar))
     assert write(hamlet, village.id, "Nan", report) == "applied"
-    assert standing(hamlet.view, liar) == "quarantined"
+    assert validator_status(hamlet.view, liar) == "quarantined"
     following = epochs.next_epoch_of(hamlet.view)
     assert following is not None
     assert (following.number, following.index_of(liar)) == (3, None)
@@ -163,7 +163,7 @@ def test_who_lied_in_an_old_epoch_and_left_is_kept_from_coming_back(
     report = EvidenceReport(proof=village.double_vote(liar))
     assert write(hamlet, village.id, "Nan", report) == "applied"
     assert epochs.next_epoch_of(hamlet.view) is None
-    assert standing(hamlet.view, liar) == "quarantined"
+    assert validator_status(hamlet.view, liar) == "quarantined"
 
 
 def test_evidence_of_the_epoch_in_force_must_name_its_very_seats(

@@ -18,7 +18,7 @@ from p2pmed.mesh.evidence import (
     cases,
     is_known,
 )
-from p2pmed.mesh.seats import standing
+from p2pmed.mesh.seats import validator_status
 from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.wire import codec
 from p2pmed.wire.hashing import hash_bytes
@@ -64,7 +64,7 @@ def test_a_proof_takes_the_liar_s_seat_once(mesh: Any) -> None:
     assert mesh.write("Nan", EvidenceReport(proof=proof)).code == "applied"
     liar = mesh.key("Mu")
     assert is_suspended(mesh.view, liar)
-    assert standing(mesh.view, liar) == "quarantined"
+    assert validator_status(mesh.view, liar) == "quarantined"
     following = next_epoch_of(mesh.view)
     assert following is not None
     assert following.index_of(liar) is None
@@ -104,13 +104,13 @@ def test_people_restore_or_confirm(mesh: Any) -> None:
     assert settle("far office", Judgement.RESTORED) == "issuer_not_above"
     assert settle("office", Judgement.RESTORED) == "applied"
     assert not is_suspended(mesh.view, liar)
-    assert standing(mesh.view, liar) != "quarantined"
+    assert validator_status(mesh.view, liar) != "quarantined"
     assert settle("office", Judgement.RESTORED) == "evidence_settled"
     mesh.write("Hpa", EvidenceReport(proof=proof))
     assert not is_suspended(mesh.view, liar)
     assert settle("office", Judgement.CONFIRMED) == "applied"
     assert is_suspended(mesh.view, liar)
-    assert standing(mesh.view, liar) == "quarantined"
+    assert validator_status(mesh.view, liar) == "quarantined"
 
 
 def test_nobody_decides_in_their_own_case(mesh: Any) -> None:

@@ -21,7 +21,7 @@ from p2pmed.mesh import elections
 from p2pmed.mesh.elections import MeshBallot, MeshElect
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshKeys, MeshLeave, dismissal
-from p2pmed.mesh.seats import exclude, keys_ahead, learners, restore, standing
+from p2pmed.mesh.seats import exclude, keys_ahead, learners, restore, validator_status
 from p2pmed.quorum.possession import ProvenKey
 from p2pmed.wire.hashing import hash_bytes
 
@@ -35,7 +35,7 @@ def test_who_joins_names_a_recent_block_of_this_ledger() -> None:
     assert mesh.say(9, MeshJoin(height=41, digest=DIGEST)) == "sync_stale"
     assert mesh.say(9, MeshJoin(height=40 - 1024, digest=DIGEST)) == "sync_stale"
     assert mesh.say(9, MeshJoin(height=40, digest=DIGEST)) == "applied"
-    assert standing(mesh.view, device(9)) == "willing"
+    assert validator_status(mesh.view, device(9)) == "willing"
     assert learners(mesh.view) == [(device(9), "willing")]
 
 
@@ -139,7 +139,7 @@ def test_leaving_lowers_the_liars_to_what_is_left() -> None:
     assert mesh.say(4, MeshLeave(epoch=0)) == "applied"
     following = mesh.turn()
     assert (nodes(following), following.liars) == ([1, 2, 3], 0)
-    assert standing(mesh.view, device(4)) == "learner"
+    assert validator_status(mesh.view, device(4)) == "learner"
 
 
 # --- keys -----------------------------------------------------------------------------------
@@ -273,10 +273,10 @@ def test_a_proven_liar_votes_no_more_while_anybody_else_is_left() -> None:
     for number in (2, 3, 4):
         assert exclude(mesh.view, device(number))
         mesh.turn()
-        assert standing(mesh.view, device(number)) == "quarantined"
+        assert validator_status(mesh.view, device(number)) == "quarantined"
     assert not exclude(mesh.view, device(1))
     assert nodes(epoch_of(mesh.view)) == [1]
-    assert standing(mesh.view, device(1)) == "quarantined"
+    assert validator_status(mesh.view, device(1)) == "quarantined"
 
 
 def test_in_raft_a_liar_waits_until_another_change_is_done() -> None:
@@ -300,7 +300,7 @@ def test_a_liar_stays_out_until_people_decide() -> None:
     assert exclude(mesh.view, device(2))
     following = mesh.turn()
     assert (nodes(following), following.liars) == ([1, 3, 4], 0)
-    assert standing(mesh.view, device(2)) == "quarantined"
+    assert validator_status(mesh.view, device(2)) == "quarantined"
     assert mesh.say(2, MeshJoin(height=40, digest=DIGEST)) == "seat_quarantined"
     assert mesh.say(1, change(1, add=(2,))) == "seat_quarantined"
     restore(mesh.view, device(2))
@@ -363,8 +363,8 @@ def test_a_raft_election_moves_one_seat_at_a_time() -> None:
     seen = []
     for number in range(6):
         for author in (1, 2, 3, 8, 9):
-            standing_of = standing(mesh.view, device(author))
-            if standing_of in ("validator", "willing"):
+            patient_context_of = validator_status(mesh.view, device(author))
+            if patient_context_of in ("validator", "willing"):
                 mesh.say(author, MeshBallot(epoch=number, approve=wanted))
             mesh.say(author, MeshKeys(keys=(proven(author, 100 + number),)))
         before = nodes(epoch_of(mesh.view))

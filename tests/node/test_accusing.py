@@ -16,7 +16,7 @@ from p2pmed.ledger.evidence import LEDGER_FORK, LOG_FORK, check_evidence, decode
 from p2pmed.ledger.transaction import sign_entry
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.mesh.evidence import EvidenceReport, cases
-from p2pmed.mesh.seats import standing
+from p2pmed.mesh.seats import validator_status
 from p2pmed.quorum.certificate import (
     Certificate,
     VoteKind,
@@ -108,7 +108,7 @@ def test_an_equivocating_seat_is_reported_and_votes_no_more() -> None:
         assert node.home is not None
         assert node.home.epoch.index_of(liar.key) is None
         assert len(node.home.epoch.validators) == SIZE - 1
-        assert standing(node.home.chain.state, liar.key) == "quarantined"
+        assert validator_status(node.home.chain.state, liar.key) == "quarantined"
     equivocate_again = len(reports(victim))
     simulation.run_for(5_000)
     assert len(reports(victim)) == equivocate_again == 1, "told once by whoever saw it"

@@ -17,8 +17,8 @@ import p2pmed
 from p2pmed.app.updates import installer, trial
 from p2pmed.app.updates.installer import COMPLETE, Installation
 from p2pmed.app.updates.trial import (
-    Standing,
     Trial,
+    TrialStatus,
     begin_trial,
     note,
     read_trial,
@@ -55,7 +55,7 @@ def script(path: Path, text: str) -> Path:
 
 
 def stop_once_it_runs(home: Path) -> None:
-    while read_trial(home) == Trial("0.3.0", Standing.TRIED):
+    while read_trial(home) == Trial("0.3.0", TrialStatus.TRIED):
         time.sleep(0.05)
     os.kill(os.getpid(), signal.SIGTERM)
 
@@ -69,7 +69,7 @@ def test_a_program_that_runs_the_node_is_kept(tmp_path: Path) -> None:
     status = run_trial(tmp_path, script(tmp_path / "new", RUNS), ["--home", str(tmp_path)], "öffne")
     telling.join()
     assert status == 7
-    assert read_trial(tmp_path) == Trial("0.3.0", Standing.RUNS)
+    assert read_trial(tmp_path) == Trial("0.3.0", TrialStatus.RUNS)
     assert (tmp_path / "secret").read_text() == "öffne"
 
 
@@ -83,15 +83,15 @@ def test_one_that_does_not_is_given_up(
     monkeypatch.setattr(trial, "TRIAL_S_MAX", 1.0)
     begin_trial(tmp_path, "0.3.0")
     assert run_trial(tmp_path, script(tmp_path / "new", text), [], "secret") is None
-    assert read_trial(tmp_path) == Trial("0.3.0", Standing.FAILED)
+    assert read_trial(tmp_path) == Trial("0.3.0", TrialStatus.FAILED)
 
 
 @pytest.mark.promise("threats.md", "an update that is cut off")
 def test_only_the_version_that_is_tried_ends_its_trial(tmp_path: Path) -> None:
     """A node that runs with the old program says nothing about the new one."""
     begin_trial(tmp_path, "0.3.0")
-    note(tmp_path, Standing.RUNS, version="0.2.0")
-    assert read_trial(tmp_path) == Trial("0.3.0", Standing.TRIED)
+    note(tmp_path, TrialStatus.RUNS, version="0.2.0")
+    assert read_trial(tmp_path) == Trial("0.3.0", TrialStatus.TRIED)
     (tmp_path / "update").write_bytes(b"torn")
     assert read_trial(tmp_path) is None
 
@@ -196,6 +196,6 @@ async def test_a_version_whose_node_does_not_open_is_not_made_the_installed_one(
         await run.serve(
             Namespace(home=tmp_path, idle=0, locked=False, unattended=False, json=False)
         )
-    assert read_trial(tmp_path) == Trial(version, Standing.TRIED)
+    assert read_trial(tmp_path) == Trial(version, TrialStatus.TRIED)
     update._completed(tmp_path, place := Mock())
     place.switch.assert_not_called()

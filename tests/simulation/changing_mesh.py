@@ -8,7 +8,7 @@ import pytest
 
 from p2pmed.ledger.drafts import Draft
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin
-from p2pmed.mesh.seats import standing
+from p2pmed.mesh.seats import validator_status
 from p2pmed.replica import events
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.replica.membership.vote_keys import forget_votes
@@ -66,7 +66,7 @@ class Mesh:
         chain = node.home.chain
         self.say(node, MeshJoin(height=chain.height, digest=chain.head_digest))
         self.settle()
-        assert standing(chain.state, node.key) == "willing"
+        assert validator_status(chain.state, node.key) == "willing"
 
     def change(
         self,

@@ -8,7 +8,7 @@ from __future__ import annotations
 from changing_mesh import Mesh, both, restore, role
 
 from p2pmed.mesh.seat_changes import MeshJoin, MeshLeave
-from p2pmed.mesh.seats import standing
+from p2pmed.mesh.seats import validator_status
 from p2pmed.replica import events
 from p2pmed.replica.membership.mesh_founding import Propose
 from p2pmed.testing.disk import SimDisk
@@ -113,7 +113,7 @@ def test_all_who_join_at_once_get_a_seat(engine: str) -> None:
     mesh.settle()
     home = mesh.seated[0].home
     assert home is not None
-    assert {standing(home.chain.state, node.key) for node in mesh.learners} == {"willing"}
+    assert {validator_status(home.chain.state, node.key) for node in mesh.learners} == {"willing"}
     for number in range(1, 4):
         waiting = [node for node in mesh.learners if not mesh.votes(node)]
         for by, new in zip(mesh.seated, waiting, strict=False):

@@ -11,7 +11,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.supply.drugs.packs import Commission, Dispense
 from p2pmed.mesh.elections import MeshBallot, MeshElect
 from p2pmed.mesh.seat_changes import MeshLeave
-from p2pmed.mesh.seats import standing
+from p2pmed.mesh.seats import validator_status
 from p2pmed.replica import events
 from p2pmed.replica.membership.mesh_founding import MeshPolicy, Propose
 from p2pmed.testing.clock import seeded
@@ -51,7 +51,7 @@ def test_a_removed_device_follows_and_is_not_needed(engine: Engine) -> None:
     mesh.reach(1)
     assert not mesh.votes(gone)
     assert gone.home is not None
-    assert standing(gone.home.chain.state, gone.key) == "learner"
+    assert validator_status(gone.home.chain.state, gone.key) == "learner"
     mesh.simulation.crash(mesh.seated[1])
     mesh.write(gone)
     before = gone.height

@@ -19,6 +19,7 @@ from p2pmed.ledger.stored_blocks import StoredBlock, StoredRows
 from p2pmed.replica.transfer.snapshot_client import Blame, Joining
 from p2pmed.replica.transfer.snapshot_server import (
     HOLD_MS,
+    ExecutedLedger,
     Giving,
     OrderRequest,
     Orders,
@@ -26,7 +27,6 @@ from p2pmed.replica.transfer.snapshot_server import (
     OutlineAsk,
     PartAsk,
     PartRows,
-    Standing,
 )
 from p2pmed.replica.transfer.state_parts import Gathering
 from p2pmed.storage.memory import MemoryDisk
@@ -44,7 +44,7 @@ def _giving(rows: dict[bytes, bytes]) -> Giving:
     state = StoredRows(disk, LEDGER)
     for key, value in rows.items():
         state.write(key, value)
-    standing = Standing(LEDGER, 1, state)
+    standing = ExecutedLedger(LEDGER, 1, state)
     return Giving(disk=disk, logs=AuthorLogs(disk, NETWORK), home=lambda: standing)
 
 
@@ -193,7 +193,7 @@ def _moved_on() -> Callable[..., int]:
     giving = Giving(
         disk=disk,
         logs=AuthorLogs(disk, NETWORK),
-        home=lambda: Standing(LEDGER, next(heights), state),
+        home=lambda: ExecutedLedger(LEDGER, next(heights), state),
     )
 
     def told(height: int, now: int, start: bytes = b"", reader: bytes = HONEST) -> int:

@@ -251,7 +251,7 @@ async def test_guardians():
             return node.consent.delegate(child.patient, *keys, by=by, depth=depth, **period)
 
         given = await delegate(first, own, 1)
-        acting = first.standing_in(child.patient, given.id)
+        acting = first.as_substitute(child.patient, given.id)
         await delegate(second, acting, 0)
         await node.consent.grant(child.patient, other.keys.box_public, by=acting, **period)
         await node.consent.revoke(child.patient, given.id)

@@ -323,7 +323,7 @@ async def test_a_statement_that_repeats_its_order_is_that_treatment(
         assert listed in (None, await metformins(node, patient))
         if listed == ["o"]:
             assert not await warnings_of(node, patient)
-            timeline = await node.hooks.with_standings(patient, await node.timelines.of(patient))
+            timeline = await node.hooks.with_statuses(patient, await node.timelines.of(patient))
             assert {e.standing.state for e in timeline if "Medication" in e.kind} == {"current"}
 
 

@@ -223,9 +223,9 @@ def proven(answer: Mapping[str, Any]) -> list[str]:
 def roots(answer: Mapping[str, Any]) -> list[str]:
     """A line for each root key."""
     rows = [
-        (key[:12], standing, _few(answer["enrolled"].get(key, [])))
-        for standing in ("votes", "retired")
-        for key in answer["roots" if standing == "votes" else "retired"]
+        (key[:12], current, _few(answer["enrolled"].get(key, [])))
+        for current in ("votes", "retired")
+        for key in answer["roots" if current == "votes" else "retired"]
     ]
     return [
         *columns(rows, empty=say("no root votes")),

@@ -25,7 +25,7 @@ def peers(answer: Mapping[str, Any]) -> list[str]:
             join_sentences("/", row["roles"]),
             say("for {0}", _span(row["up_s"])),
             say("no answer lately") if row["suspect"] else say("{0} ms", row["rtt_ms"] or 0),
-            _standing(row),
+            _sync_text(row),
             say("{0}/s", size_text(row["sent_per_s"] + row["received_per_s"])),
             row["found_by"],
             row["address"],
@@ -75,7 +75,7 @@ def alarm_text(row: Mapping[str, Any]) -> str:
     return say("{0} ({1} min ago)", row["text"], row["ms_ago"] // 60000)
 
 
-def _standing(row: Mapping[str, Any]) -> str:
+def _sync_text(row: Mapping[str, Any]) -> str:
     """How far a peer and this node are from holding the same."""
     if row["in_step"]:
         return say("equal")

@@ -317,8 +317,8 @@ class LocalAccounts:
         """
         here = {*map(person_of, self._node.desk.staff().values())}
         for name in sorted(each for each in before if person_of(each) not in here):
-            standing = staff.standing(name)
-            if standing and not standing.is_removed and not self.colleagues():
+            status = staff.standing(name)
+            if status and not status.is_removed and not self.colleagues():
                 staff.decide(replace(self._decision(name, ()), is_removal=True))
 
     def _as_account(self, staff: StaffList, local: Applied) -> Account:

@@ -30,22 +30,22 @@ class StaffView:
             return False
         coming = (each for some in self._accounts.applicants().values() for each in some)
         known = {person_of(each.name) for each in (*self._others, *coming) if not each.is_fixed}
-        standing = self._staff.standing(name)
-        return person_of(name) in known or bool(standing and not standing.is_removed)
+        status = self._staff.standing(name)
+        return person_of(name) in known or bool(status and not status.is_removed)
 
     def is_removed(self, name: str) -> bool:
         """Whether a person's removal holds, and is no question."""
-        standing = self._staff.standing(name)
+        status = self._staff.standing(name)
         is_open = person_of(name) == self._spared or self._staff.open_question(name)
-        return bool(standing and standing.is_removed and not is_open)
+        return bool(status and status.is_removed and not is_open)
 
     def elsewhere(self) -> tuple[dict[str, Any], ...]:
         """The staff who have no account on this laptop, with their roles."""
         here, found = {person_of(each.name) for each in self._local}, []
         for name in self._staff.names():
-            standing = self._staff.standing(name)
-            if standing and not standing.is_removed and person_of(name) not in here:
-                found.append({"name": name, "roles": [*map(str, standing.roles)]})
+            status = self._staff.standing(name)
+            if status and not status.is_removed and person_of(name) not in here:
+                found.append({"name": name, "roles": [*map(str, status.roles)]})
         return tuple(found)
 
     def laptops(self) -> tuple[dict[str, Any], ...]:

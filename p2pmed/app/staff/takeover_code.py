@@ -30,9 +30,9 @@ CODE_BYTES: Final = 10
 
 def take_over_code(accounts: LocalAccounts, name: str, device: bytes) -> str:
     """The code for one administrator and one of the clinic's other laptops."""
-    standing = accounts.stored().standing(name)
-    if standing is None or not manages(standing.roles):
-        raise (NotFound if standing is None else Invalid)(
+    status = accounts.stored().standing(name)
+    if status is None or not manages(status.roles):
+        raise (NotFound if status is None else Invalid)(
             "that person is not an administrator of this clinic",
             hint="first add yourself as a staff member, under your own name",
             field="name",

@@ -38,7 +38,7 @@ TRIAL_S_MAX: Final = 300.0
 POLL_S: Final = 0.2
 
 
-class Standing(StrEnum):
+class TrialStatus(StrEnum):
     """How far a trial has come."""
 
     TRIED = "tried"
@@ -51,7 +51,7 @@ class Trial(Wire):
     """What the home's file holds."""
 
     version: Text
-    standing: Standing
+    standing: TrialStatus
 
 
 def read_trial(home: Path) -> Trial | None:
@@ -65,14 +65,14 @@ def read_trial(home: Path) -> Trial | None:
 
 def begin_trial(home: Path, version: str) -> None:
     """From its next start on, the node of ``home`` is run by ``version``; durable on return."""
-    replace_file(home / FILE, codec.encode(Trial(version, Standing.TRIED)))
+    replace_file(home / FILE, codec.encode(Trial(version, TrialStatus.TRIED)))
 
 
-def note(home: Path, standing: Standing, *, version: str = "") -> None:
+def note(home: Path, status: TrialStatus, *, version: str = "") -> None:
     """Say how the trial of ``version`` ended, if it is the one that is tried; by default, ours."""
     version = version or running_version()
-    if read_trial(home) == Trial(version, Standing.TRIED):
-        replace_file(home / FILE, codec.encode(Trial(version, standing)))
+    if read_trial(home) == Trial(version, TrialStatus.TRIED):
+        replace_file(home / FILE, codec.encode(Trial(version, status)))
 
 
 def end_trial(home: Path) -> None:
@@ -103,7 +103,7 @@ def run_trial(home: Path, program: Path, words: Sequence[str], passphrase: str) 
             return child.wait()
         child.kill()
         child.wait()
-        note(home, Standing.FAILED, version=tried.version)
+        note(home, TrialStatus.FAILED, version=tried.version)
         return None
     finally:
         for number, handler in before.items():

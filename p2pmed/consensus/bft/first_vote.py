@@ -48,7 +48,7 @@ from typing import Final
 from p2pmed.consensus.bft.ballots import SKIP_MAX, Ballots
 from p2pmed.consensus.bft.journal import Journal
 from p2pmed.consensus.bft.live import Live
-from p2pmed.consensus.bft.messages import Decided, Hello, Standing, Vote
+from p2pmed.consensus.bft.messages import Decided, Hello, HelloAnswer, Vote
 from p2pmed.consensus.bft.news import REQUEST_MS, Limit
 from p2pmed.consensus.bft.outbox import Outbox
 from p2pmed.consensus.interface import Recovered
@@ -121,7 +121,7 @@ class Greeting:
         if self._limit.allows(validator_index, now):
             self._outbox.send(validator_index, Hello(round=self._round))
 
-    def take(self, validator_index: int, answer: Standing) -> bool:
+    def take(self, validator_index: int, answer: HelloAnswer) -> bool:
         """An answer whose certificate was admitted; whether it was to our question."""
         if self.phase is Phase.VOTING or answer.round != self._round:
             return False

@@ -17,10 +17,10 @@ from p2pmed.consensus.bft.messages import (
     Certificates,
     Decided,
     Hello,
+    HelloAnswer,
     Message,
     NewsRequest,
     Proposal,
-    Standing,
     Vote,
     Votes,
     decode_message,
@@ -71,7 +71,7 @@ class Intake:
             NewsRequest: self._on_request,
             Body: lambda validator_index, said: self._on_body(said.block),
             Hello: self._on_hello,
-            Standing: self._on_standing,
+            HelloAnswer: self._on_hello_answer,
         }
 
     def receive(self, sender: int, raw: bytes, now: Instant) -> None:
@@ -151,7 +151,7 @@ class Intake:
         own = ballots.own_vote_of(sender)
         self._outbox.send(
             sender,
-            Standing(
+            HelloAnswer(
                 round=hello.round,
                 voted=ballots.voted(),
                 admits=() if live.highest is None else (live.highest,),
@@ -160,7 +160,7 @@ class Intake:
             ),
         )
 
-    def _on_standing(self, sender: int, answer: Standing) -> None:
+    def _on_hello_answer(self, sender: int, answer: HelloAnswer) -> None:
         """R11 to R13: an answer counts only with all that it shows proved."""
         proofs = (*answer.admits, *(head.certificate for head in answer.head))
         if not all(map(_about, answer.head)) or not all(map(self._proven, proofs)):

@@ -115,7 +115,7 @@ class Hello(Wire, tag=8):
     """Chosen by dice, so that an answer to an earlier life is not taken for one to this."""
 
 
-class Standing(Wire, tag=9):
+class HelloAnswer(Wire, tag=9):
     """The answer to ``Hello``. What it says counts as far as a signature or a quorum proves it."""
 
     round: Count
@@ -130,7 +130,7 @@ class Standing(Wire, tag=9):
 
 
 Message: TypeAlias = (
-    Proposal | Vote | Certificates | Decided | NewsRequest | Body | Votes | Hello | Standing
+    Proposal | Vote | Certificates | Decided | NewsRequest | Body | Votes | Hello | HelloAnswer
 )
 
 _MESSAGES: Final = codec.Tagged[Message](Message)

@@ -27,7 +27,7 @@ from typing import Final
 from p2pmed.consensus.bft.ballots import Ballots
 from p2pmed.consensus.bft.first_vote import ROUND_MAX
 from p2pmed.consensus.bft.live import Live
-from p2pmed.consensus.bft.messages import Decided, Hello, Standing
+from p2pmed.consensus.bft.messages import Decided, Hello, HelloAnswer
 from p2pmed.consensus.bft.news import REQUEST_MS
 from p2pmed.consensus.bft.outbox import Outbox
 from p2pmed.consensus.bft.pacemaker import DELTA_MS
@@ -88,7 +88,7 @@ class Reads:
         if not self._tokens:
             self._start(now)
 
-    def take(self, validator_index: int, answer: Standing, now: Instant) -> bool:
+    def take(self, validator_index: int, answer: HelloAnswer, now: Instant) -> bool:
         """An answer; whether it was to our question."""
         if not self._tokens or answer.round != self._round:
             return False

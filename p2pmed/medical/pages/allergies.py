@@ -17,7 +17,7 @@ from p2pmed.medical.patient.chart.allergies import (
     ALLERGIES,
     RESTRICTED,
     reaction_texts,
-    standing_denials,
+    valid_denials,
 )
 from p2pmed.values import Redacted, replace
 
@@ -123,7 +123,7 @@ def allergies(
 def _not_outdated(found: ChartItems) -> list[ChartItem]:
     """The denials that no allergy has followed: a new allergy is news, and no contradiction."""
     allergic = [each for each in found.items if each.ground in ALLERGIES and each.day]
-    denials = standing_denials(found)
+    denials = valid_denials(found)
     return [e for e in denials if not any(e.is_before(new, if_unsure=True) for new in allergic)]
 
 

@@ -109,8 +109,8 @@ class OpenedPatient(Redacted, kw_only=True):
     def records(self) -> Iterator[tuple[TimelineItem, dict[str, Any]]]:
         """Records that hold today, with their members; none is put into words."""
         members = self.opened.said.members
-        standing = (each for each in self.items if GONE.isdisjoint(each.marks))
-        return ((each, members[each.id]) for each in standing if each.id in members)
+        current = (each for each in self.items if GONE.isdisjoint(each.marks))
+        return ((each, members[each.id]) for each in current if each.id in members)
 
     def worded(self, item: TimelineItem) -> Said:
         """What a record says, and whether the patient objects."""

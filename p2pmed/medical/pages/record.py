@@ -153,9 +153,9 @@ def _referrals(site: Site, person: OpenedPatient) -> list[Referral]:
 
 async def _called_off(site: Site, person: OpenedPatient) -> set[bytes]:
     """The appointments that no longer hold, though their visits' entries still name their days."""
-    standings = await site.node.charts._standings(person.opened)
+    statuses = await site.node.charts._standings(person.opened)
     booked = (item.id for item, _ in person.records() if item.kind == "Appointment")
-    return {each for each in booked if each in standings and standings[each].status == "cancelled"}
+    return {each for each in booked if each in statuses and statuses[each].status == "cancelled"}
 
 
 async def _followed(site: Site, person: OpenedPatient) -> dict[str, Any]:
@@ -180,11 +180,11 @@ async def _next_doses(site: Site, person: OpenedPatient) -> NextDoses | None:
 
 async def _now_and_charts(person: OpenedPatient) -> tuple[Now, list[Chart]]:
     moments = {item.id: moment_of(item) for item in person.items}
-    standing = sorted(person.records(), key=lambda pair: moments[pair[0].id])
-    listed = [pair for pair in standing if pair[1].get("resourceType") not in NEVER_LISTED]
+    current = sorted(person.records(), key=lambda pair: moments[pair[0].id])
+    listed = [pair for pair in current if pair[1].get("resourceType") not in NEVER_LISTED]
     held = await in_thread_if_many(len(listed), now, person.current(listed), person.chart)
     await yield_to_loop()
-    place = {item.id: at for at, (item, _) in enumerate(standing)}
+    place = {item.id: at for at, (item, _) in enumerate(current)}
     observations = sorted(person.chart.observations, key=lambda each: place[each[0]])
     measured = [(moments[record], members) for record, members in observations]
     return held, await in_thread_if_many(

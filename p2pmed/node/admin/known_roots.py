@@ -88,7 +88,7 @@ def _signed_bytes(node: DeskPort, author_log: AuthorLog) -> Iterable[bytes | Non
     return (each.raw if each else None for each in copies)
 
 
-def standing_chain(node: DeskPort, device: bytes, chain: Sequence[bytes]) -> tuple[bytes, ...]:
+def valid_chain(node: DeskPort, device: bytes, chain: Sequence[bytes]) -> tuple[bytes, ...]:
     """``chain``, or the newest one of the same device if that ended with its root."""
     shown, state = tuple(chain), node.state()
     if not is_retired(state, shown):
@@ -99,12 +99,12 @@ def standing_chain(node: DeskPort, device: bytes, chain: Sequence[bytes]) -> tup
     return shown
 
 
-def standing_founding(node: DeskPort, founding: Founding) -> Founding:
+def valid_founding(node: DeskPort, founding: Founding) -> Founding:
     """The founding with credentials that count, as far as there are any."""
     founders = [validator.node for validator in founding.genesis.validators]
     rows = zip(founders, founding.chains, strict=True)
     return Founding(
         genesis=founding.genesis,
         signatures=founding.signatures,
-        chains=tuple(standing_chain(node, device, chain) for device, chain in rows),
+        chains=tuple(valid_chain(node, device, chain) for device, chain in rows),
     )

@@ -25,11 +25,11 @@ from p2pmed.identity.keystore import open_keystore
 from p2pmed.identity.revocation import (
     EVERY_SERIAL,
     Revocation,
+    RevocationFacts,
     RevocationReason,
-    Standing,
     may_revoke,
 )
-from p2pmed.mesh.membership import INVITATION, member_of, standing
+from p2pmed.mesh.membership import INVITATION, member_of, revocation_facts
 from p2pmed.node.home.config import DEFAULT_PORT, Config, write_config
 from p2pmed.node.home.setup import (
     AUTHORITY_FILE,
@@ -268,7 +268,7 @@ def closing(home: Path, place: str | None, role: str | None) -> list[Revocation]
     for each in _open_ones(home):
         terms = each.credential
         if terms is None or (place in (None, terms.place) and role in (None, terms.delegate[0])):
-            if terms and not may_revoke(_standing(own), _standing(terms)):
+            if terms and not may_revoke(_revocation_facts_of(own), _revocation_facts_of(terms)):
                 raise ConfigError(
                     say("this device may not close the invitation for {0}", terms.place),
                     hint=say(
@@ -286,8 +286,8 @@ def closed(home: Path, revocation: Revocation) -> None:
     _keep(home, [each for each in _open_ones(home) if each.key != revocation.subject])
 
 
-def _standing(of: Credential) -> Standing:
-    return standing(of.subject, member_of(of))
+def _revocation_facts_of(of: Credential) -> RevocationFacts:
+    return revocation_facts(of.subject, member_of(of))
 
 
 def passphrase_for(home: Path, given: str | None) -> str:

@@ -50,6 +50,7 @@ from p2pmed.replica.transfer.snapshot_client import Blame, Joining
 from p2pmed.replica.transfer.snapshot_server import (
     HOLD_MS,
     BodyRequest,
+    ExecutedLedger,
     Giving,
     OrderRequest,
     Orders,
@@ -57,7 +58,6 @@ from p2pmed.replica.transfer.snapshot_server import (
     OutlineAsk,
     PartAsk,
     PartRows,
-    Standing,
 )
 from p2pmed.replica.transfer.state_installer import Placing
 from p2pmed.replica.transfer.state_parts import Forked, Gathering, Line
@@ -109,7 +109,9 @@ class Snapshots(Component):
         self._ledgers = basics.ledgers
         self._links = basics.links
         self._roles = roles
-        self.giving = Giving(disk=disk, logs=basics.logs, home=self._standing, closed=self._closed)
+        self.giving = Giving(
+            disk=disk, logs=basics.logs, home=self._executed_ledger, closed=self._closed
+        )
         self.expiry, self.backfill = expiry, backfill
         self.state_import: StateImport = StateImport(basics.ledgers, self)
         self._placing: Placing | None = None
@@ -127,14 +129,14 @@ class Snapshots(Component):
         self._litter = bool(disk.scan(Space.PART, b"", b"\xff" * 33, limit=1))
         """Whether parts of an earlier attempt may lie on the disk."""
 
-    def _standing(self) -> Standing | None:
+    def _executed_ledger(self) -> ExecutedLedger | None:
         home = self._ledgers.home
         if home is None or home.halted:
             return None
         elders = dict(self._ledgers.succession.elders(home.founding))
-        return Standing(home.ledger, home.chain.height, home.chain.state.stored, elders)
+        return ExecutedLedger(home.ledger, home.chain.height, home.chain.state.stored, elders)
 
-    def _closed(self) -> Iterator[Standing]:
+    def _closed(self) -> Iterator[ExecutedLedger]:
         """The last states of the ledgers that this node has left in merges.
 
         A device that was off meanwhile needs one if its class can no longer run their blocks.
@@ -146,7 +148,7 @@ class Snapshots(Component):
                 if int.from_bytes(total[-8:]) == height:
                     elders = dict(self._ledgers.succession.elders(founding))
                     state = StoredRows(self._disk, ledger)
-                    yield Standing(ledger, height, state, elders, is_closed=True)
+                    yield ExecutedLedger(ledger, height, state, elders, is_closed=True)
 
     @property
     def deadline(self) -> Instant | None:

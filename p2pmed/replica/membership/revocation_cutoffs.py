@@ -34,7 +34,7 @@ from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.copies import named_by
 from p2pmed.mesh.held_logs import LogHeld
-from p2pmed.mesh.membership import standing
+from p2pmed.mesh.membership import revocation_facts
 from p2pmed.replica.membership.log_sources import LogSources
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
@@ -216,7 +216,7 @@ class RevocationCutoffs:
         if body is None or author is None or subject is None:
             return False
         return body.serial in (EVERY_SERIAL, subject.serial) and may_revoke(
-            standing(revocation.author, author), standing(log_key.author, subject)
+            revocation_facts(revocation.author, author), revocation_facts(log_key.author, subject)
         )
 
     def _member(self, log_key: LogKey) -> Member | None:

@@ -173,7 +173,7 @@ class LocalLedger:
         self._skippable, self._astray_at = anchoring.registry.skippable, 0
         self.astray_ms = 0
         """While it ``is_astray``: the time of its next block, which may not stay at hand."""
-        self._is_standing_in = False
+        self._is_substituting = False
         """Whether it has led a block with calls of a machine that this program lacks."""
         self._room = ENTRIES_A_STEP
         """What weight of proven blocks may be applied before the next flush."""
@@ -297,7 +297,7 @@ class LocalLedger:
             effects.now
         )
         self.run(effects, DeadlineReached())
-        if getattr(self._world.disk, "low", False) or self._is_standing_in:
+        if getattr(self._world.disk, "low", False) or self._is_substituting:
             self.give_way(effects)
 
     # --- driving the engine -----------------------------------------------------------------
@@ -372,7 +372,7 @@ class LocalLedger:
         validators = self.epoch.validators
         after = ((self.seat + step) % len(validators) for step in range(1, len(validators)))
         if near := [validator for validator in after if validators[validator].node in self._links]:
-            self._gave_way, self._is_standing_in = (effects.now, count + 1), False
+            self._gave_way, self._is_substituting = (effects.now, count + 1), False
             if not count:
                 effects.notify(
                     events.Alarm("gave_way", (), "this leader cannot work, and hands over")
@@ -470,7 +470,7 @@ class LocalLedger:
         effects.work = True
         if is_own and self._registry.adopted and self.leads:
             lacking = (e.kind for e in decided.entries if not self._registry.find(e.kind, 1))
-            self._is_standing_in |= not self._skippable.isdisjoint(lacking)
+            self._is_substituting |= not self._skippable.isdisjoint(lacking)
         self.decided_only_calls = is_own and self._answers_at_once(decided)
         if self.decided_only_calls:
             self.answered_height = decided.header.height

@@ -136,7 +136,7 @@ class Kept(Wire, tag=79):
     held: Bytes32
 
 
-class Standing(Value):
+class ExecutedLedger(Value):
     """The ledger that is executed here, as far as it is."""
 
     ledger: bytes
@@ -163,8 +163,8 @@ class Giving:
         *,
         disk: Disk,
         logs: AuthorLogs,
-        home: Callable[[], Standing | None],
-        closed: Callable[[], Iterable[Standing]] = tuple,
+        home: Callable[[], ExecutedLedger | None],
+        closed: Callable[[], Iterable[ExecutedLedger]] = tuple,
     ) -> None:
         self._disk = disk
         self._logs = logs
@@ -199,13 +199,13 @@ class Giving:
             read = self._holds.states
             home.state.held = [each for each in home.state.held if each in read]
 
-    def _standing(self, ledger: bytes) -> Standing | None:
+    def _executed_state(self, ledger: bytes) -> ExecutedLedger | None:
         """The state here that ``ledger`` has led to."""
         if (home := self._home()) is not None and home.last_of(ledger):
             return home
         return next((each for each in self._closed() if each.last_of(ledger)), None)
 
-    def _held_for(self, home: Standing, reader: bytes) -> HeldState | None:
+    def _held_for(self, home: ExecutedLedger, reader: bytes) -> HeldState | None:
         held = self._holds.get(reader)
         return held if held in home.state.held else None
 
@@ -213,7 +213,7 @@ class Giving:
         self._holds.prolong(reader, held, now)
         self.on_deadline(now)
 
-    def _hold(self, home: Standing, reader: bytes, now: Instant) -> HeldState:
+    def _hold(self, home: ExecutedLedger, reader: bytes, now: Instant) -> HeldState:
         """Let ``reader`` give up what it reads, for the present state if there is room for it."""
         self._holds.release(reader)
         self.on_deadline(now)
@@ -224,7 +224,7 @@ class Giving:
         return states[-1]
 
     def _outline(self, request: OutlineAsk, now: Instant, reader: bytes) -> Outline:
-        home = self._standing(request.ledger)
+        home = self._executed_state(request.ledger)
         if home is None or home.ledger != request.ledger:
             return Outline(ledger=request.ledger, height=0, start=b"", parts=(), following=b"")
         held = self._held_for(home, reader)
@@ -250,7 +250,7 @@ class Giving:
         )
 
     def _part(self, request: PartAsk, now: Instant, reader: bytes) -> PartRows:
-        home = self._standing(request.ledger)
+        home = self._executed_state(request.ledger)
         if home is not None and home.ledger == request.ledger:
             reads: list[Read] = [home.state.rows]
             if (held := self._held_for(home, reader)) is not None:
@@ -263,7 +263,7 @@ class Giving:
         return PartRows(hash=request.part.hash, part=b"")
 
     def _orders(self, request: OrderRequest) -> Orders:
-        home = self._standing(request.ledger)
+        home = self._executed_state(request.ledger)
         orders: list[Ordering] = []
         count = 0
         height = request.height + 1

@@ -364,12 +364,12 @@ class World:
 
     def _answer(self, node: LightNode, dialled: _Dialled) -> None:
         other = dialled.node
-        standing = node.links.get(other.key)
+        current = node.links.get(other.key)
         if not self.reaches(node.number, other.number):
             if dialled.by_book:
                 self._book(node, hints.DialEnded(str(other.number)))
             return
-        if standing is not None and standing in self._live:
+        if current is not None and current in self._live:
             if dialled.by_book:
                 self._book(node, hints.DialEnded(str(other.number), other.key))
             return

@@ -9,9 +9,9 @@ from simulation import LEDGER, Counters, IdealSigner, ideal_verify, make_epoch
 from p2pmed.consensus.bft.engine import BftEngine
 from p2pmed.consensus.bft.first_vote import Phase
 from p2pmed.consensus.bft.messages import (
+    HelloAnswer,
     Message,
     Proposal,
-    Standing,
     Vote,
     Votes,
     decode_message,
@@ -76,7 +76,7 @@ class Bench:
         greeting, effects = self.engine._greeting, []
         others = [s for s in range(len(self.epoch.validators)) if s != self.seat]
         for seat in seats or others[: greeting.needed]:
-            answer = Standing(round=greeting._round, voted=voted, admits=(), head=(), yours=())
+            answer = HelloAnswer(round=greeting._round, voted=voted, admits=(), head=(), yours=())
             if greeting.phase is not Phase.VOTING:
                 effects += self.receive(seat, answer)
         pacemaker = self.engine._pacemaker

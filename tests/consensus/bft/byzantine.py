@@ -28,10 +28,10 @@ from p2pmed.consensus.bft.messages import (
     Certificates,
     Decided,
     Hello,
+    HelloAnswer,
     Message,
     NewsRequest,
     Proposal,
-    Standing,
     Vote,
     Votes,
     decode_message,
@@ -218,7 +218,7 @@ class Disrupter:
     def _lie_about(self, hello: Hello) -> None:
         known = tuple(self._certificates)
         self._to_some(
-            Standing(
+            HelloAnswer(
                 round=hello.round,
                 voted=self._dice.choice([0, self._view, 2**53]),
                 admits=known[: self._dice.randint(0, min(1, len(known)))],

@@ -16,9 +16,9 @@ from p2pmed.consensus.bft.messages import (
     Certificates,
     Decided,
     Hello,
+    HelloAnswer,
     NewsRequest,
     Proposal,
-    Standing,
     Vote,
     Votes,
     decode_message,
@@ -46,7 +46,7 @@ def samples() -> tuple[bytes, ...]:
         Body(block),
         Votes((vote, bench.signed(1, N, 1, proof.digest))),
         Hello(7),
-        Standing(7, 3, (proof,), (decided,), (vote,)),
+        HelloAnswer(7, 3, (proof,), (decided,), (vote,)),
     )
     return tuple(map(encode_message, made))
 
@@ -148,8 +148,8 @@ def test_any_answer_to_a_hello_is_survived(
     bench.boot(greeted=False, amnesic=recovering)
     real = bench.engine._greeting._round
     for seat in range(1, count):
-        bench.receive(seat, Standing(round_ or real, voted, (), (), ()))
-        bench.receive(seat, Standing(real, voted, (), (), ()))
+        bench.receive(seat, HelloAnswer(round_ or real, voted, (), (), ()))
+        bench.receive(seat, HelloAnswer(real, voted, (), (), ()))
     if bench.engine.status()["phase"] == "voting":
         assert bench.engine._ballots.may_finalize(40)
 

@@ -9,7 +9,7 @@ from simulation import Mesh, Node, Weather, make_epoch
 
 from p2pmed.consensus.bft.ballots import SKIP_MAX
 from p2pmed.consensus.bft.engine import BftEngine
-from p2pmed.consensus.bft.messages import Certificates, Decided, Hello, Standing
+from p2pmed.consensus.bft.messages import Certificates, Decided, Hello, HelloAnswer
 from p2pmed.consensus.interface import Recovered, Resumed, Store, Work, header_digest
 from p2pmed.engine import Persisted
 
@@ -25,7 +25,7 @@ def silent_bench(**boot: bool) -> Bench:
 def answer(bench: Bench, seat: int, **said_there):
     given = {"voted": 0, "admits": (), "head": (), "yours": (), **said_there}
     given.setdefault("round", bench.engine._greeting._round)
-    return bench.receive(seat, Standing(**given))
+    return bench.receive(seat, HelloAnswer(**given))
 
 
 # --- R11 ---------------------------------------------------------------------------------
@@ -117,12 +117,12 @@ def test_an_answer_names_the_vote_that_a_lost_flush_would_take() -> None:
     block = bench.block(1, 5)
     bench.vote(2, N, block)
     bench.vote(2, F, block)
-    (standing,) = said(bench.receive(2, Hello(round=9)), Standing)
+    (standing,) = said(bench.receive(2, Hello(round=9)), HelloAnswer)
     assert [(v.kind, v.view) for v in standing.yours] == [(F, 1)]
     bench = Bench()
     bench.vote(2, X, 1)
     bench.vote(2, N, block)
-    (standing,) = said(bench.receive(2, Hello(round=9)), Standing)
+    (standing,) = said(bench.receive(2, Hello(round=9)), HelloAnswer)
     assert [(v.kind, v.view) for v in standing.yours] == [(N, 1)]
 
 
@@ -132,11 +132,11 @@ def test_an_answer_says_what_is_held_of_the_asker() -> None:
     block = bench.block(1, 5)
     bench.vote(2, N, block)
     bench.receive(3, Certificates(certificates=(bench.certificate(X, 1),)))
-    (standing,) = said(bench.receive(2, Hello(round=9)), Standing)
+    (standing,) = said(bench.receive(2, Hello(round=9)), HelloAnswer)
     assert standing.round == 9
     assert [(v.kind, v.view) for v in standing.yours] == [(X, 1)], "a certificate holds votes"
     assert [(c.kind, c.view) for c in standing.admits] == [(X, 1)]
-    assert said(bench.receive(2, Hello(round=9)), Standing) == [], "not twice at once"
+    assert said(bench.receive(2, Hello(round=9)), HelloAnswer) == [], "not twice at once"
 
 
 # --- R12 ---------------------------------------------------------------------------------
@@ -148,7 +148,7 @@ def test_an_amnesiac_needs_a_quorum_of_others() -> None:
     answer(bench, 1)
     answer(bench, 2)
     assert bench.engine.status()["lacking"] == 1
-    assert said(bench.receive(1, Hello(round=3)), Standing) == []
+    assert said(bench.receive(1, Hello(round=3)), HelloAnswer) == []
     effects = answer(bench, 3)
     assert of(effects, Recovered) == [Recovered()]
     assert bench.engine.status()["phase"] == "voting"
@@ -244,13 +244,13 @@ def test_what_may_have_been_voted_for_is_named() -> None:
     for seat in (2, 3):
         answer(bench, seat)
     for _ in range(2):
-        (standing,) = said(bench.receive(1, Hello(round=4)), Standing)
+        (standing,) = said(bench.receive(1, Hello(round=4)), HelloAnswer)
         assert standing.head == (head,)
         bench.boot()
     bench.receive(2, Decided(block.header, bench.certificate(F, block)))
     bench.propose(block)
     bench.now += 1_000
-    (standing,) = said(bench.receive(1, Hello(round=5)), Standing)
+    (standing,) = said(bench.receive(1, Hello(round=5)), HelloAnswer)
     assert standing.head[0].certificate.kind == F
 
 
@@ -262,7 +262,7 @@ def test_a_flush_must_come_before_the_first_vote_after_recovery() -> None:
     for seat in (1, 2):
         answer(bench, seat)
     bench.propose(bench.block(9, 5), *proof)
-    standing = Standing(bench.engine._greeting._round, 0, (), (), ())
+    standing = HelloAnswer(bench.engine._greeting._round, 0, (), (), ())
     effects = bench.receive(3, standing, sync=False)
     (store,) = of(effects, Store)
     assert votes(effects) == []
@@ -291,7 +291,7 @@ def test_who_holds_back_says_that_it_may_have_voted() -> None:
     answer(bench, 2, voted=5)
     answer(bench, 3, voted=5)
     bench.now += 1_000
-    (standing,) = said(bench.receive(2, Hello(round=9)), Standing)
+    (standing,) = said(bench.receive(2, Hello(round=9)), HelloAnswer)
     assert standing.voted == 5 + 1
 
 

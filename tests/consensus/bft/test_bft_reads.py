@@ -7,13 +7,13 @@ from bench_seat import Bench, F, N, of, said
 from simulation import Mesh, Weather
 
 from p2pmed.consensus.bft.engine import BftEngine
-from p2pmed.consensus.bft.messages import Decided, Hello, Standing
+from p2pmed.consensus.bft.messages import Decided, Hello, HelloAnswer
 from p2pmed.consensus.bft.reads import READ_MS, READS_MAX
 from p2pmed.consensus.interface import Leave, Read, ReadAt, ReadFailed
 
 
 def stand(bench: Bench, seat: int, *heads: Decided, voted: int = 0):
-    return bench.receive(seat, Standing(bench.engine._reads._round, voted, (), heads, ()))
+    return bench.receive(seat, HelloAnswer(bench.engine._reads._round, voted, (), heads, ()))
 
 
 def test_a_mesh_of_one_reads_at_once() -> None:
@@ -56,7 +56,7 @@ def test_our_own_vote_to_finalize_counts() -> None:
     bench.step(Read(7))
     stand(bench, 1)
     assert of(stand(bench, 2), ReadAt) == [ReadAt(7, 1)]
-    (standing,) = said(bench.receive(3, Hello(round=4)), Standing)
+    (standing,) = said(bench.receive(3, Hello(round=4)), HelloAnswer)
     assert [h.header.height for h in standing.head] == [1]
 
 

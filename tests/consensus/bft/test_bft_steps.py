@@ -14,9 +14,9 @@ from p2pmed.consensus.bft.messages import (
     Certificates,
     Decided,
     Hello,
+    HelloAnswer,
     NewsRequest,
     Proposal,
-    Standing,
     Vote,
     Votes,
     encode_message,
@@ -45,7 +45,7 @@ from p2pmed.errors import InvariantError, StorageError
 
 def standing(hello, **shown):
     fields = {"voted": 0, "admits": (), "head": (), "yours": ()}
-    return Standing(round=hello.round, **fields | shown)
+    return HelloAnswer(round=hello.round, **fields | shown)
 
 
 def restarted(bench, **how):
@@ -88,7 +88,7 @@ def test_a_forgotten_vote_begins_a_recovery_that_needs_new_answers_and_outlasts_
     again = said(effects, Hello)[-1]
     assert again != hello
     assert status(bench, "phase", "lacking") == ("recovering", 3)
-    assert said(bench.receive(1, Hello(round=5)), Standing) == [], "it does not know"
+    assert said(bench.receive(1, Hello(round=5)), HelloAnswer) == [], "it does not know"
     assert of(bench.step(Read(7)), ReadFailed) == [ReadFailed(7)]
     effects = [each for seat in (1, 2, 3) for each in bench.receive(seat, standing(again))]
     assert (len(of(effects, Recovered)), status(bench, "abstains")) == (1, (2,))
@@ -126,10 +126,10 @@ def test_a_hello_is_answered_once_at_a_time_with_the_askers_newest_vote_and_the_
     bench = Bench()
     block = bench.decide(1, 5)
     bench.vote(3, X, 2)
-    [answer] = said(bench.receive(3, Hello(round=9)), Standing)
+    [answer] = said(bench.receive(3, Hello(round=9)), HelloAnswer)
     assert (answer.round, answer.yours) == (9, (bench.signed(3, X, 2, b""),))
     assert [each.header for each in answer.head] == [block.header]
-    assert said(bench.receive(3, Hello(round=10)), Standing) == []
+    assert said(bench.receive(3, Hello(round=10)), HelloAnswer) == []
 
 
 def test_an_answer_counts_only_with_its_proofs_and_they_move_the_seat_on():
@@ -178,7 +178,7 @@ def test_a_recovered_seat_names_the_head_that_it_was_told():
     hello, told = restarted(bench, amnesic=True), head(bench, bench.block(1, 5), N)
     for seat in (1, 2, 3):
         bench.receive(seat, standing(hello, head=told))
-    assert [each.head for each in said(bench.receive(1, Hello(round=1)), Standing)] == [told]
+    assert [each.head for each in said(bench.receive(1, Hello(round=1)), HelloAnswer)] == [told]
 
 
 def test_a_read_without_a_quorum_is_asked_again_and_then_fails(monkeypatch):
@@ -323,7 +323,7 @@ def test_a_new_view_has_its_full_time_and_a_decision_ends_the_doubling():
     bench.application.apply(block)
     bench.step(Certified(block.header, bench.certificate(F, block)))
     assert status(bench, "delta_ms") == (DELTA_MS,)
-    [answer] = said(bench.receive(1, Hello(round=1)), Standing)
+    [answer] = said(bench.receive(1, Hello(round=1)), HelloAnswer)
     assert [each.view for each in answer.admits] == [2]
 
 
@@ -447,7 +447,7 @@ def test_a_decision_is_handed_out_with_the_certificates_of_its_way():
     bench.decide(2, 5)
     [decided] = of(bench.effects, Decide)
     assert [(each.kind, each.view) for each in decided.way] == [(X, 1), (N, 2)]
-    [answer] = said(bench.receive(1, Hello(round=1)), Standing)
+    [answer] = said(bench.receive(1, Hello(round=1)), HelloAnswer)
     assert [each.view for each in answer.admits] == [2]
     assert (bench.engine._live.valid, bench.engine._ballots.durable) == ({}, {})
 

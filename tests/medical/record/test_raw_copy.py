@@ -336,7 +336,7 @@ async def test_a_delegate_grants_and_the_grant_ends_with_the_delegation(village:
         link = await clinic.consent.delegate(
             child.patient, guard.secrets.patient_key, guard.secrets.sign_key, by=hand
         )
-    acting = guard.standing_in(child.patient, link.id)
+    acting = guard.as_substitute(child.patient, link.id)
     grant = await clinic.consent.grant(
         child.patient, county.keys.box_public, categories=[Category.LABORATORY], by=acting
     )
@@ -349,7 +349,7 @@ async def test_a_delegate_grants_and_the_grant_ends_with_the_delegation(village:
     # The guardian may not hand the right on, nor may the clinic make itself a guardian.
     before = {each.grant for each in clinic.consent.readers(child.patient)}
     await clinic.consent.delegate(child.patient, county.keys.box_public, county.key, by=acting)
-    forged = guard.standing_in(child.patient, b"")
+    forged = guard.as_substitute(child.patient, b"")
     await clinic.consent.delegate(child.patient, county.keys.box_public, county.key, by=forged)
     assert {each.grant for each in clinic.consent.readers(child.patient)} == before
     assert isinstance(clinic.body(clinic.find(link.id)), AccessDelegate)  # type: ignore[arg-type]

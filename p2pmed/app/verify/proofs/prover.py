@@ -33,7 +33,7 @@ from p2pmed.mesh.county import ANCHOR, Anchor, Refused
 from p2pmed.mesh.discrepancies import decided_discrepancies, open_discrepancies
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.mesh.proofs import Anchored, Ordered
-from p2pmed.node.admin.known_roots import standing_chain, standing_founding
+from p2pmed.node.admin.known_roots import valid_chain, valid_founding
 from p2pmed.sentences import say
 from p2pmed.values import Value
 
@@ -78,7 +78,7 @@ class Prover:
         if entry.id not in block.ids:
             raise Conflict("another branch of a forked log was ordered")
         return Ordered(
-            founding=standing_founding(self._node, founding),
+            founding=valid_founding(self._node, founding),
             handovers=handovers_to(
                 block.light.header.epoch,
                 Epochs(self._node.desk.disk, founding.genesis.epoch()),
@@ -124,7 +124,7 @@ class Prover:
             for opening in self._logs.openings_of(entry.author):
                 if entry.log_key in (opening.log_key, anchor_log_of(opening.log_key)):
                     ordered = Ordered(
-                        founding=standing_founding(self._node, founding),
+                        founding=valid_founding(self._node, founding),
                         handovers=proving.handovers(county, proof.block.header.epoch),
                         block=proof.block,
                         placed=proof.placed,
@@ -266,7 +266,7 @@ class Prover:
         body = None if opening is None else self._node.body(opening)
         if not isinstance(body, LogOpen):
             raise Unavailable("the author's credentials are not here")
-        return standing_chain(self._node, entry.author, body.chain)
+        return valid_chain(self._node, entry.author, body.chain)
 
 
 def _leaves(ids: Sequence[bytes], verdicts: Sequence[Verdict]) -> list[bytes]:

@@ -10,10 +10,10 @@ from p2pmed.functions.as_of import OWN, AsOf
 from p2pmed.functions.desk import Device
 from p2pmed.values import Moment, Redacted
 
-__all__ = ["Issued", "Read", "Standing"]
+__all__ = ["CertificateStatus", "Issued", "Read"]
 
 
-class Standing(StrEnum):
+class CertificateStatus(StrEnum):
     """What a scanned certificate is worth."""
 
     GENUINE = "genuine"
@@ -42,7 +42,7 @@ class Issued(Written, Redacted, kw_only=True):
 class Read(Redacted, kw_only=True):
     """A certificate that somebody shows."""
 
-    standing: Standing
+    standing: CertificateStatus
     """What the check found."""
     number: str
     """The certificate's number."""

@@ -19,7 +19,7 @@ TITLES: Final = {
     Paper.BIRTH.value: "Notification of a birth",
     Paper.DEATH.value: "Notification of a death",
 }
-STANDINGS: Final = {
+STATUS_TEXTS: Final = {
     "genuine": say("Genuine"),
     "changed": say("Altered: do not trust this certificate"),
     "withdrawn": say("Withdrawn by its signer"),
@@ -61,7 +61,7 @@ def _paper(answer: Mapping[str, Any]) -> list[str]:
 
 def read(answer: Mapping[str, Any]) -> list[str]:
     """What it is worth, then what it says."""
-    lines = [STANDINGS[answer["standing"]], *_paper(answer)]
+    lines = [STATUS_TEXTS[answer["standing"]], *_paper(answer)]
     if answer["standing"] == "unknown-signer" and answer["signer"]:
         lines[0] = say("The computer that signed it was revoked: ask its clinic for a new one")
     if answer.get("elsewhere"):

@@ -19,7 +19,7 @@ from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.functions.typed_lookups import day_of, day_text
 from p2pmed.medical.care.certificates import formatters
-from p2pmed.medical.care.certificates.answers import Issued, Read, Standing
+from p2pmed.medical.care.certificates.answers import CertificateStatus, Issued, Read
 from p2pmed.medical.care.certificates.papers import (
     Certificate,
     Fitness,
@@ -261,7 +261,7 @@ class Certificates:
             found = parse_certificate(code)
         except DecodeError:
             empty: Any = {"number": "", "title": "", "lines": (), "ended": False}
-            return Read(standing=Standing.CHANGED, signer=None, news=None, **empty)
+            return Read(standing=CertificateStatus.CHANGED, signer=None, news=None, **empty)
         thing, as_of = certificate_thing(node.desk, found.certificate.number, found.signer), OWN
         if found.certificate.network == node.network:
             await node.desk.asking.ask(thing, force=True)
@@ -269,14 +269,14 @@ class Certificates:
         withdrawn = await is_withdrawn(node.desk, found.certificate.number, found.signer)
         certificate, state = found.certificate, node.state()
         signer = member(state, found.signer)
-        standing = Standing.GENUINE
+        status = CertificateStatus.GENUINE
         if signer is None or signer.revoked or certificate.network != node.network:
-            standing = Standing.UNKNOWN_SIGNER
-        if withdrawn and (signer is None or standing is Standing.GENUINE):
-            standing = Standing.WITHDRAWN
+            status = CertificateStatus.UNKNOWN_SIGNER
+        if withdrawn and (signer is None or status is CertificateStatus.GENUINE):
+            status = CertificateStatus.WITHDRAWN
         news = node.desk.news_ms()
         return Read(
-            standing=standing,
+            standing=status,
             number=certificate.number.hex(),
             title=formatters.TITLES.get(certificate.paper, certificate.paper),
             lines=tuple(formatters.lines_of(certificate)),
@@ -284,7 +284,7 @@ class Certificates:
             signer=node.desk.describe(found.signer) if signer else None,
             news=None if news is None else Moment(news),
             elsewhere=not (
-                as_of.recent or standing is Standing.WITHDRAWN or (signer and signer.revoked)
+                as_of.recent or status is CertificateStatus.WITHDRAWN or (signer and signer.revoked)
             ),
             as_of=as_of,
         )

@@ -139,8 +139,8 @@ def _judge_earlier(question: Question) -> Category | None:
 
 def attachments_of(question: Question, answers: Sequence[Answered]) -> list[Attachment]:
     """What came with the question, and with the answers that stand."""
-    standing = (each.reply for each in answers if not each.withdrawn)
-    return [*question.attachments, *(one for each in standing for one in each.attachments)]
+    current = (each.reply for each in answers if not each.withdrawn)
+    return [*question.attachments, *(one for each in current for one in each.attachments)]
 
 
 _consultation = find_by_digits(CONSULTS, "consultation", "see `p2pmed consult list`", after=16)

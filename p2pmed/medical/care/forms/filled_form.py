@@ -493,7 +493,7 @@ class _Calculation:
         turned: set[int] = set()
         for number in range(ROUNDS_MAX):
             self._look()
-            before, were_asked = self._standing(), [each.is_asked for each in self._every]
+            before, were_asked = self._current_values(), [each.is_asked for each in self._every]
             for each in self._every:
                 each.is_asked = self._is_asked(each)
             for each, start in zip(self._every, begun, strict=True):
@@ -505,7 +505,7 @@ class _Calculation:
                     self._work_out(each, expression)
                 elif not expression:
                     each.answers, each.unknown = start
-            if before == self._standing():
+            if before == self._current_values():
                 return
             if 2 * number >= ROUNDS_MAX:  # a circle may take several rounds
                 pairs = zip(self._every, were_asked, strict=True)
@@ -520,7 +520,7 @@ class _Calculation:
             for owner in _owners(each):
                 owner.is_asked = True
 
-    def _standing(self) -> list[object]:
+    def _current_values(self) -> list[object]:
         return [(each.is_asked, each.answers, each.unknown, each.unsure) for each in self._every]
 
     def _look(self) -> None:

@@ -68,15 +68,19 @@ def is_grave(members: Members, rules: RuleBook, catalogue: Catalogue, birth_date
     Without a birth date or a day, the limits of every age count.
     """
 
-    return any(_is_grave(each, rules, catalogue, birth_date) for each in _standing(members))
+    return any(
+        _is_grave(each, rules, catalogue, birth_date) for each in _valid_observations(members)
+    )
 
 
 def depends_on_age(members: Members, rules: RuleBook, catalogue: Catalogue) -> bool:
     """Whether a result could be critical at some age, so that the birth date is needed."""
-    return any(map(readings_of, _standing(members))) or is_grave(members, rules, catalogue, "")
+    return any(map(readings_of, _valid_observations(members))) or is_grave(
+        members, rules, catalogue, ""
+    )
 
 
-def _standing(members: Members) -> Iterator[Members]:
+def _valid_observations(members: Members) -> Iterator[Members]:
     """Yield a resource's valid observations, ignoring fields that nothing interprets."""
     for each in filter(stands_in_summary, observations_in(members)):
         yield {name: each[name] for name in each if name != "modifierExtension"}

@@ -300,8 +300,8 @@ class Received:
         only = {each async for each in names if first_version(node.state(), each) == first}
         versions = await node.timelines.of(warning.patient, only=only, purpose=self._purpose)
         opened = [each for each in versions if each.id in only and each.resource]
-        standing = [each for each in opened if not (each.superseded or each.retracted)]
-        judged = await node.hooks.with_standings(warning.patient, standing)
+        current = [each for each in opened if not (each.superseded or each.retracted)]
+        judged = await node.hooks.with_statuses(warning.patient, current)
         return bool(opened) and all(e.standing and e.standing.state == "ended" for e in judged)
 
     def _warning_in_full(self, found: Found, *, has_ended: bool) -> dict[str, Any]:

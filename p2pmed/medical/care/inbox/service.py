@@ -31,7 +31,7 @@ from p2pmed.medical.fhir.common_elements import own_codes
 from p2pmed.medical.fhir.json import members_of
 from p2pmed.medical.fhir.observations import OBSERVATION
 from p2pmed.medical.offices import has_recovered
-from p2pmed.medical.record.access.addenda import standing_versions
+from p2pmed.medical.record.access.addenda import valid_versions
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, is_taken_over
 from p2pmed.medical.record.access.ended_access import last_no
@@ -252,8 +252,8 @@ class Inbox:
             return each.gravity is not Gravity.CRITICAL, set(orders).isdisjoint(codes)
 
         def resources(found: Found) -> list[bytes]:
-            standing = (e for e in (*found.parts, found) if e.change is not Change.WITHDRAWN)
-            return [raw for each in standing if (raw := received.items[each.id].resource)]
+            current = (e for e in (*found.parts, found) if e.change is not Change.WITHDRAWN)
+            return [raw for each in current if (raw := received.items[each.id].resource)]
 
         return [
             (await received.in_full(each), resources(each))
@@ -276,7 +276,7 @@ class Inbox:
             added = [e for e in node.desk.about(patient) if e.kind == "record.add"]
         own = (e.id for e in added if is_answer(e.author, e.envelope.hlc >> 16))
         versions = (all_versions(node.state(), each) for each in own if each not in marks)
-        return sum(bool(standing_versions(node, each)) for each in versions)
+        return sum(bool(valid_versions(node, each)) for each in versions)
 
     def has_paper_answer(self, patient: bytes, since_ms: int) -> bool:
         """Whether an answer on paper was entered from ``since_ms`` on. Refresh ``INBOX`` first."""

@@ -79,7 +79,7 @@ def shown(
 ) -> Shown:
     """A prescription for whoever fills it, here or ``at`` another place."""
     day, facts, terms = desk.days.this_day(), found.facts, found.terms
-    said, standing, holder = found.prescribed or CLOSED, facts.standing(day), facts.holder(day)
+    said, current, holder = found.prescribed or CLOSED, facts.standing(day), facts.holder(day)
     no = refusal(desk, found, 1)
     if no is None and terms.pharmacy not in ("", at or own_place(desk)):
         no = PrescriptionRefusal.ELSEWHERE
@@ -103,9 +103,9 @@ def shown(
         quantity=terms.quantity,
         supplies=terms.supplies,
         days=terms.days,
-        given=standing.given,
-        left=standing.left,
-        due=day_text(standing.due) if standing.due is not None else None,
+        given=current.given,
+        left=current.left,
+        due=day_text(current.due) if current.due is not None else None,
         written=day_text(terms.written),
         until=day_text(terms.until),
         pharmacy=terms.pharmacy,

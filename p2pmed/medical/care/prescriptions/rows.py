@@ -14,7 +14,13 @@ import msgspec
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.care.prescriptions.supplies import HOLD_DAYS, Gift, Standing, Supply, standing
+from p2pmed.medical.care.prescriptions.supplies import (
+    HOLD_DAYS,
+    Gift,
+    RemainingSupply,
+    Supply,
+    remaining_supply,
+)
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, Wire
 
@@ -128,10 +134,10 @@ class Facts(Value, kw_only=True):
         """For ``supplies.py``."""
         return [Gift(row.day, row.quantity) for _, row in self.given]
 
-    def standing(self, day: int) -> Standing:
+    def standing(self, day: int) -> RemainingSupply:
         """What is left on ``day``; the prescription must be known."""
         assert self.row is not None
-        return standing(self.row.terms.supply, self.gifts, day)
+        return remaining_supply(self.row.terms.supply, self.gifts, day)
 
     def is_owed_late(self, day: int) -> bool:
         """Whether it has expired while a begun supply was not complete, and nobody has ended it."""

@@ -35,7 +35,7 @@ class Gift(Value):
     quantity: int
 
 
-class Standing(Value, kw_only=True):
+class RemainingSupply(Value, kw_only=True):
     """How far a prescription is used up on a day."""
 
     given: int
@@ -47,7 +47,7 @@ class Standing(Value, kw_only=True):
     """From which day the next supply may be given, if not now."""
 
 
-def standing(of: Supply, gifts: Iterable[Gift], day: int) -> Standing:
+def remaining_supply(of: Supply, gifts: Iterable[Gift], day: int) -> RemainingSupply:
     """What is left on ``day`` after ``gifts``, which are in the order of their days."""
     given, runs_out = 0, 0
     for gift in gifts:
@@ -57,16 +57,18 @@ def standing(of: Supply, gifts: Iterable[Gift], day: int) -> Standing:
     rest = max(0, of.quantity * of.supplies - given)
     begun = given % of.quantity
     if not rest or begun or not given:
-        return Standing(given=given, left=min(rest, of.quantity - begun), rest=rest, due=None)
+        return RemainingSupply(
+            given=given, left=min(rest, of.quantity - begun), rest=rest, due=None
+        )
     due = -(-runs_out // of.quantity) - min(EARLY_DAYS, of.days // 4)
     early = day < due
     left = 0 if early else of.quantity
-    return Standing(given=given, left=left, rest=rest, due=due if early else None)
+    return RemainingSupply(given=given, left=left, rest=rest, due=due if early else None)
 
 
 def excess(of: Supply, gifts: Sequence[Gift]) -> int | None:
     """Which of ``gifts``, in the order of their days, is the first that was too much."""
     for number, gift in enumerate(gifts):
-        if gift.quantity > standing(of, gifts[:number], gift.day).left:
+        if gift.quantity > remaining_supply(of, gifts[:number], gift.day).left:
             return number
     return None

@@ -35,7 +35,7 @@ from p2pmed.medical.record.access.addenda import (
     last_update,
     line_digest,
     quotes_in,
-    standing_versions,
+    valid_versions,
 )
 from p2pmed.medical.record.access.ended_access import is_stopped
 from p2pmed.medical.record.access.lent_records import version_key
@@ -72,7 +72,7 @@ async def due_addenda(
     if key is None or sent is None or (letter := node.find(referral)) is None:
         return []
     quotes, records = quotes_in(sent.first), [*filter(node.find, sent.first)]
-    withdrawn = [e for e in records if not standing_versions(node, all_versions(node.state(), e))]
+    withdrawn = [e for e in records if not valid_versions(node, all_versions(node.state(), e))]
     pairs, updates = [(each, each) for each in records], list[Draft]()
     if quotes or withdrawn or _may_have_stops(node, letter):
         record = await _Record.read(node, letter)
@@ -124,7 +124,7 @@ def _due(
     if any(is_erased(node.desk, each) for each in filter(None, map(node.find, versions))):
         return []
     # The receiver takes a newest version that it cannot open for a restriction.
-    due = [*standing_versions(node, versions), *(e for e in versions if not amendments(state, e))]
+    due = [*valid_versions(node, versions), *(e for e in versions if not amendments(state, e))]
     kept = [current_category(node, record), *(category_of(node, node.find(each)) for each in due)]
     return [] if any(e in closed and e != category_of(node, sent) for e in kept) else due
 
@@ -188,7 +188,7 @@ class _Record:
         for old in sent:
             again = self.rewritings(old) if old in withdrawn else []
             yield from ((old, each) for each in again)
-            for version in standing_versions(node, all_versions(node.state(), old)) or again:
+            for version in valid_versions(node, all_versions(node.state(), old)) or again:
                 stops, taken = self._stops.instead_of(version)
                 # A prescription has no key to send, and a stop alone would hide that it is taken.
                 if all(map(self._has_key, taken)):

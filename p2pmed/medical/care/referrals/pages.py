@@ -39,7 +39,7 @@ from p2pmed.medical.care.referrals.service import Referral
 from p2pmed.medical.care.visits.argument_types import Ended
 from p2pmed.medical.care.visits.known_history import danger_signs, dangers_named, day_sent_on
 from p2pmed.medical.care.visits.orders.course_doses import doses_given
-from p2pmed.medical.care.visits.patient_context import standing_of
+from p2pmed.medical.care.visits.patient_context import patient_context_of
 from p2pmed.medical.catalogue import reasons_in
 from p2pmed.medical.clinic_time import if_timed, today
 from p2pmed.medical.earlier.stored_english import letter_parts
@@ -297,8 +297,8 @@ async def _answer_danger(site: Site, patient: bytes, urgency: Urgency) -> None:
     """An emergency letter answers a danger sign. Who has not been seen yet stays first in line."""
     if urgency is Urgency.EMERGENCY and site.may("visits.settle"):
         with suppress(Denied, NotFound):  # the letter stands, and Today goes on asking
-            standing = await standing_of(site.node, patient, None)
-            if standing.dangers and not standing.arrived:
+            current = await patient_context_of(site.node, patient, None)
+            if current.dangers and not current.arrived:
                 await site.node.visits.settle(patient, Ended.SENT)
 
 

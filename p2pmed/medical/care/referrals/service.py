@@ -108,7 +108,7 @@ from p2pmed.medical.record.access.refiled_categories import (
     is_closed_now,
     refilings,
 )
-from p2pmed.medical.record.access.returned_records import standing, with_withdrawals
+from p2pmed.medical.record.access.returned_records import with_withdrawals, without_withdrawn
 from p2pmed.medical.record.attachments import LATE_FILES_MS
 from p2pmed.medical.record.consent import Purpose, grants
 from p2pmed.medical.record.decided_entries import sealed_category
@@ -426,7 +426,7 @@ class Referrals:
         A closed referral's results stay readable to the sender, to the patient and to the facility
         that wrote them. Those that were withdrawn are left out.
         """
-        return standing(await self._returned(patient, referral))
+        return without_withdrawn(await self._returned(patient, referral))
 
     async def _returned(self, patient: bytes, referral: bytes = b"") -> list[Result]:
         """As ``results``, with those that were withdrawn, and with the withdrawals."""

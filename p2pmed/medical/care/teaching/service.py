@@ -152,9 +152,9 @@ class Teaching:
 
     def terms(self, found: Consultation) -> Terms | None:
         """The newest consent to teaching with a consultation that is in force."""
-        return max(self._standing(found), key=lambda each: each.at, default=None)
+        return max(self._valid_terms(found), key=lambda each: each.at, default=None)
 
-    def _standing(self, found: Consultation) -> Iterator[Terms]:
+    def _valid_terms(self, found: Consultation) -> Iterator[Terms]:
         state, now = self._node.state(), self._node.opener.now_ms()
         for number, terms in CONSENTS.scan(state, found.patient):
             if terms.consult == found.id and consent_holds(state, found.patient, number, now):

@@ -186,7 +186,7 @@ def _put_batch(
                 work,
                 concept.code,
                 concept.display,
-                *_standing(concept, roles),
+                *_concept_flags(concept, roles),
                 written(replace(concept, concept=(), extension=_numbers(concept))),
             )
             for at, concept, _ in batch
@@ -210,7 +210,7 @@ def _numbers(concept: Concept) -> tuple[Any, ...]:
     return tuple(each for each in concept.extension if each.value_decimal is not None)
 
 
-def _standing(concept: Concept, roles: Mapping[str, str]) -> tuple[bool, bool]:
+def _concept_flags(concept: Concept, roles: Mapping[str, str]) -> tuple[bool, bool]:
     """Whether a concept is inactive, and whether it only groups others."""
     said = [(roles.get(each.code, each.code), each.text) for each in concept.property]
     inactive = any(

@@ -18,7 +18,7 @@ from p2pmed.medical.care.vaccines.engine import (
     Shot,
     Verdict,
     accepts,
-    standings,
+    schedule_progress,
 )
 from p2pmed.medical.care.vaccines.products import Product
 from p2pmed.medical.care.vaccines.schedule import Vaccine
@@ -63,8 +63,8 @@ def judged(
     new = Shot(day=day, products=frozenset({product.word}), record=b"\xff")
     if child.is_too_young_for(new.products, day):
         return None, None
-    before = standings(vaccines, child.birth, child.shots, day)
-    after = standings(vaccines, child.birth, [*child.shots, new], day)
+    before = schedule_progress(vaccines, child.birth, child.shots, day)
+    after = schedule_progress(vaccines, child.birth, [*child.shots, new], day)
     following = next((each.next for each in before if each.vaccine.code == vaccine.code), None)
     doses = next(each.judged for each in after if each.vaccine.code == vaccine.code)
     return next(each for each in doses if each.shot is new), following

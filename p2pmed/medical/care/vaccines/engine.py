@@ -77,7 +77,7 @@ class Next(Value, kw_only=True):
         return self.until is not None and max(day, self.earliest) >= self.until
 
 
-class Standing(Redacted, kw_only=True):
+class VaccineProgress(Redacted, kw_only=True):
     """How far somebody has come with one vaccine."""
 
     vaccine: Vaccine
@@ -107,14 +107,16 @@ def accepts(vaccine: Vaccine, products: frozenset[str]) -> bool:
     return not products.isdisjoint(vaccine.products)
 
 
-def standings(
+def schedule_progress(
     vaccines: Sequence[Vaccine], birth: date, shots: Iterable[Shot], today: date
-) -> tuple[Standing, ...]:
+) -> tuple[VaccineProgress, ...]:
     """How somebody stands on ``today`` with each vaccine of a schedule."""
     ordered = sorted(shots, key=lambda shot: (shot.day, shot.record))
     live = [each for each in vaccines if each.live]
     alive = [shot for shot in ordered if any(accepts(each, shot.products) for each in live)]
-    found = {e.code: _standing(e, birth, ordered, alive, today) for e in vaccines if e.courses}
+    found = {
+        e.code: _vaccine_progress(e, birth, ordered, alive, today) for e in vaccines if e.courses
+    }
     for vaccine in vaccines:
         related, code = vaccine_relations(vaccine.source), vaccine.code
         if related is None or code not in found:
@@ -129,7 +131,7 @@ def standings(
             if more and code in related.spared:
                 own = frozenset(vaccine.products)
                 counted = [replace(e, products=own) if e in more else e for e in ordered]
-                found[code] = _standing(vaccine, birth, counted, alive, today)
+                found[code] = _vaccine_progress(vaccine, birth, counted, alive, today)
                 if found[first].valid + len({each.day for each in more}) >= related.spared[code]:
                     judged = (
                         e
@@ -141,30 +143,30 @@ def standings(
     return tuple(found.values())
 
 
-def _behind(standing: Standing, first: Standing, today: date) -> Standing:
+def _behind(status: VaccineProgress, first: VaccineProgress, today: date) -> VaccineProgress:
     """With its next dose no earlier than four weeks after the last, or the next, of ``first``."""
     days = [each.shot.day for each in first.judged]
     if first.next and not first.next.is_over(today):
         days.append(max(first.next.earliest, today))
-    if standing.next is None or not days:
-        return standing
-    own, day = standing.next, max(days) + timedelta(days=AFTER_DAYS)
+    if status.next is None or not days:
+        return status
+    own, day = status.next, max(days) + timedelta(days=AFTER_DAYS)
     moved = {name: max(getattr(own, name), day) for name in ("earliest", "due", "late")}
-    return replace(standing, next=replace(own, **moved))
+    return replace(status, next=replace(own, **moved))
 
 
-def missed(standing: Standing, birth: date, today: date) -> int:
+def missed(status: VaccineProgress, birth: date, today: date) -> int:
     """How many doses of a vaccine somebody lacks who had been given each when it was due."""
-    shots, count = [each.shot for each in standing.judged], 0
-    while (ahead := standing.next) and ahead.late <= today and not ahead.is_over(today):
-        shots.append(Shot(day=ahead.due, products=frozenset(standing.vaccine.products)))
-        standing, count = _standing(standing.vaccine, birth, shots, (), today), count + 1
+    shots, count = [each.shot for each in status.judged], 0
+    while (ahead := status.next) and ahead.late <= today and not ahead.is_over(today):
+        shots.append(Shot(day=ahead.due, products=frozenset(status.vaccine.products)))
+        status, count = _vaccine_progress(status.vaccine, birth, shots, (), today), count + 1
     return count
 
 
-def _standing(
+def _vaccine_progress(
     vaccine: Vaccine, birth: date, shots: Sequence[Shot], alive: Sequence[Shot], today: date
-) -> Standing:
+) -> VaccineProgress:
     own = [shot for shot in shots if accepts(vaccine, shot.products)]
     others = [shot.day for shot in alive if vaccine.live and not accepts(vaccine, shot.products)]
     course = _course(vaccine, birth, own, today)
@@ -188,7 +190,7 @@ def _standing(
     if at < len(course.doses):
         last = own[-1].day if own else None
         following = _next(course.doses[at], valid + 1, birth, last, others, today)
-    return Standing(vaccine=vaccine, judged=tuple(judged), next=following)
+    return VaccineProgress(vaccine=vaccine, judged=tuple(judged), next=following)
 
 
 def _is_birth_dose(rule: DoseRule) -> bool:

@@ -149,8 +149,8 @@ class EventDesk:
         state, own = self._desk.state(), own_place(self._desk)
         waiting = {each.id for each in self._waiting(dose)}
         ours = (e for e, row in events_in(state) if row.place == own and e not in waiting)
-        standing = (each for each in ours if not voided_by(state, each))
-        return [EventWithdrawal(each) for each in standing if self._order(each)[1] == dose]
+        current = (each for each in ours if not voided_by(state, each))
+        return [EventWithdrawal(each) for each in current if self._order(each)[1] == dose]
 
     async def report(
         self,

@@ -90,7 +90,9 @@ class Report(Redacted, kw_only=True):
 def last_reported(node: Records, patient: bytes, dose: bytes) -> tuple[Report, str] | None:
     """The newest report about a dose that still counts, if it opens, and why any is serious."""
     about = dose_id(node, patient, dose)
-    own = [(e, body) for _, e, body in standing(node, [patient]) if body.sealed.key_id == about]
+    own = [
+        (e, body) for _, e, body in valid_reactions(node, [patient]) if body.sealed.key_id == about
+    ]
     own.sort(key=lambda each: each[0].envelope.hlc, reverse=True)
     report = _opened(node, patient, own[0][0]) if own else None
     return (report, next((e.serious for _, e in own if e.serious), "")) if report else None
@@ -164,7 +166,7 @@ def reported(
                 yield patient, entry, body
 
 
-def standing(
+def valid_reactions(
     node: Records, patients: Iterable[bytes]
 ) -> Iterator[tuple[bytes, Entry, VaccineEvent]]:
     """As ``reported``, without those that no longer count."""

@@ -47,7 +47,7 @@ from p2pmed.medical.care.vaccines.doses import (
     twice,
 )
 from p2pmed.medical.care.vaccines.doubts import CheckFirst, against, judged
-from p2pmed.medical.care.vaccines.engine import Verdict, accepts, standings
+from p2pmed.medical.care.vaccines.engine import Verdict, accepts, schedule_progress
 from p2pmed.medical.care.vaccines.event_readers import EventReaders
 from p2pmed.medical.care.vaccines.event_service import EventDesk
 from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction, VaccineEvent
@@ -58,7 +58,7 @@ from p2pmed.medical.care.vaccines.reactions import (
     dose_id,
     last_reported,
     next_secret,
-    standing,
+    valid_reactions,
 )
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.schedule_service import VaccineStore, shipped_schedule
@@ -790,7 +790,7 @@ class Vaccines:
 
     def _outdated(self, patient: bytes, dose: Dose) -> list[str]:
         """A report keeps the vaccine and the lot that it was sent with, and holds that lot."""
-        lots = (body.lot for *_, body in standing(self._node, [patient]))
+        lots = (body.lot for *_, body in valid_reactions(self._node, [patient]))
         said = say(
             "A reaction was reported with the earlier entry. Report it again, and ask the county "
             "to mark the first report as entered in error."
@@ -898,7 +898,7 @@ class Vaccines:
         mine, following = None, None
         if child.birth is not None:
             day = max(new.day or today(self._node), today(self._node))
-            for each in standings(self.schedule, child.birth, after.shots, day):
+            for each in schedule_progress(self.schedule, child.birth, after.shots, day):
                 if each.vaccine.code == product.line.code:
                     own = [one for one in each.judged if one.shot.record == receipt.id]
                     mine, following = next(iter(own), None), each.next

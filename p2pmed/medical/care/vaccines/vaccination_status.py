@@ -20,12 +20,12 @@ from p2pmed.medical.care.vaccines.answers import (
 from p2pmed.medical.care.vaccines.doses import Child, Dose
 from p2pmed.medical.care.vaccines.engine import (
     Next,
-    Standing,
+    VaccineProgress,
     Verdict,
     accepts,
     later,
     missed,
-    standings,
+    schedule_progress,
 )
 from p2pmed.medical.care.vaccines.products import Product, named, next_of
 from p2pmed.medical.care.vaccines.schedule import Span, Vaccine
@@ -53,7 +53,7 @@ def stand_of(following: Next | None, today: date) -> Stand:
 
 def card_of(vaccines: Sequence[Vaccine], child: Child, today: date) -> VaccineCard:
     """All that the record says, line by line."""
-    found = _standings(vaccines, child, today)
+    found = _progress_of(vaccines, child, today)
     lines = tuple(line_of(each, child, today) for each in found)
     reported = {dose.record for line in lines for dose in line.doses}
     missing = ""
@@ -82,18 +82,18 @@ def without_advice(card: VaccineCard) -> VaccineCard:
     return replace(card, lines=lines, missing=INCOMPLETE)
 
 
-def line_of(standing: Standing, child: Child, today: date) -> VaccineLine:
+def line_of(status: VaccineProgress, child: Child, today: date) -> VaccineLine:
     """One vaccine."""
-    verdicts = {each.shot.record: each for each in standing.judged}
+    verdicts = {each.shot.record: each for each in status.judged}
     own = [
         each
         for each in _by_day(child.doses)
         if each.record in verdicts
-        or ((each.not_given or each.is_ahead) and accepts(standing.vaccine, each.products))
+        or ((each.not_given or each.is_ahead) and accepts(status.vaccine, each.products))
     ]
-    following, product = standing.next, _next_product(standing, child, today)
+    following, product = status.next, _next_product(status, child, today)
     return VaccineLine(
-        vaccine=standing.vaccine.code,
+        vaccine=status.vaccine.code,
         name=product.name,
         product="" if product.is_usual else product.word,
         stand=stand_of(following, today),
@@ -112,8 +112,8 @@ def line_of(standing: Standing, child: Child, today: date) -> VaccineLine:
     )
 
 
-def _next_product(standing: Standing, child: Child, today: date) -> Product:
-    line, following = standing.vaccine, standing.next
+def _next_product(status: VaccineProgress, child: Child, today: date) -> Product:
+    line, following = status.vaccine, status.next
     if following is None or child.birth is None:
         return named(line, line.code)
     return next_of(line, child.birth, following.dose, max(today, following.earliest))
@@ -135,7 +135,7 @@ class Judged:
         """What can be given to ``child``, and how many doses are late."""
         known = self._known.get(child.patient)
         if known is None or known[0] is not child:
-            stands = _standings(self._vaccines, child, self.day)
+            stands = _progress_of(self._vaccines, child, self.day)
             late = sum(missed(each, child.birth, self.day) for each in stands if child.birth)
             known = child, tuple(_possible(stands, child, self.day)), late
             self._known[child.patient] = known
@@ -184,10 +184,12 @@ def due_list(
     )
 
 
-def _standings(vaccines: Sequence[Vaccine], child: Child, today: date) -> tuple[Standing, ...]:
+def _progress_of(
+    vaccines: Sequence[Vaccine], child: Child, today: date
+) -> tuple[VaccineProgress, ...]:
     if child.birth is None:
         return ()
-    found = standings(vaccines, child.birth, child.shots, today)
+    found = schedule_progress(vaccines, child.birth, child.shots, today)
     return tuple(
         each
         for each in found
@@ -195,7 +197,7 @@ def _standings(vaccines: Sequence[Vaccine], child: Child, today: date) -> tuple[
     )
 
 
-def _possible(found: Iterable[Standing], child: Child, today: date) -> Iterator[DueVaccine]:
+def _possible(found: Iterable[VaccineProgress], child: Child, today: date) -> Iterator[DueVaccine]:
     for each in found:
         stand = stand_of(each.next, today)
         if each.next is not None and stand in (Stand.POSSIBLE, Stand.DUE, Stand.LATE):

@@ -291,39 +291,37 @@ def _sorted_out(
     """The records that are of each visit; and by day, the chargeable ones that are of none."""
     parts: dict[bytes, list[SourceRecord]] = {record: [] for record in visits}
     loose: dict[int, list[SourceRecord]] = {}
-    standing = dict(records)
+    current = dict(records)
     # A result may come days after an imported visit.
-    by_id = {event_in(standing[record]): record for record in visits}
+    by_id = {event_in(current[record]): record for record in visits}
     for record, members in (each for each in records if each[0] not in visits):
-        head = _charged_with(origins, standing, record)
+        head = _charged_with(origins, current, record)
         owner = origins.visit.get(head)
-        if owner or standing[head].get("encounter") or standing[head].get("context"):
-            parts.get(owner or by_id.get(event_in(standing[head]), b""), []).append(
+        if owner or current[head].get("encounter") or current[head].get("context"):
+            parts.get(owner or by_id.get(event_in(current[head]), b""), []).append(
                 (record, members)
             )
         elif (
             members.get("resourceType") in _KINDS
-            and (day := day_of_care(standing[head])) is not None
+            and (day := day_of_care(current[head])) is not None
         ):
             loose.setdefault(day, []).append((record, members))
     return parts, loose
 
 
-def _charged_with(origins: Origins, standing: Mapping[bytes, Members], record: bytes) -> bytes:
+def _charged_with(origins: Origins, current: Mapping[bytes, Members], record: bytes) -> bytes:
     """The record whose bill an entry shares: an implant's operation, or the prescription that was
     filled on the day of its visit; else the entry itself.
 
     Those of version 0.6 state no origin, so their bills stay as they are.
     """
-    kind = standing[record].get("resourceType")
+    kind = current[record].get("resourceType")
     if kind == "DeviceUseStatement":
         operation = origins.operation.get(record, b"")
-        return operation if operation in standing and event_in(standing[operation]) else record
-    order = origins.order.get(record, b"") if fills_order(standing[record]) else b""
+        return operation if operation in current and event_in(current[operation]) else record
+    order = origins.order.get(record, b"") if fills_order(current[record]) else b""
     visit = origins.visit.get(order, b"")
-    is_same_day = visit in standing and day_of_care(standing[visit]) == day_of_care(
-        standing[record]
-    )
+    is_same_day = visit in current and day_of_care(current[visit]) == day_of_care(current[record])
     return visit if is_same_day else record
 
 

@@ -10,7 +10,7 @@ from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits.argument_types import Ended
 from p2pmed.medical.care.visits.measurements.danger_signs import Danger
 from p2pmed.medical.care.visits.measurements.number_checks import MeasuredValue
-from p2pmed.medical.care.visits.patient_context import Standing, standing_of
+from p2pmed.medical.care.visits.patient_context import PatientContext, patient_context_of
 from p2pmed.medical.care.visits.value import ClinicVisit, by_form_name
 from p2pmed.medical.care.visits.visit_draft import VisitDraft, draft_of, readings_in
 from p2pmed.medical.care.visits.withheld_findings import VisitRecords
@@ -48,7 +48,7 @@ def caller_name(node: VisitsContext) -> str:
     return node.desk.staff().get(node.sessions._actor) or node.desk.describe(node.key).name or "?"
 
 
-def adds_to_check_in(now: Standing, reasons: Sequence[str], *findings: object) -> bool:
+def adds_to_check_in(now: PatientContext, reasons: Sequence[str], *findings: object) -> bool:
     """Whether checking in again brings another reason, or any sign, measurement or test."""
     return any(findings) or tuple(reasons) not in ((), now.came_for)
 
@@ -73,7 +73,7 @@ def _subject(members: Mapping[str, Any]) -> Hashable:
 
 
 async def _earlier(
-    node: VisitsContext, now: Standing, visit: ClinicVisit, opened: OpenedChart | None = None
+    node: VisitsContext, now: PatientContext, visit: ClinicVisit, opened: OpenedChart | None = None
 ) -> list[SourceRecord]:
     """The check-in's measurements and tests, if ``visit`` has some that may follow them."""
     if not (now.arrived and (by_form_name(visit.measurements) or visit.tests)):
@@ -125,7 +125,7 @@ async def continue_check_in(node: VisitsContext, written: VisitRecords, draft: V
         written.follows = _follower(earlier)
 
 
-def without_mistyped(now: Standing, mistyped: Container[str]) -> Standing:
+def without_mistyped(now: PatientContext, mistyped: Container[str]) -> PatientContext:
     """A correction is compared with nothing that it replaces, and is no second measurement."""
     return replace(
         now,
@@ -143,7 +143,7 @@ def _mistyped(visit: ClinicVisit, wrong: Iterable[Mapping[str, Any]]) -> list[Me
 async def add_findings(
     node: VisitsContext,
     written: VisitRecords,
-    now: Standing,
+    now: PatientContext,
     visit: ClinicVisit,
     *,
     sure: bool,
@@ -170,4 +170,4 @@ async def add_findings(
 
 async def ends_visit(node: VisitsContext, patient: bytes, done: Ended) -> bool:
     """Whether an answer to a danger sign ends today's check-in: she was sent to hospital."""
-    return done is Ended.SENT and bool((await standing_of(node, patient, None)).arrived)
+    return done is Ended.SENT and bool((await patient_context_of(node, patient, None)).arrived)

@@ -30,7 +30,7 @@ from p2pmed.medical.patient.chart.medicines import without_extra_doses
 from p2pmed.sentences import first_term, say, say_as, terms_of
 from p2pmed.values import Redacted, replace
 
-STANDING: Final = ("active", "completed", "")
+VALID_STATUSES: Final = ("active", "completed", "")
 GIVEN_DAYS: Final = 120
 """So long a medicine that was given once is offered again."""
 SHOWN: Final = 8
@@ -91,7 +91,9 @@ def _codes_of(chart: Chart, item: ChartItem) -> list[str]:
 def _is_offered(item: ChartItem, since: str) -> bool:
     if item.state is FactState.NONE and (item.day < since or item.ended):
         return False
-    stands = item.resource.get("status", "") in STANDING and not is_only_planned(item.resource)
+    stands = item.resource.get("status", "") in VALID_STATUSES and not is_only_planned(
+        item.resource
+    )
     return stands and item.state is not FactState.CONFLICT
 
 

@@ -19,7 +19,7 @@ from p2pmed.medical.care.visits.follow_up import (
     systolic_goal,
 )
 from p2pmed.medical.care.visits.known_history import problem_codes
-from p2pmed.medical.care.visits.patient_context import Standing
+from p2pmed.medical.care.visits.patient_context import PatientContext
 from p2pmed.medical.care.visits.visit_draft import VisitDraft
 from p2pmed.medical.catalogue import Certainty, typed_diagnosis
 from p2pmed.medical.catalogue.medicines import ProductCode
@@ -40,7 +40,7 @@ _ANY_PRODUCT: Final = ProductCode(base="")
 """What goes on without a known substance goes on with any, so its name need not be looked up."""
 
 
-def pressure_goal(node: VisitsContext, now: Standing) -> int:
+def pressure_goal(node: VisitsContext, now: PatientContext) -> int:
     """A country's own systolic goal; 0 for the usual one."""
     return systolic_goal(country_of(node.desk), now.age)
 
@@ -53,7 +53,7 @@ def sure_codes(draft: VisitDraft) -> list[str]:
     return [code for each in problems for code in each.codes]
 
 
-def supplies_end(now: Standing, given: Sequence[CheckedMedicine]) -> dict[str, int]:
+def supplies_end(now: PatientContext, given: Sequence[CheckedMedicine]) -> dict[str, int]:
     """By medicine that goes on, the day after the last dose of what is given."""
     return {
         each.text: max(now.day, day_of(each.order.start) or 0) + days
@@ -62,7 +62,7 @@ def supplies_end(now: Standing, given: Sequence[CheckedMedicine]) -> dict[str, i
     }
 
 
-def _is_course(now: Standing, given: CheckedMedicine, supply_days: int) -> bool:
+def _is_course(now: PatientContext, given: CheckedMedicine, supply_days: int) -> bool:
     """Whether it ends after its days, as the chart has it, and all of it was handed out."""
     order = given.order
     if not 0 < order.days <= supply_days or may_last(order.lasting, order.days, _ANY_PRODUCT):
@@ -103,14 +103,14 @@ async def proposed_days(
     return 0 if _plan_stays(now, days, is_new=is_new, is_antenatal=bool(has_contacts)) else days
 
 
-def _plan_stays(now: Standing, days: int, *, is_new: bool, is_antenatal: bool) -> bool:
+def _plan_stays(now: PatientContext, days: int, *, is_new: bool, is_antenatal: bool) -> bool:
     if not now.coming or (now.is_early and not is_antenatal):
         return False
     return not (is_new and now.day + days < now.coming)
 
 
 async def _record_adds_nothing(
-    node: VisitsContext, now: Standing, codes: Sequence[str], checked: ChartMaker | None
+    node: VisitsContext, now: PatientContext, codes: Sequence[str], checked: ChartMaker | None
 ) -> bool:
     """Whether it is known that the record asks for no visit that ``codes`` do not.
 
@@ -123,14 +123,14 @@ async def _record_adds_nothing(
     return not chart.pregnancy.alarms and plans_of([*codes, *known]) == plans_of(codes)
 
 
-def _mentions_of_today(node: VisitsContext, now: Standing) -> bool:
+def _mentions_of_today(node: VisitsContext, now: PatientContext) -> bool:
     """Whether the chart of a visit's day has any pregnancy that today's has."""
     day, person = today(node), now.person
     is_today = (day - EPOCH).days == now.day
     return is_today or not could_bear(person.gender, age_of(person.birth_date, day))
 
 
-def _within_supplies(days: int, now: Standing, given: Sequence[CheckedMedicine]) -> int:
+def _within_supplies(days: int, now: PatientContext, given: Sequence[CheckedMedicine]) -> int:
     return min([days, *(end - now.day for end in supplies_end(now, given).values())])
 
 

@@ -39,7 +39,11 @@ from p2pmed.medical.care.visits.orders.medicine_fields import (
     texts_of,
 )
 from p2pmed.medical.care.visits.orders.stocked_names import with_stocked_names
-from p2pmed.medical.care.visits.patient_context import Standing, read_typed, standing_of
+from p2pmed.medical.care.visits.patient_context import (
+    PatientContext,
+    patient_context_of,
+    read_typed,
+)
 from p2pmed.medical.care.visits.pregnancy_questions import has_positive_test
 from p2pmed.medical.care.visits.resources import PRESSURES, readings_of
 from p2pmed.medical.care.visits.sheet import visit_of_day
@@ -114,7 +118,7 @@ async def _check_in_form(
         "after": await _last_saved(site, person.patient),
         "is_over": False,
         "is_seen_today": await _is_seen_today(site, person.patient),
-        "taken_by": (await standing_of(site.node, person.patient, None)).taken_by,
+        "taken_by": (await patient_context_of(site.node, person.patient, None)).taken_by,
         "other_tests": tests_for(person, {}),
         "last": {},
         "boxes": await word_boxes(site, request, person, typed, None),
@@ -186,7 +190,7 @@ async def _unnamed_danger(site: Site, patient: bytes, tests: Sequence[LabTest]) 
     if all(each.row for each in results):
         return ""
     await read_ahead(site.node.desk)
-    now = await standing_of(site.node, patient, None)
+    now = await patient_context_of(site.node, patient, None)
     return next((each.text for each in doubts_of_names(site.node, now, results)), "")
 
 
@@ -322,7 +326,7 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
     """Check in at once, since no danger sign may wait; then ask about what is in doubt."""
     handle, typed = request.match_info["handle"], await visit_form(site, request)
     patient, goes_on = site.handles.patient(handle), typed.get("then") == ["visit"]
-    now = await standing_of(site.node, patient, None)
+    now = await patient_context_of(site.node, patient, None)
     if "call" in typed:
         _must_still_wait(site, handle, now)
     await _put_back_if_asked(site, typed, now)
@@ -354,7 +358,7 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
 
 
 def _doubts_at_door(
-    site: Site, typed: Typed, now: Standing, *, is_correction: bool
+    site: Site, typed: Typed, now: PatientContext, *, is_correction: bool
 ) -> list[Question | None]:
     numbers = _numbers_in(typed)
     if is_correction:
@@ -378,7 +382,7 @@ def _still_asked(typed: Typed, doubted: set[str]) -> Typed:
     return {name: each for name, each in typed.items() if name in names}
 
 
-def _must_still_wait(site: Site, handle: str, now: Standing) -> None:
+def _must_still_wait(site: Site, handle: str, now: PatientContext) -> None:
     """Redirect if a colleague has seen or called the patient since the queue was shown."""
     if not now.arrived:
         raise web.HTTPSeeOther(f"/p/{handle}/visit")
@@ -386,7 +390,7 @@ def _must_still_wait(site: Site, handle: str, now: Standing) -> None:
         raise web.HTTPSeeOther(f"/p/{handle}/arrive")
 
 
-async def _put_back_if_asked(site: Site, typed: Typed, now: Standing) -> None:
+async def _put_back_if_asked(site: Site, typed: Typed, now: PatientContext) -> None:
     """Undo *Call in* and redirect to *Today*, if the form's button for that was pressed."""
     if "back" not in typed:
         return
@@ -395,7 +399,7 @@ async def _put_back_if_asked(site: Site, typed: Typed, now: Standing) -> None:
     raise web.HTTPSeeOther("/today")
 
 
-async def _is_over(site: Site, typed: Typed, now: Standing) -> bool:
+async def _is_over(site: Site, typed: Typed, now: PatientContext) -> bool:
     """Whether a colleague has saved the visit since the form was shown. No danger sign waits."""
     if now.arrived or "after" not in typed or texts_of(typed, "sign"):
         return False
@@ -442,7 +446,7 @@ async def _withdraw_unreplaced(site: Site, request: web.Request, wrong: Sequence
 
 
 def _merged_reason(
-    site: Site, typed: Typed, now: Standing
+    site: Site, typed: Typed, now: PatientContext
 ) -> tuple[tuple[str, ...], list[tuple[str, str]]]:
     """The reasons to save, and a colleague's that differs. Without any, the saved ones stay."""
     reasons, shown = texts_of(typed, "reason"), shown_in(one_of(typed, SHOWN))

@@ -46,7 +46,7 @@ GROWTH: Final = LocalTable(b"growth-tables", erased="never")
 """The row of ``Space.LOCAL`` that holds them."""
 
 
-class Standing(Redacted, kw_only=True):
+class PatientContext(Redacted, kw_only=True):
     """One patient, as an act about a visit finds them."""
 
     person: Person
@@ -137,9 +137,9 @@ class _CodesOnDemand:
         return self._codes.mentioned(words)
 
 
-async def standing_of(
+async def patient_context_of(
     node: VisitsContext, patient: bytes, at_ms: int | None, *, without: Container[bytes] = ()
-) -> Standing:
+) -> PatientContext:
     """Gather a patient's context for a visit, such as her age and last measurements.
 
     It is as of ``at_ms``, or else now, and ``without`` the records that are being corrected. Raises
@@ -164,7 +164,7 @@ async def standing_of(
     known.sort(key=when)
     restricted = await node.restricted.with_others(patient)
     age = age_of(person.birth_date, EPOCH + timedelta(days=day))
-    return Standing(
+    return PatientContext(
         person=person,
         age=age,
         growth=_growth(node) if age.may_be(0, CHILD_MONTHS) else None,
@@ -207,7 +207,7 @@ def _growth(node: Records) -> GrowthTables | None:
 def read_typed(
     node: Records,
     given: Given,
-    now: Standing,
+    now: PatientContext,
     *,
     sure: bool,
     confirmed: Collection[str] = (),
@@ -228,7 +228,7 @@ def read_typed(
 
 
 def corrected_readings(
-    node: Records, stored: Sequence[MeasuredValue], given: Given, now: Standing, *, sure: bool
+    node: Records, stored: Sequence[MeasuredValue], given: Given, now: PatientContext, *, sure: bool
 ) -> list[MeasuredValue]:
     """Judge the measurements of a record that are ``given`` anew, and confirm its others."""
     held = {each.name: each.value for each in stored if each.value is not None}

@@ -84,11 +84,11 @@ from p2pmed.medical.care.visits.orders.order_signatures import OrderSigning
 from p2pmed.medical.care.visits.own_records import open_visit
 from p2pmed.medical.care.visits.patient_context import (
     GROWTH,
-    Standing,
+    PatientContext,
     corrected_readings,
     own_attendance,
+    patient_context_of,
     read_typed,
-    standing_of,
     time_of_fact,
     undoubted,
 )
@@ -233,7 +233,7 @@ class Visits:
 
         That is today's ``chart``, or a ``record`` of current FHIR resources.
         """
-        now = await standing_of(self._node, patient, None)
+        now = await patient_context_of(self._node, patient, None)
         if chart is None:
             who = {"gender": now.person.gender, "birthDate": now.person.birth_date}
             chart = chart_of(who, ((b"", e) for e in record), EPOCH + timedelta(days=now.day))
@@ -348,7 +348,7 @@ class Visits:
         until: NextVisit = None,
     ) -> Receipt:
         """Record the outcome of a call to a patient who missed a visit."""
-        now = await standing_of(self._node, patient, None)
+        now = await patient_context_of(self._node, patient, None)
         day = day_text(coming_day(self._node.desk, until)) if until is not None else ""
         written = RecordBatch(self._node, patient)
         written.add(task(now.about, kind="call", result=result.value, until=day))
@@ -387,7 +387,10 @@ class Visits:
 
     async def _seen_in_record(self, patient: bytes, items: list[bytes], then: Then) -> Receipt:
         node = self._node
-        now, written = await standing_of(self._node, patient, None), RecordBatch(node, patient)
+        now, written = (
+            await patient_context_of(self._node, patient, None),
+            RecordBatch(node, patient),
+        )
         if await node.inbox.unrecorded_death(items, patient):  # it then waits to be confirmed
             written.add(task(now.about, kind="call", result=CallResult.DIED.value))
         marked = await node.inbox.to_mark(items, patient)
@@ -418,7 +421,7 @@ class Visits:
         if not text.strip():
             raise Invalid.of("words", "nothing is written", hint="in your own words")
         now, written = (
-            await standing_of(self._node, patient, None),
+            await patient_context_of(self._node, patient, None),
             RecordBatch(self._node, patient),
         )
         written.add(message(now.about, text.strip(), answers=answers), about=answers)
@@ -466,7 +469,7 @@ class Visits:
         found = ClinicVisit(measurements=measured, tests=(*map(LabTest, tests), *results))
         if (taken or found != ClinicVisit()) and not self._node.desk.reads_records():
             raise Denied(say("this needs one of these roles: {0}", ", ".join(sorted(CARE))))
-        now = await standing_of(self._node, patient, undoubted(self._node, at))
+        now = await patient_context_of(self._node, patient, undoubted(self._node, at))
         is_addition = adds_to_check_in(now, reasons, signs, pregnant, found != ClinicVisit())
         reasons = reasons or now.came_for or now.planned_for
         with reads_to("select"):
@@ -496,10 +499,12 @@ class Visits:
         await follow_readings(self._node, wrong)
         return receipts[-1]
 
-    def _has_measured(self, now: Standing) -> bool:
+    def _has_measured(self, now: PatientContext) -> bool:
         return bool(now.arrived and now.earlier) and self._node.desk.reads_records()
 
-    def _status_at_door(self, now: Standing, *, taken: bool, is_addition: bool) -> tuple[str, str]:
+    def _status_at_door(
+        self, now: PatientContext, *, taken: bool, is_addition: bool
+    ) -> tuple[str, str]:
         """A check-in's status, and who has called the patient in."""
         if taken:
             return "in-progress", caller_name(self._node)
@@ -513,7 +518,7 @@ class Visits:
 
         One from an earlier day is closed with that day's date.
         """
-        now = await standing_of(self._node, patient, None)
+        now = await patient_context_of(self._node, patient, None)
         open_visits = [each for each in now.facts if each.what is FactKind.ARRIVED and each.mine]
         if not open_visits:
             if any(e.what is FactKind.VISIT and e.mine and e.day == now.day for e in now.facts):
@@ -541,7 +546,7 @@ class Visits:
         done: Annotated[Ended, Says(help="sent to hospital, treated here, or measured again")],
     ) -> Receipt:
         """Remove a patient's urgent warning by recording what was done."""
-        now = await standing_of(self._node, patient, None)
+        now = await patient_context_of(self._node, patient, None)
         written = RecordBatch(self._node, patient)
         unmark(written, now, done)
         if not written:
@@ -552,7 +557,7 @@ class Visits:
     async def plan(self, patient: Patient, day: ComingDay) -> Receipt:
         """Schedule a follow-up without recording a visit."""
         day = coming_day(self._node.desk, day)
-        now = await standing_of(self._node, patient, None)
+        now = await patient_context_of(self._node, patient, None)
         written = RecordBatch(self._node, patient)
         with reads_to("select"):
             before = await self.before(patient)
@@ -633,7 +638,9 @@ class Visits:
         """The answer has the measurements in the order in which they were ``named``."""
         node = self._node
         with node.reader.once():
-            now = await standing_of(node, patient, undoubted(node, moment_of(node, visit.at)))
+            now = await patient_context_of(
+                node, patient, undoubted(node, moment_of(node, visit.at))
+            )
             origin = await self._origin(patient, follows)
             now = replace(now, origin=as_treatment(origin, visit, now.about.visit))
             if shown is not None or now.arrived:
@@ -735,7 +742,7 @@ class Visits:
         node, visit = self._node, replace(visit, next_visit=None)
         if corrects:
             return await (await self._correction(corrects, visit, sure=sure)).check()
-        now = await standing_of(node, patient, moment_of(node, visit.at))
+        now = await patient_context_of(node, patient, moment_of(node, visit.at))
         readings = readings_in(node, now, visit, sure=sure)
         opened = await visit_writer.opened_once(node, now, visit)
         draft = await draft_of(node, now, visit, readings, opened)
@@ -839,7 +846,7 @@ class Visits:
 
         ``words`` are its reasons and diagnoses.
         """
-        now = await standing_of(self._node, patient, None)
+        now = await patient_context_of(self._node, patient, None)
         period = day_text(last_period) if last_period is not None else ""
         results = tuple(read_test(now.about.catalogue, LabTest(e)) for e in tests if e.strip())
         extra = Findings(words, tests=results, period=period).resources(now.about)
@@ -861,7 +868,7 @@ class Visits:
         It may be a check-in's, which has no visit yet. The earlier value stays readable.
         """
         patient, members = await self._measured(record)
-        now = await standing_of(self._node, patient, None, without=[record])
+        now = await patient_context_of(self._node, patient, None, without=[record])
         before = fhir.readings_of(members)
         changed = numbers_given(numbers)
         readings = corrected_readings(self._node, before, changed, now, sure=sure)
@@ -897,7 +904,7 @@ class Visits:
         resources = [parse_json(raw, "record") for raw in moved]
         start, days = resources[-1]["period"]["start"], self._node.desk.days
         day = (date.fromisoformat(start[:10]) - EPOCH).days
-        now = await standing_of(
+        now = await patient_context_of(
             self._node, patient, occurred_ms(start, "at") if "T" in start else days.begins_ms(day)
         )
         now = replace(now, about=replace(now.about, visit=visit))
@@ -953,7 +960,7 @@ class Visits:
         found = [each for raw in made for each in observations_in(parse_json(raw, "record"))]
         if not (found or signs):
             return
-        now = await standing_of(self._node, patient, at_ms)
+        now = await patient_context_of(self._node, patient, at_ms)
         with reads_to("select"):
             pregnancy = await pregnancy_of(self._node, now, made)
         catalogue, is_grave = now.about.catalogue, self._node.medicines.tables.is_grave

@@ -40,7 +40,7 @@ from p2pmed.medical.care.visits.known_history import danger_signs
 from p2pmed.medical.care.visits.next_visit import UNDATED_DAYS
 from p2pmed.medical.care.visits.orders import unsigned_orders
 from p2pmed.medical.care.visits.orders.course_doses import Progress, courses_of
-from p2pmed.medical.care.visits.patient_context import standing_of
+from p2pmed.medical.care.visits.patient_context import patient_context_of
 from p2pmed.medical.care.visits.pregnancy_questions import is_only_tested
 from p2pmed.medical.care.visits.sheet import VisitSheet, own_visits, pregnancy_at, visit_sheet
 from p2pmed.medical.care.visits.sheet_context import (
@@ -169,7 +169,7 @@ async def _next_visit(
         return coming
     own = str(site.node.visits._stored(person.opened, visit.record).visit.next_visit or "")
     if is_last and not own:  # an earlier visit's date stays when it has come, or was missed
-        now = await standing_of(site.node, person.patient, None)
+        now = await patient_context_of(site.node, person.patient, None)
         planned = replace(now, day=day_of(visit.day) or now.day).coming
         return day_text(planned) if planned else ""
     return coming if coming and own > today else own
@@ -330,8 +330,8 @@ async def _prescriptions(
     visit_of, events = origins_of(opened).visit, own_visits(node, opened)
     visits = [each for each in events if visit_of[each.id] == each.id]
     times = [saved_versions(opened, each)[-1].recorded_ms for each in visits]
-    standing = [each.id for each in visits]
-    at = standing.index(visit.record)
+    current = [each.id for each in visits]
+    at = current.index(visit.record)
     own = {each.id for each in node.visits._whole(opened, visits[at]).going}
     # The last sheet also has all that was prescribed today outside a visit.
     since = (
@@ -340,7 +340,7 @@ async def _prescriptions(
     stale = list[Line]()
 
     def is_of_it(record: bytes, written_ms: int) -> bool:
-        if visit_of.get(record) in standing:  # a visit that was written twice leaves its own
+        if visit_of.get(record) in current:  # a visit that was written twice leaves its own
             return visit_of[record] == visit.record
         if _is_of_no_visit(opened, visit_of, record):
             return written_ms >= since

@@ -43,7 +43,7 @@ from p2pmed.medical.care.visits.measurements.urgency import (
     unsaid,
 )
 from p2pmed.medical.care.visits.orders.course_doses import read_with_doses
-from p2pmed.medical.care.visits.patient_context import Standing, read_typed
+from p2pmed.medical.care.visits.patient_context import PatientContext, read_typed
 from p2pmed.medical.care.visits.value import (
     ClinicVisit,
     MedicationOrder,
@@ -84,7 +84,7 @@ class VisitDraft(Redacted, kw_only=True):
     """A visit's FHIR resources and assessment, ready to save, except for its medicines."""
 
     visit: ClinicVisit
-    now: Standing
+    now: PatientContext
     said: Findings
     signs: Texts
     """The danger signs that were entered, and those that its tests and reasons are."""
@@ -154,7 +154,7 @@ def moment_of(node: Records, at: datetime | date | None) -> int | None:
 
 
 def readings_in(
-    node: Records, now: Standing, visit: ClinicVisit, *, sure: bool
+    node: Records, now: PatientContext, visit: ClinicVisit, *, sure: bool
 ) -> list[MeasuredValue]:
     """Check a visit's measurements against the patient's age and history."""
     given, bounds = dict[str, str | Decimal](), list[MeasuredValue]()
@@ -176,7 +176,7 @@ def readings_in(
 
 async def draft_of(
     node: VisitsContext,
-    now: Standing,
+    now: PatientContext,
     visit: ClinicVisit,
     readings: Sequence[MeasuredValue],
     opened: OpenedChart | None = None,
@@ -241,19 +241,19 @@ def tested_products(node: VisitsContext, orders: Sequence[MedicationOrder]) -> l
 
 
 def skin_results(
-    node: VisitsContext, now: Standing, products: Iterable[ProductOrder]
+    node: VisitsContext, now: PatientContext, products: Iterable[ProductOrder]
 ) -> list[bytes]:
     """Build the records of these products' skin tests, as parts of a visit."""
     return results_of(node, products, now.about.patient, now.about.at, now.about.encounter)
 
 
-async def _read_rules(node: Records, now: Standing, visit: ClinicVisit) -> None:
+async def _read_rules(node: Records, now: PatientContext, visit: ClinicVisit) -> None:
     """Load the medicine rules off the loop, for the visits whose checks or chart need them."""
     if visit.orders or visit.tests or visit.takes or could_bear(now.person.gender, now.age):
         await read_ahead(node.desk)
 
 
-def _allergies(node: VisitsContext, now: Standing, tests: AssignedTests) -> Iterator[bytes]:
+def _allergies(node: VisitsContext, now: PatientContext, tests: AssignedTests) -> Iterator[bytes]:
     for each in filter(is_positive, tested_products(node, tests.orders)):
         found = skin_results(node, now, [each])
         yield from map(unconfirmed, found) if each.medicine in tests.guessed else found
@@ -261,7 +261,7 @@ def _allergies(node: VisitsContext, now: Standing, tests: AssignedTests) -> Iter
 
 async def _answers(
     node: VisitsContext,
-    now: Standing,
+    now: PatientContext,
     visit: ClinicVisit,
     allergies: list[bytes],
     opened: OpenedChart | None,
@@ -277,7 +277,7 @@ async def _answers(
 
 
 def _entries(
-    now: Standing, visit: ClinicVisit, said: Findings, signs: Iterable[str]
+    now: PatientContext, visit: ClinicVisit, said: Findings, signs: Iterable[str]
 ) -> Iterator[bytes]:
     about = now.about
     yield from (fhir.condition(about, each) for each in said.diagnoses)
@@ -295,7 +295,7 @@ def _entries(
 
 
 async def _as_coded(
-    node: VisitsContext, now: Standing, opened: OpenedChart | None, reasons: Texts
+    node: VisitsContext, now: PatientContext, opened: OpenedChart | None, reasons: Texts
 ) -> Texts:
     """A reason that repeats one of the patient's problems has its code."""
     if not any(typed_diagnosis(now.about.catalogue, each).waits for each in reasons):
@@ -308,7 +308,7 @@ async def _as_coded(
 
 def _judge(
     node: VisitsContext,
-    now: Standing,
+    now: PatientContext,
     visit: ClinicVisit,
     said: Findings,
     readings: Sequence[MeasuredValue],
@@ -332,7 +332,7 @@ def _judge(
 
 
 def next_appointment(
-    node: Records, now: Standing, day: int, problems: Sequence[Diagnosis], *, pregnant: bool
+    node: Records, now: PatientContext, day: int, problems: Sequence[Diagnosis], *, pregnant: bool
 ) -> bytes:
     """Build the FHIR Appointment for a follow-up visit.
 

@@ -45,7 +45,7 @@ from p2pmed.medical.care.visits.orders.dispensation import (
     stoppable,
     stops_of,
 )
-from p2pmed.medical.care.visits.patient_context import Standing
+from p2pmed.medical.care.visits.patient_context import PatientContext
 from p2pmed.medical.care.visits.privacy import closed_and_open
 from p2pmed.medical.care.visits.typed_texts import must_be_few
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
@@ -118,7 +118,9 @@ def must_fit(visit: ClinicVisit) -> None:
             raise Invalid(NOTHING_TO_PRESCRIBE)
 
 
-async def opened_once(node: VisitsContext, now: Standing, visit: ClinicVisit) -> OpenedChart | None:
+async def opened_once(
+    node: VisitsContext, now: PatientContext, visit: ClinicVisit
+) -> OpenedChart | None:
     """The record for all steps of a new visit, if its medicines or a pregnancy need it."""
     if not (visit.orders or could_bear(now.person.gender, now.age)):
         return None
@@ -394,14 +396,16 @@ def _is_open(written: VisitRecords, medicine: str) -> bool:
     return any(concept_text(e.get(MEDICINE)).startswith(medicine) and not is_stop(e) for e in filed)
 
 
-def _short(now: Standing, given: Sequence[CheckedMedicine], next_day: int | None) -> dict[str, str]:
+def _short(
+    now: PatientContext, given: Sequence[CheckedMedicine], next_day: int | None
+) -> dict[str, str]:
     """Medicines given that do not last until the next visit."""
     ends = supplies_end(now, given) if next_day else {}
     return {drug: day_text(day) for drug, day in ends.items() if day < (next_day or 0)}
 
 
 def _before_the_stock(
-    node: VisitsContext, now: Standing, given: Sequence[CheckedMedicine]
+    node: VisitsContext, now: PatientContext, given: Sequence[CheckedMedicine]
 ) -> tuple[str, ...]:
     """A sentence for each medicine of an earlier day whose lots were all received later."""
     loose = node.medicines.loose
@@ -416,7 +420,9 @@ def _before_the_stock(
     )
 
 
-async def meanings_of(node: VisitsContext, now: Standing, said: Findings) -> tuple[Meaning, ...]:
+async def meanings_of(
+    node: VisitsContext, now: PatientContext, said: Findings
+) -> tuple[Meaning, ...]:
     """Match a visit's complaints, diagnoses and tests to standard codes, or suggest a match."""
     catalogue, found = now.about.catalogue, []
     who = Who(now.person.gender, now.age.youngest, now.age.oldest)

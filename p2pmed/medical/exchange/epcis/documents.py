@@ -78,7 +78,7 @@ def read_document(raw: bytes, *, xml: bool = False) -> Document:
     if isinstance(document, dict) and "epcisBody" not in document and _is_event(document):
         respell(document, is_xml=False)
         check_event(document)
-        return Document(events=(standing_alone(document, None),))
+        return Document(events=(as_single_document(document, None),))
     add_zone(document, "creationDate", "Z")  # it is not kept
     check_document(document)
     body, at = document["epcisBody"], "epcisBody.eventList"
@@ -98,7 +98,7 @@ def read_document(raw: bytes, *, xml: bool = False) -> Document:
         try:
             respell(event, is_xml=xml)
             check_event(event, f"{at}[{number}]")
-            events.append(standing_alone(event, document.get(CONTEXT)))
+            events.append(as_single_document(event, document.get(CONTEXT)))
         except Fault as fault:
             faults.append(fault)
     return Document(
@@ -136,7 +136,7 @@ def _check_depth(value: Any, depth: int = 0) -> None:
             _check_depth(each, depth + 1)
 
 
-def standing_alone(event: Mapping[str, Any], context: Any) -> dict[str, Any]:
+def as_single_document(event: Mapping[str, Any], context: Any) -> dict[str, Any]:
     """An event with the context of its document, and an id."""
     whole, _ = merged([event.get(CONTEXT), context])
     alone = {

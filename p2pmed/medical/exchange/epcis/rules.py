@@ -58,15 +58,15 @@ class _Captured(Wire):
     written: TimeMs
 
 
-class _Standing(Wire):
+class _GlnRow(Wire):
     gln: str
 
 
 CAPTURED: Final = Table("epcis_event", _Captured, b"eh")
 """Key: id of the transaction (32)."""
-_DEVICES: Final = Table("gln_device", _Standing, b"gn")
+_DEVICES: Final = Table("gln_device", _GlnRow, b"gn")
 """Key: GLN (13) + device (32)."""
-_LOCATIONS: Final = Table("device_gln", _Standing, b"gd")
+_LOCATIONS: Final = Table("device_gln", _GlnRow, b"gd")
 """Key: device (32)."""
 _transaction: Final = Family(since=5)
 
@@ -128,7 +128,7 @@ def _check_location(act: Act[Location], view: View) -> Rejection | None:
 @_transaction("epcis.location", Location, _check_location, everywhere=True)
 def _stand(act: Act[Location], view: View) -> None:
     """Refused `not_the_party` if a device of another shelf stands there."""
-    device, row = act.entry.author, _Standing(gln=act.body.gln)
+    device, row = act.entry.author, _GlnRow(gln=act.body.gln)
     before = _LOCATIONS.get(view, device)
     if before is not None:
         _DEVICES.delete(view, before.gln.encode("ascii"), device)

@@ -59,7 +59,7 @@ from p2pmed.medical.patient.importing.file_record import FILE_TYPE, FileName, re
 from p2pmed.medical.patient.importing.plan import directory
 from p2pmed.medical.patient.summaries.summary import skeleton_urls
 from p2pmed.medical.record.access.bodies import open_all
-from p2pmed.medical.record.access.returned_records import standing
+from p2pmed.medical.record.access.returned_records import without_withdrawn
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.medical.record.links import linked_pseudonyms
@@ -414,7 +414,7 @@ class Exporter:
         entries = self._apart_entries(subject)
         opened = {each.id: each for each in await self._node.timelines.apart.open(subject, entries)}
         self.unreadable["records"] += sum(entry.id not in opened for entry in entries)
-        return {each.id: each.resource for each in standing([*opened.values()])}
+        return {each.id: each.resource for each in without_withdrawn([*opened.values()])}
 
     async def _read(self, subject: bytes, entries: Sequence[Entry] | None) -> _Life | None:
         """Open what ``_entries`` has found, once that is audited."""

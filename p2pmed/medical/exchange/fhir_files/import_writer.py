@@ -329,8 +329,8 @@ class Writer:
             else:
                 before, supersedes = len(drafts), plan.steps[index].supersedes
                 if supersedes:
-                    standing = self._node.consent.standing(subject) if index in plan.people else ()
-                    refs = self._node.consent.refs(subject, supersedes, *standing)
+                    status = self._node.consent.standing(subject) if index in plan.people else ()
+                    refs = self._node.consent.refs(subject, supersedes, *status)
                     self._counts.newer += 1
                 drafts += await self._record(
                     sealed[index], subject, refs, before=before, supersedes=supersedes

@@ -512,7 +512,7 @@ class Writing:
         if await self._node.desk.by_size(len(before.raw) + len(resource.raw), is_same):
             return None
         self._must_keep_orders(row)
-        said = await self._store.without_standing(row, resource.raw, before.raw)
+        said = await self._store.without_status(row, resource.raw, before.raw)
         by_size = self._node.desk.by_size
         return await by_size(len(said), lambda: read_resource(with_chosen(taken(said), tags)))
 

@@ -28,7 +28,7 @@ from p2pmed.medical.fhir.rest.served_resources import (
     given,
     is_restated,
     references,
-    standing_mark,
+    status_tag,
 )
 from p2pmed.medical.fhir.rest.tables import Limit
 from p2pmed.medical.fhir.statuses import as_written, with_status
@@ -147,7 +147,7 @@ class Store:
         now = (row if row.status is None else table.row(row.type, row.id) for row in rows)
         return [*filter(None, now)]
 
-    async def without_standing(self, row: Row, changed: bytes, served: bytes) -> bytes:
+    async def without_status(self, row: Row, changed: bytes, served: bytes) -> bytes:
         """A client's ``changed`` copy of what was ``served``, without the status of the chart."""
         if not is_restated(changed) or not (stored := await self.open([replace(row, status=None)])):
             return changed
@@ -245,7 +245,7 @@ class Store:
             id=row.id,
             version=row.version,
             updated_ms=row.updated_ms,
-            marks=(*row.marks, *standing_mark(row.status)),
+            marks=(*row.marks, *status_tag(row.status)),
             category=self._category(row),
         )
         return Given(

@@ -43,7 +43,7 @@ from p2pmed.medical.exchange.province.spends import Twice, spent_twice
 from p2pmed.medical.record.cards import CardNotice, is_card_noticed
 from p2pmed.medical.record.withdrawn_certificates import certificate_notices
 from p2pmed.medical.supply.medicines.rules import MedicineRecall
-from p2pmed.mesh.membership import LogOpen, revocation_of, standing
+from p2pmed.mesh.membership import LogOpen, revocation_facts, revocation_of
 from p2pmed.mesh.qualifications import (
     QualificationIssue,
     QualificationNotice,
@@ -277,12 +277,15 @@ class ProvinceBooks:
         assert isinstance(shown, LogOpen)  # it has an opener
         try:
             target = signed(node, raw or b"")
-            revoked = standing(target.author, opener_of(node, target))
+            revoked = revocation_facts(target.author, opener_of(node, target))
             if opening.author != body.subject:
                 node.desk.trust.authenticate(opening.author, shown.chain)
         except CredentialError, DecodeError:
             return False
-        both = standing(opening.author, opener_of(node, opening)), standing(node.key, myself(node))
+        both = (
+            revocation_facts(opening.author, opener_of(node, opening)),
+            revocation_facts(node.key, myself(node)),
+        )
         return target.author == body.subject and all(may_revoke(by, revoked) for by in both)
 
     def _entries(self, report: Report) -> tuple[list[bytes], bool]:

@@ -22,7 +22,7 @@ from p2pmed.medical.exchange.resources.record_indexer import (
     read_patient,
     read_person,
     read_record,
-    read_standings,
+    read_statuses,
 )
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.rest.parameters import table_text
@@ -61,8 +61,8 @@ PEOPLE: Final = View(
     name="fhir people", version=VERSION, tables={}, categories=(), fill=read_person
 )
 """It writes into the tables of ``RESOURCES``."""
-STANDINGS: Final = View(
-    name="fhir standings", version=VERSION, tables={}, fill=read_standings, of_chart=True
+STATUS_VIEW: Final = View(
+    name="fhir standings", version=VERSION, tables={}, fill=read_statuses, of_chart=True
 )
 """So does this one. A patient's views are filled in the order of their names, so it comes last."""
 
@@ -142,7 +142,7 @@ class Index:
         """Wait until all records of all patients are indexed, however long it takes."""
         await self._prepare()
         await self._node.views.refresh(PEOPLE)
-        await self._node.views.refresh(RESOURCES, STANDINGS)
+        await self._node.views.refresh(RESOURCES, STATUS_VIEW)
 
     async def _soon(self, *views: View) -> None:
         await self._prepare()
@@ -183,11 +183,11 @@ class Index:
             with node.sessions.unattended():  # nobody asked to read these
                 if self.table.looked(patient) != (True, written):
                     await read_record(node, patient, _go_on, Purpose.UPKEEP, written)
-                    await read_standings(node, patient, None, _go_on, is_announced=False)
+                    await read_statuses(node, patient, None, _go_on, is_announced=False)
 
 
 def _views(restated: bool) -> tuple[View, ...]:
-    return (RESOURCES, PEOPLE, STANDINGS) if restated else (RESOURCES, PEOPLE)
+    return (RESOURCES, PEOPLE, STATUS_VIEW) if restated else (RESOURCES, PEOPLE)
 
 
 async def _go_on() -> None:

@@ -100,13 +100,13 @@ def held(node: Records, patient: bytes, items: Sequence[TimelineItem]) -> list[H
     """The resources of a record; of amendments made apart the last, which is marked."""
     found = []
     for first, versions in chains(node, items).items():
-        standing = [item for item in versions if not item.retracted and not item.superseded]
-        item = max(standing or versions, key=lambda each: (each.recorded_ms, each.id))
-        if not standing and not item.retracted:
+        current = [item for item in versions if not item.retracted and not item.superseded]
+        item = max(current or versions, key=lambda each: (each.recorded_ms, each.id))
+        if not current and not item.retracted:
             continue  # the version that replaced it is closed here, so it no longer holds
         raw = item.resource or b""
         how, version, updated = How.HOLDS, item.id, item.recorded_ms
-        if not standing:
+        if not current:
             by = item.withdrawal  # ``None`` while the retraction itself is not here
             entry, reason = by and node.find(by.id), by.reason if by else ""
             says_so = as_withdrawn(b"{}", item.kind) is not None  # the type alone decides
@@ -124,7 +124,7 @@ def held(node: Records, patient: bytes, items: Sequence[TimelineItem]) -> list[H
                 updated_ms=updated,
                 raw=raw,
                 how=how,
-                marks=marks_of(item, conflict=len(standing) > 1),
+                marks=marks_of(item, conflict=len(current) > 1),
             )
         )
     return found

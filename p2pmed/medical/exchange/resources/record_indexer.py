@@ -119,7 +119,7 @@ async def read_record(
     table.look(patient, whole=True, lacking=lacks_key(node, patient), beyond=beyond)
 
 
-async def read_standings(
+async def read_statuses(
     node: _ReadingContext,
     patient: bytes,
     queued: object,

@@ -15,7 +15,7 @@ from p2pmed.medical.earlier.stored_english import read_stored_sentence, value_in
 from p2pmed.medical.fhir.display.checked_product import in_name
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_sentence, concept_text
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects, member_text, text_or_empty
-from p2pmed.medical.fhir.display.record_status import is_empty, standing_marks
+from p2pmed.medical.fhir.display.record_status import is_empty, status_marks
 from p2pmed.medical.fhir.display.sections import is_certificate
 from p2pmed.medical.fhir.display.specimens import SpecimenKind, specimen_kind, specimen_of
 from p2pmed.medical.fhir.display.values import (
@@ -138,7 +138,7 @@ def _report(members: Members) -> Iterator[str]:
     for each in observations_in(members):
         if value := _finding(each):
             is_other = specimen_kind(specimen := specimen_of(each)) is SpecimenKind.OTHER
-            marks = join_parts(", ", (specimen * is_other, *standing_marks(each)))
+            marks = join_parts(", ", (specimen * is_other, *status_marks(each)))
             yield _with(_joined(concept_sentence(each.get("code"), "name"), value), marks)
     yield until(members.get("effectivePeriod"))
 
@@ -292,7 +292,7 @@ def _plan(members: Members) -> Iterator[str]:
             words = concept_sentence(detail.get("code"), "entry") or text_or_empty(
                 detail.get("description")
             )
-            marks = (say_as("name", each) for each in standing_marks(detail))
+            marks = (say_as("name", each) for each in status_marks(detail))
             yield _with(words, join_parts(", ", marks))
     yield until(members.get("period"))
 

@@ -35,7 +35,7 @@ from p2pmed.medical.fhir.display.parts import (
 from p2pmed.medical.fhir.display.record_status import (
     STATUSES,
     is_of_another,
-    standing_marks,
+    status_marks,
     status_text,
 )
 from p2pmed.medical.fhir.display.values import data_text, dosage_text
@@ -144,7 +144,7 @@ def resource_description(
 
     A person is called by the name that holds on ``today``, an ISO date.
     """
-    marks = tuple(dict.fromkeys(standing_marks(members)))
+    marks = tuple(dict.fromkeys(status_marks(members)))
     if members.get("resourceType") in tuple(NAMED):
         named = members.get("name")
         what = named if type(named) is str else person_name(named, today)

@@ -82,7 +82,7 @@ OVER: Final = frozenset(
 """Statuses of what does not hold today."""
 
 
-def standing_marks(members: Mapping[str, Any]) -> Iterator[str]:
+def status_marks(members: Mapping[str, Any]) -> Iterator[str]:
     """What a reader must know before believing a resource, the gravest first."""
     kind = str(members.get("resourceType"))
     if members.get("doNotPerform") is True:

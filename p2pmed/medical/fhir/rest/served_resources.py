@@ -42,7 +42,7 @@ MODIFIERS: Final = frozenset(
     }
 )
 """Elements that change what others say: without them a copy could say the opposite."""
-_STANDINGS: Final = ("ended", "assumed-over")
+_ENDED_STATUSES: Final = ("ended", "assumed-over")
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _REFERENCE: Final = re.compile(
     rb'"(?<!\\")(?:reference|url|uri|valueUri|valueUrl)"\s*:\s*"([^"\\]+)"'
@@ -87,15 +87,15 @@ def given(raw: bytes, version: Version, led: Mapping[str, str] | None = None) ->
     return msgspec.json.encode({**head, **{k: v for k, v in members.items() if k not in head}})
 
 
-def standing_mark(status: str | None) -> tuple[str, ...]:
+def status_tag(status: str | None) -> tuple[str, ...]:
     """The mark of a resource that is given out with ``status`` in place of its own."""
-    return (_STANDINGS[status in ASSUMED],) if status else ()
+    return (_ENDED_STATUSES[status in ASSUMED],) if status else ()
 
 
 def is_restated(raw: bytes) -> bool:
-    """Whether a resource is a copy of one that was given out with a ``standing_mark``."""
+    """Whether a resource is a copy of one that was given out with a ``status_tag``."""
     tags = _tags(_members(_members(raw).get("meta", b"{}")))
-    return any(tag.get("system") == MARK and tag.get("code") in _STANDINGS for tag in tags)
+    return any(tag.get("system") == MARK and tag.get("code") in _ENDED_STATUSES for tag in tags)
 
 
 def references(raw: bytes) -> list[str]:

@@ -62,14 +62,14 @@ class Bills:
         """This facility's visits of a patient, the newest first; withdrawn ones come last."""
         state, place = self._desk.state(), own_place(self._desk)
         found = self._drafts.visits(patient, opened)
-        standing = {first_version(state, record) for record, _ in opened.records}
+        current = {first_version(state, record) for record, _ in opened.records}
         withdrawn = {
             first: ChargedVisit(
                 record=each.id, first_day=day, last_day=day, emergency=False, parts=()
             )
             for each in opened.items
             if each.kind == "Encounter" and each.id in opened.said.members
-            if (first := first_version(state, each.id)) not in standing
+            if (first := first_version(state, each.id)) not in current
             if self._desk.describe(each.author).place == place
             if (day := day_of_care(opened.said.members[each.id])) is not None
         }
@@ -79,10 +79,10 @@ class Bills:
         return [*found, *own, *self._withdrawn_operations(opened, found)]
 
     def _withdrawn_operations(
-        self, opened: OpenedChart, standing: Sequence[ChargedVisit]
+        self, opened: OpenedChart, current: Sequence[ChargedVisit]
     ) -> list[ChargedVisit]:
         """A bill for each day without a visit of which only withdrawn entries are left."""
-        days = {each.first_day for each in standing if each.at_counter}
+        days = {each.first_day for each in current if each.at_counter}
         return [
             ChargedVisit(
                 record=record,
@@ -294,11 +294,11 @@ class Bills:
         self, opened: OpenedChart, visit: ChargedVisit, secrets: Sequence[bytes]
     ) -> set[str]:
         """What receipts may call the charges that a correction took out of a visit."""
-        visit_of, standing = origins_of(opened).visit, {record for record, _ in opened.records}
+        visit_of, current = origins_of(opened).visit, {record for record, _ in opened.records}
         gone = (
             (record, {**members, "status": "completed"} if _is_undone(members) else members)
             for record, members in opened.said.members.items()
-            if record not in standing or _is_undone(members)
+            if record not in current or _is_undone(members)
             if visit_of.get(record) == visit.record
             or (record not in visit_of and day_of_care(members) == visit.first_day)
         )
@@ -362,8 +362,8 @@ def _taken_back(opened: OpenedChart, visit: ChargedVisit) -> list[BilledHandOver
     withdrawn = _withdrawn(opened).items() if visit.at_counter else ()
     found = {name: at for at, (name, day) in withdrawn if day == visit.first_day}
     # A correction keeps the name, and may have moved the hand-over to another bill.
-    standing = {bill_name(each).encode() for _, each in opened.records} if found else set()
-    return [BilledHandOver(at, name) for name, at in found.items() if name not in standing]
+    current = {bill_name(each).encode() for _, each in opened.records} if found else set()
+    return [BilledHandOver(at, name) for name, at in found.items() if name not in current]
 
 
 def _was_charged(former: set[str] | None, paid_for: HandOverPayments, item: str) -> bool:

@@ -161,7 +161,7 @@ class Debts:
         day = self.since if last is None else int.from_bytes(last) or self._recent
         claims = self._node.scheme.drafts.claimed_since(desk.days.begins_ms(min(self._recent, day)))
         return [
-            (patient, _standing(book.claim(claim)))
+            (patient, _current_claim(book.claim(claim)))
             async for claim in desk.paced(claims, 16)
             if (patient := book.patient_of(claim))
         ]
@@ -284,7 +284,7 @@ def _is_debt(bill: VisitBill) -> bool:
     return bool(bill.left or bill.to_do or lacks_price)
 
 
-def _standing(claim: JudgedClaim | None) -> bytes:
+def _current_claim(claim: JudgedClaim | None) -> bytes:
     reported = claim and (claim.claim, claim.status.value, claim.patient_pays, is_taken_back(claim))
     return repr(reported).encode()
 

@@ -131,8 +131,8 @@ def _items(site: Site, product: bytes) -> Iterator[str]:
 def _given(node: Node, person: OpenedPatient) -> list[tuple[str, str]]:
     """Code and count of the listed medicines of the last visit, except those that tell a secret."""
     opened = person.opened
-    standing = opened.records if node.desk.reads_records() else []
-    visits = [each for each in charged_visits(opened, standing) if not each.at_counter]
+    current = opened.records if node.desk.reads_records() else []
+    visits = [each for each in charged_visits(opened, current) if not each.at_counter]
     parts, restricted = (visits[0].parts, visits[0].restricted) if visits else ((), frozenset())
     return [
         (text_or_empty(coding.get("code")), str(charge.quantity))

@@ -104,8 +104,8 @@ class Fraud:
         node, every = self._node, await notes.read(self._node)
         gone = {load.id, *(e.id for e in loads_at(node.desk) if e.state == "taken-back")}
         own = (note for entry, note in every if entry.envelope.subject.hex() == load.id)
-        standing = (each for each in every if each[0].envelope.subject.hex() not in gone)
-        facts = notes.facts_in(node, standing, set())
+        current = (each for each in every if each[0].envelope.subject.hex() not in gone)
+        facts = notes.facts_in(node, current, set())
         for sort in sorted({each for note in own for each in note.replaces}):
             before = Note(replaces=(sort,), facts=tuple(e for e in facts if e.sort is sort))
             await notes.write(node, node.key, before, load.id)
@@ -206,11 +206,11 @@ class Fraud:
         every.sort(key=lambda e: (e.confirmed is not None, -e.score, -e.amount, e.sign))
         fit = [each for each in every if rule in (None, each.rule) and self._is_at(each, place)]
         more = max(0, len(fit) - most)
-        last, standing = self._last[0], {each.sign for each in every}
+        last, current = self._last[0], {each.sign for each in every}
         gone = [
             each.counts
             for each in reviews.values()
-            if each.counts and each.sign not in standing and last.since <= each.day <= last.until
+            if each.counts and each.sign not in current and last.since <= each.day <= last.until
         ]
         return replace(last, totals=_totals(every, gone), signs=tuple(fit[:most]), more=more)
 
@@ -364,8 +364,8 @@ def _found(cares: Sequence[Care], facts: Facts) -> tuple[list[Finding], Counter[
 
 def _reversed(claims: Sequence[JudgedClaim]) -> list[JudgedClaim]:
     """Those that the insurer or arbiters reversed, and whose visit was not claimed again."""
-    standing = {each.visit for each in claims if not is_taken_back(each)}
-    return [e for e in claims if e.visit not in standing and (e.why or e.arbitrated)]
+    current = {each.visit for each in claims if not is_taken_back(each)}
+    return [e for e in claims if e.visit not in current and (e.why or e.arbitrated)]
 
 
 def _of_reversed(

@@ -157,7 +157,7 @@ class Books:
         self.payments: dict[str, Payment] = {}
         self.banks = Counter[str]()
         """The balance of each bank account, by its name."""
-        self._standing = Counter[str]()
+        self._valid_counts = Counter[str]()
         self.owed = Counter[str]()
         """What each provider is owed beyond the payments that are ordered; negative if it owes."""
         self.in_transit = Counter[str]()
@@ -173,8 +173,8 @@ class Books:
             self.sources.setdefault(posting.source, posting)
         if Account.BANK in (posting.debit, posting.credit):
             self.banks[posting.note] += posting.on(Account.BANK)
-            self._standing[posting.note] += -1 if posting.is_reversal else 1
-            if not self._standing[posting.note]:
+            self._valid_counts[posting.note] += -1 if posting.is_reversal else 1
+            if not self._valid_counts[posting.note]:
                 del self.banks[posting.note]
         if posting.party:
             self.owed[posting.party] -= posting.on(Account.OWED)

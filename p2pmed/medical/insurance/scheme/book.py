@@ -56,7 +56,7 @@ NOBODY: Final = bytes(16)
 """Follows a claim's key for the insurer; for its own facility the record's pseudonym does."""
 
 _OF_A_FAMILY: Final = (
-    *(rules.POLICIES, rules.MEMBERS, rules.PREMIUMS, rules.STANDINGS),
+    *(rules.POLICIES, rules.MEMBERS, rules.PREMIUMS, rules.STATUS_ROWS),
     *(rules.CLAIMS, rules.SETTLED, rules.ORDERS),
 )
 

@@ -163,8 +163,8 @@ class Claiming:
         families, day, place = self._families(patient), visit.first_day, own_place(self._desk)
         names = tuple(keys.visit(self._first(visit)) for _, keys in families)
         claims = self._claims(families)
-        standing = (self._book.claim(claims[each]) for each in names if each in claims)
-        claim = next(filter(None, standing), None)
+        current = (self._book.claim(claims[each]) for each in names if each in claims)
+        claim = next(filter(None, current), None)
         covering = (
             self._terms(family, policy, day)
             for family, keys in families
@@ -355,7 +355,7 @@ class Claiming:
         """Find this facility's insurance claims for a patient that no longer match their visit."""
         charged = self.visits(patient, opened)
         differing = (each for each in charged if self.claim_of(patient, each).differs)
-        return self._standing(patient, set(map(self._first, differing)))
+        return self._valid_claims(patient, set(map(self._first, differing)))
 
     async def all_changed(self, only: bytes | None = None) -> set[bytes]:
         """Find the insurance claims that no longer match a recently corrected medical record.
@@ -376,19 +376,19 @@ class Claiming:
     def undone(self, patient: bytes, opened: OpenedChart) -> set[bytes]:
         """The patient's claims from here that stand although their visit was withdrawn."""
         state = self._desk.state()
-        standing = {first_version(state, record) for record, _ in opened.records}
+        current = {first_version(state, record) for record, _ in opened.records}
         every = {first_version(state, e.id) for e in opened.items if e.kind == "Encounter"}
-        return self._standing(patient, every - standing)
+        return self._valid_claims(patient, every - current)
 
     def all_undone(self) -> set[bytes]:
         """The same for all patients. It opens no record, so it writes no audit entry."""
         found = set[bytes]()
         for patient, records in views.retracted(self._desk, own_place(self._desk)).items():
             with suppress(Denied, NotFound):
-                found |= self._standing(patient, records)
+                found |= self._valid_claims(patient, records)
         return found
 
-    def _standing(self, patient: bytes, visits: set[bytes]) -> set[bytes]:
+    def _valid_claims(self, patient: bytes, visits: set[bytes]) -> set[bytes]:
         """The claims from here for these visits that nobody has taken back."""
         return {
             claim

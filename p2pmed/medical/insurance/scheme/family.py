@@ -112,7 +112,7 @@ class Family:
         state, found = self._state, list[Policy]()
         changes = facts(state, rules.MEMBERS, self.id)
         paid = list(premiums(state, self._products, self.id))
-        standings = [r.body for _, r in facts(state, rules.STANDINGS, self.id) if self._signs(r)]
+        statuses = [r.body for _, r in facts(state, rules.STATUS_ROWS, self.id) if self._signs(r)]
         for group in self._periods():
             (key, row, product), ids = group[0], [each[0] for each in group]
             body, members = row.body, dict[bytes, Member]()
@@ -123,7 +123,7 @@ class Family:
                     self._join(members, change.body.joins, max(change.body.day, body.start))
                     for name in filter(members.__contains__, change.body.leaves):
                         members[name] = replace(members[name], left=change.body.day)
-            own = [each for each in standings if each.policy in ids]
+            own = [each for each in statuses if each.policy in ids]
             follows = bool(found) and found[-1].last_day + 1 == body.start
             policy = Policy(
                 id=key,
@@ -144,7 +144,7 @@ class Family:
 
     def _periods(self) -> list[list[tuple[bytes, rules.PolicyRow, CoverTerms]]]:
         state, groups = self._state, list[list[tuple[bytes, rules.PolicyRow, CoverTerms]]]()
-        ended = [r.body for _, r in facts(state, rules.STANDINGS, self.id) if self._signs(r)]
+        ended = [r.body for _, r in facts(state, rules.STATUS_ROWS, self.id) if self._signs(r)]
         last = -1
         for key, row in sorted(facts(state, rules.POLICIES, self.id), key=_start):
             product = self._products(row.body.product)

@@ -121,7 +121,7 @@ class SchemePremium(Wire):
     receipt: Code
 
 
-class SchemeStanding(Wire):
+class SchemeStatus(Wire):
     """``scheme.standing``: the insurer accepts an underpaid policy from a day, or ends one."""
 
     family: Bytes16
@@ -264,7 +264,7 @@ class PremiumRow(Fact[SchemePremium]):
     """Key: family + id."""
 
 
-class StandingRow(Fact[SchemeStanding]):
+class SchemeStatusRow(Fact[SchemeStatus]):
     """Key: family + id."""
 
 
@@ -324,7 +324,7 @@ NAMES: Final = Table("scheme_name", DayRow, b"In")
 PREMIUMS: Final = Table("scheme_premium", PremiumRow, b"Iu")
 RECEIPTS: Final = Table("scheme_receipt", DayRow, b"Iv")
 """Key: hash of place and number + family."""
-STANDINGS: Final = Table("scheme_standing", StandingRow, b"Ig")
+STATUS_ROWS: Final = Table("scheme_standing", SchemeStatusRow, b"Ig")
 CLAIMS: Final = Table("scheme_claim", ClaimRow, b"Ic")
 HEADS: Final = Table("scheme_head", Head, b"Ih")
 OPEN: Final = Table("scheme_open", Head, b"Ie")
@@ -577,7 +577,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         traits=(SealedFor.FACILITY,),
     ),
     _kind("premium", SchemePremium, _premium, _BOTH, _OF_PARTY, concerns=_OF_FAMILY),
-    _kind("standing", SchemeStanding, _kept(STANDINGS), INSURERS, _OF_INSURER),
+    _kind("standing", SchemeStatus, _kept(STATUS_ROWS), INSURERS, _OF_INSURER),
     _kind(
         "claim",
         SchemeClaim,

@@ -86,7 +86,7 @@ class CopyProof(RecordProof):
     chain: Chain
 
 
-class Standing(Redacted, kw_only=True):
+class ProvenVerdict(Redacted, kw_only=True):
     """What was proven of one transaction in one ledger."""
 
     ledger: bytes
@@ -115,8 +115,8 @@ class Checked(Redacted, kw_only=True):
 
     network: bytes
     network_name: str
-    record: Standing
-    anchored: Standing | None
+    record: ProvenVerdict
+    anchored: ProvenVerdict | None
     anchor_height: int | None
     """Height of the record's ledger up to which the county has executed it."""
     refused_by_county: str
@@ -179,7 +179,7 @@ def check_proof(
     )
 
 
-def _stand(ground: Ground, ordered: Ordered) -> Standing:
+def _stand(ground: Ground, ordered: Ordered) -> ProvenVerdict:
     """Check one transaction of one ledger. Raises ``CredentialError`` or ``DecodeError``."""
     founding, block = ordered.founding, ordered.block
     chain = ground.follow(founding)
@@ -187,7 +187,7 @@ def _stand(ground: Ground, ordered: Ordered) -> Standing:
     entry, author = _signed(ground, ordered.entry, ordered.chain)
     check_placed(ordered.placed, entry.id, block.summary)
     epoch, votes = chain.epoch, block.certificate.signers
-    return Standing(
+    return ProvenVerdict(
         ledger=ledger_id(founding.genesis),
         name=founding.genesis.name,
         engine=founding.genesis.engine,
@@ -221,7 +221,7 @@ def _signed(ground: Ground, raw: bytes, chain: Chain) -> tuple[Entry, Credential
     return entry, author
 
 
-def _taken(ground: Ground, proof: CopyProof, take: Standing) -> Standing:
+def _taken(ground: Ground, proof: CopyProof, take: ProvenVerdict) -> ProvenVerdict:
     """Check that a take names the copy. No block holds a copy's verdict, so it is ``carried``."""
     entry, author = _signed(ground, proof.entry, proof.chain)
     if take.verdict != APPLIED or all(each.id != entry.id for each in named_by(take.entry)):
@@ -235,17 +235,17 @@ def _taken(ground: Ground, proof: CopyProof, take: Standing) -> Standing:
     )
 
 
-def _vouch(ground: Ground, anchored: Anchored, record: Ordered) -> tuple[Standing, Anchor]:
+def _vouch(ground: Ground, anchored: Anchored, record: Ordered) -> tuple[ProvenVerdict, Anchor]:
     """Check that a county's applied anchor covers the record's block."""
-    standing = _stand(ground, anchored.anchor)
-    if standing.entry.kind != ANCHOR or standing.verdict != APPLIED:
+    current = _stand(ground, anchored.anchor)
+    if current.entry.kind != ANCHOR or current.verdict != APPLIED:
         raise CredentialError("what should be a county's anchor is none that was applied")
-    if COUNTY_ROLES.isdisjoint(role.value for role in standing.author.roles):
+    if COUNTY_ROLES.isdisjoint(role.value for role in current.author.roles):
         raise CredentialError("an anchor by a device that speaks for no county")
     for founder in anchored.anchor.founding.chains:
         if COUNTY_ROLES.isdisjoint(r.value for r in ground.holder(founder).roles):
             raise CredentialError("an anchor in a mesh that no county founded")
-    anchor = codec.convert(standing.entry.envelope.body, Anchor)
+    anchor = codec.convert(current.entry.envelope.body, Anchor)
     last = record.block.header
     if anchor.ledger != last.ledger or not anchor.start < last.height <= anchor.height:
         raise CredentialError("an anchor that does not cover the record's block")
@@ -255,7 +255,7 @@ def _vouch(ground: Ground, anchored: Anchored, record: Ordered) -> tuple[Standin
         last = header
     if (last.height, header_digest(last)) != (anchor.height, anchor.head):
         raise CredentialError("an anchor of another block than the headers lead to")
-    return standing, anchor
+    return current, anchor
 
 
 def _sealed(entry: Entry) -> SealedContent | None:
@@ -279,7 +279,7 @@ def _check_opened(opened: Opened, sealed: SealedContent | None) -> None:
 
 
 def _limits(
-    proof: RecordProof, record: Standing, ground: Ground, *, pinned: bool
+    proof: RecordProof, record: ProvenVerdict, ground: Ground, *, pinned: bool
 ) -> tuple[str, ...]:
     """What is not proven, in sentences, the weightiest first."""
     reported = [

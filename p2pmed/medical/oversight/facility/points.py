@@ -19,7 +19,7 @@ from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.leaver_rules import RULES
 from p2pmed.mesh.departures import LOGS_MAX, POINT, STATED, LogEnds
-from p2pmed.mesh.expulsions import is_put_out, standing_expulsions
+from p2pmed.mesh.expulsions import is_put_out, valid_expulsions
 from p2pmed.mesh.lost_work import stolen_since
 from p2pmed.mesh.membership import MEMBERS, is_distrusted, member
 
@@ -66,7 +66,7 @@ async def due_points(node: Records) -> list[Draft]:
 
 def _of_earlier_put_out(node: Records, device: bytes, who: Member) -> list[Draft]:
     """An update undoes nothing: of a put-out under older rules, all that has come counts."""
-    is_own = any(row.by == node.key for row in standing_expulsions(node.state(), who))
+    is_own = any(row.by == node.key for row in valid_expulsions(node.state(), who))
     is_stated = any(STATED.scan(node.state(), device, b"\x00"))
     return point_now(node, device) if is_own and not is_stated else []
 

@@ -252,7 +252,7 @@ class Qualifications:
                     place=item.facility,
                     since_ms=Moment(item.valid_from),
                     until_ms=Moment(item.valid_until),
-                    standing=_standing(item, now),
+                    standing=_status_text(item, now),
                     issuer=desk.describe(item.issuer),
                 )
                 for who, item in holders(self._node.state())
@@ -278,7 +278,7 @@ class Qualifications:
         )
 
 
-def _standing(item: Qualification, now: int) -> str:
+def _status_text(item: Qualification, now: int) -> str:
     if item.revoked:
         return "revoked"
     if not item.valid_from <= now < item.valid_until:

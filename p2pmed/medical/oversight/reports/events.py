@@ -16,7 +16,7 @@ import msgspec
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.vaccines.doses import TD
-from p2pmed.medical.care.vaccines.engine import Shot, Verdict, accepts, standings
+from p2pmed.medical.care.vaccines.engine import Shot, Verdict, accepts, schedule_progress
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.catalogue import Catalogue, ConceptRow, shipped_catalogue
 from p2pmed.medical.catalogue.name_spelling import every_word, spelled
@@ -442,11 +442,11 @@ class History:
         numbers: dict[tuple[str, bytes], str] = {}
         if born:
             birth, day = born[0] + (born[1] - born[0]) // 2, date.fromordinal(given[-1].day)
-            for standing in standings(vaccines, birth, shots, day):
-                for each in standing.judged:
+            for current in schedule_progress(vaccines, birth, shots, day):
+                for each in current.judged:
                     number = 0 if each.verdict is Verdict.ZERO else each.dose
                     if each.verdict in (Verdict.VALID, Verdict.ZERO):
-                        numbers[standing.vaccine.code, each.shot.record] = f"dose{number}"
+                        numbers[current.vaccine.code, each.shot.record] = f"dose{number}"
         for fact in given:
             products = frozenset(fact.codes)
             lines = [each.code for each in vaccines if accepts(each, products)]

@@ -569,10 +569,8 @@ class Reports:
         for place in sorted({*self.places(), *rows, *self._with_gaps(office, span)}):
             sums = self._open(rows[place], place) if place in rows else None
             if sums is None:
-                standing = "closed" if place in rows else "missing"
-                places.append(
-                    PlaceReport(place=place, state=standing, gaps=self._gaps(place, span))
-                )
+                current = "closed" if place in rows else "missing"
+                places.append(PlaceReport(place=place, state=current, gaps=self._gaps(place, span)))
                 continue
             is_same = sums.definition.lines == definition.lines
             is_same &= span.is_week or sums.definition.calendar == definition.calendar

@@ -62,7 +62,7 @@ def sections(answer: ResultJson) -> Iterator[Section]:
         [
             (device_text(e["by"]), day(e["at"]), line)
             for e in answer["seals"]
-            for line in _standing(e)
+            for line in _seal_status(e)
         ],
     )
 
@@ -76,7 +76,7 @@ def _counts(reader: ResultJson) -> str:
     return say("times read: {0}; records: {1}", readings, say("not known"))
 
 
-def _standing(seal: ResultJson) -> Iterator[str]:
+def _seal_status(seal: ResultJson) -> Iterator[str]:
     differs, lacking, late = (
         ", ".join(map(device_text, seal[e])) for e in ("differs", "lacking", "late")
     )

@@ -103,5 +103,5 @@ FUNCTION: Final = Function(
     attribute="charts",
     context="records",
     needs=("codes", "search", "timelines"),
-    hooks=("_records_with", "_with_standings"),
+    hooks=("_records_with", "_with_statuses"),
 )

@@ -81,7 +81,7 @@ def must_not_have(
     if partial:
         return listed(items, past, closed=True)
     found = replace(listed(items, past, closed=closed), denials=listed(denials, ()).items)
-    denied = [each for each in standing_denials(found) if none_of(each.resource) == ALL]
+    denied = [each for each in valid_denials(found) if none_of(each.resource) == ALL]
     allergic = [each for each in items if each.ground in ALLERGIES]
     if not all(none.is_before(each, if_unsure=False) for none in denied for each in allergic):
         return replace(found, state=FactState.CONFLICT)
@@ -100,7 +100,7 @@ def tested_in(members: Mapping[str, Any]) -> str:
     return concept_text(members.get("code")) if POSITIVE_SKIN_TEST in seen else ""
 
 
-def standing_denials(barred: ChartItems) -> list[ChartItem]:
+def valid_denials(barred: ChartItems) -> list[ChartItem]:
     """The answers "no known allergy" that no positive skin test has outdated.
 
     They were true when they were given, so such a test contradicts none.

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from p2pmed.functions.columns import columns, death, is_set_by_gap, sex, sync_lines
-from p2pmed.medical.patient.search.formatters import outdated, page_lines, standing
+from p2pmed.medical.patient.search.formatters import outdated, page_lines, status_mark
 from p2pmed.medical.patient.timelines.formatters import missing
 from p2pmed.sentences import join_sentences, say
 
@@ -76,7 +76,7 @@ def matches(answer: Mapping[str, Any]) -> list[str]:
             row["birth_date"],
             sex(row),
             *(row["records"][0][name] for name in ("day", "text")),
-            standing(row["records"][0]),
+            status_mark(row["records"][0]),
         )
         for row in answer["patients"]
     ]

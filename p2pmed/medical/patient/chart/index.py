@@ -87,25 +87,23 @@ async def _filed(node: ChartsContext, patient: bytes, *, is_announced: bool) -> 
     charts = node.charts
     opened = await charts._open_for_view(patient, is_announced=is_announced)
     chart = await charts._build(opened)  # once: nothing is kept of what a view reads
-    standings, found = await charts._standings_in(chart, opened), await _terms(node, opened, chart)
+    statuses, found = await charts._statuses_in(chart, opened), await _terms(node, opened, chart)
     person = linked_pseudonyms(node.state(), patient)[0]
     hits, marks = list[tuple[str, Hit]](), _gaps(node, patient, opened)
     own = (each for each in opened.items if each.patient == patient and found.get(each.id))
     async for item in node.desk.paced(own):
-        if hit := _hit_of(item, opened, standings[item.id], person):
+        if hit := _hit_of(item, opened, statuses[item.id], person):
             hits += ((term, hit) for term in sorted(found[item.id] - UNCODED_TERMS))
             marks |= set() if item.is_restricted else found[item.id] & UNCODED_TERMS
-    until = await charts._next_change(opened, standings, chart)
+    until = await charts._next_change(opened, statuses, chart)
     return _Filed(hits, marks, (until - EPOCH).days if until else None)
 
 
-def _hit_of(
-    item: TimelineItem, opened: OpenedChart, standing: Standing, person: bytes
-) -> Hit | None:
+def _hit_of(item: TimelineItem, opened: OpenedChart, status: Standing, person: bytes) -> Hit | None:
     """``None`` for a suspicion that was ruled out, and for an appointment that is over."""
     said, is_appointment = item_of(item.id, opened.said.members[item.id]), item.kind == APPOINTMENT
-    is_over = standing.state not in ("current", "not-begun")
-    if standing.status == "refuted" or (is_appointment and is_over):
+    is_over = status.state not in ("current", "not-begun")
+    if status.status == "refuted" or (is_appointment and is_over):
         return None
     record = RecordFound(
         patient=item.patient,
@@ -113,7 +111,7 @@ def _hit_of(
         type=item.kind,
         text="" if is_appointment else str(said.name),
         day=said.day,
-        standing=standing,
+        standing=status,
         restricted=item.is_restricted,
     )
     first = day_rank(day_of(said.day) or 0) if is_appointment else person

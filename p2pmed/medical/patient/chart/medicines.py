@@ -147,10 +147,10 @@ def medicines_of(
         same.setdefault(medicine_of(each), []).append((begun, each))
     kept, replaced, outdated = list[ChartItem](), list[ChartItem](), list[ChartItem]()
     for group in same.values():
-        standing = _not_replaced(group, today)
-        kept += _last_supply(standing)
-        replaced += _replaced_supplies([each for _, each in group], standing, ends)
-        outdated += _outdated([each for _, each in group], standing)
+        valid = _not_replaced(group, today)
+        kept += _last_supply(valid)
+        replaced += _replaced_supplies([each for _, each in group], valid, ends)
+        outdated += _outdated([each for _, each in group], valid)
     kept = [_after_ends(each, ends, barred, found) for each in kept]
     kept, restated = _without_restated(kept, ends)
     current = (each for each in kept if each.state is not FactState.NONE)
@@ -225,12 +225,12 @@ def _after_ends(
     return _after(item, (each for each in barred if bars(each.product, item.product)))
 
 
-def _outdated(group: Sequence[ChartItem], standing: Sequence[ChartItem]) -> Iterator[ChartItem]:
+def _outdated(group: Sequence[ChartItem], current: Sequence[ChartItem]) -> Iterator[ChartItem]:
     """Yield the records of one medicine that another dose replaced, with the day of that dose."""
-    if len(group) == len(standing):  # the usual case
+    if len(group) == len(current):  # the usual case
         return
-    standing_ids, doses = {*map(id, standing)}, {(begins_on(e), _dose_of(e)) for e in group}
-    for each in (e for e in group if id(e) not in standing_ids):
+    valid_ids, doses = {*map(id, current)}, {(begins_on(e), _dose_of(e)) for e in group}
+    for each in (e for e in group if id(e) not in valid_ids):
         own = _dose_of(each)
         changes = (day for day, dose in doses if day > each.day and dose != own)
         yield replace(
@@ -677,11 +677,11 @@ def _sets_dose(item: ChartItem) -> bool:
 
 
 def _replaced_supplies(
-    group: Sequence[ChartItem], standing: Sequence[ChartItem], stops: Sequence[ChartItem]
+    group: Sequence[ChartItem], current: Sequence[ChartItem], stops: Sequence[ChartItem]
 ) -> Iterator[ChartItem]:
     """Yield the supplies that another dose replaced, and mark those that were cut short."""
-    standing_ids = {*map(id, standing)}
-    for each in (e for e in group if e.is_supply and id(e) not in standing_ids):
+    valid_ids = {*map(id, current)}
+    for each in (e for e in group if e.is_supply and id(e) not in valid_ids):
         end, dose = str(each.covers[1]) if each.covers else "", _dose_of(each)
         changes = (e for e in group if each.day < e.day < end and _dose_of(e) != dose)
         own_stops = (e for e in stops if e.day < end and _is_stopped_by(each, e, group))

@@ -69,16 +69,16 @@ class Origins:
         A later treatment stands alone once its visit is withdrawn.
         """
         events = [each for each in self._items if each.kind == "Encounter"]
-        standing = self._standing
+        current = self._current_encounters
         later = ((each.id, origin_in(self._members[each.id]).follows) for each in events)
-        joined = {at: self.event[standing[name]] for at, name in later if name and name in standing}
+        joined = {at: self.event[current[name]] for at, name in later if name and name in current}
         joined |= self.check_ins
         # What they follow may have been joined to another laptop's visit.
         joined = {at: joined.get(visit, visit) for at, visit in joined.items()}
         found = {record: joined.get(event, event) for record, event in self.event.items()}
         # An operation, or a medicine at the counter, has no Encounter of its own.
         alone = ((at, name) for at, name in self._stored("follows").items() if at not in found)
-        return found | {at: found[standing[name]] for at, name in alone if name in standing}
+        return found | {at: found[current[name]] for at, name in alone if name in current}
 
     @cached_property
     def check_ins(self) -> dict[bytes, bytes]:
@@ -95,7 +95,9 @@ class Origins:
 
     def _own_events(self) -> list[bytes]:
         own = {each.id for each in self._items if each.author in self._opened.own_devices}
-        return sorted({self.event[each] for each in self._standing.values() if each in own})
+        return sorted(
+            {self.event[each] for each in self._current_encounters.values() if each in own}
+        )
 
     def _begun_ms(self) -> dict[bytes, int]:
         """By version of an Encounter, when its visit was first saved, or else its check-in."""
@@ -115,7 +117,7 @@ class Origins:
         return found
 
     @cached_property
-    def _standing(self) -> dict[str, bytes]:
+    def _current_encounters(self) -> dict[str, bytes]:
         """The current Encounters by their ids."""
         events = (e for e in self._items if e.kind == "Encounter" and GONE.isdisjoint(e.marks))
         return {event_in(self._members[each.id]): each.id for each in events}

@@ -48,7 +48,7 @@ from p2pmed.medical.patient.chart.questions import ChartQuestions
 from p2pmed.medical.patient.chart.quoted_entries import with_quoted
 from p2pmed.medical.patient.chart.record_status import Standing
 from p2pmed.medical.patient.chart.sources import days_of, first_day, moment_of
-from p2pmed.medical.patient.chart.statuses import CHARTED, DATED, standings_of, unlisted_standing
+from p2pmed.medical.patient.chart.statuses import CHARTED, DATED, statuses_of, unlisted_standing
 from p2pmed.medical.patient.chart.treatments import supply_days
 from p2pmed.medical.patient.chart.writing_order import positions_of
 from p2pmed.medical.patient.search.uncompared_patients import earlier_namesakes
@@ -162,13 +162,13 @@ class OpenedChart(Redacted, kw_only=True):
     def records(self) -> list[SourceRecord]:
         """Those that stand. A leaver's ``Task`` does not: it would end an alarm."""
         members = self.said.members
-        standing = (
+        current = (
             each.id
             for each in self.items
             if GONE.isdisjoint(each.marks)
             and not (each.kind == "Task" and TimelineMark.FROM_LEAVER in each.marks)
         )
-        return [(record, members[record]) for record in standing if record in members]
+        return [(record, members[record]) for record in current if record in members]
 
 
 class Charts:
@@ -188,19 +188,19 @@ class Charts:
         """Show a patient's current chart."""
         return await self._shown(patient, await self._open(patient))
 
-    async def _standings(
+    async def _record_statuses(
         self, opened: OpenedChart, day: date | None = None
     ) -> dict[bytes, Standing]:
         """Whether each open record holds today, or on ``day``. One that was corrected or withdrawn
         has ended.
         """
-        return await self._standings_in(await self._build(opened, day=day), opened)
+        return await self._statuses_in(await self._build(opened, day=day), opened)
 
-    async def _standings_in(self, chart: Chart, opened: OpenedChart) -> dict[bytes, Standing]:
+    async def _statuses_in(self, chart: Chart, opened: OpenedChart) -> dict[bytes, Standing]:
         """Internal: the same by a chart that was built of ``opened``."""
         records = opened.records
         found = await in_thread_if_many(
-            len(records), standings_of, chart, records, self._writings(opened)
+            len(records), statuses_of, chart, records, self._writings(opened)
         )
         return dict.fromkeys(opened.said.members, _GONE) | found
 
@@ -239,20 +239,20 @@ class Charts:
             return None
         same, other = today(self._node), today(self._node) + timedelta(FAR_DAYS)
         medicines = (chart or await self._build(opened)).medicines.items
-        if (last := await self._standings(opened, other)) == now:
+        if (last := await self._record_statuses(opened, other)) == now:
             return None
         named = [*(e.day for e in (*now.values(), *last.values())), *(e.until for e in medicines)]
         other = min([other, *(day for day in map(first_day, named) if day and day > same)])
         probe = other - timedelta(1)  # nearly always the records name the day; else it is bisected
         while probe > same:
-            if await self._standings(opened, probe) == now:
+            if await self._record_statuses(opened, probe) == now:
                 same = probe
             else:
                 other = probe
             probe = same + (other - same) // 2
         return other
 
-    async def _with_standings(
+    async def _with_statuses(
         self, patient: bytes, items: Sequence[TimelineItem], *, is_whole: bool = False
     ) -> list[TimelineItem]:
         """Internal: a patient's ``items``, each with its ``standing`` if it is open here.
@@ -263,10 +263,10 @@ class Charts:
         if any(map(needs_chart, items)):
             with reads_to("select"):
                 whole = items if is_whole else await self._timeline(patient)
-                found = await self._standings(await self._open_items(patient, whole))
+                found = await self._record_statuses(await self._open_items(patient, whole))
         day = today(self._node)
         return [
-            replace(each, standing=standing_now(self._node.state(), each, day, found))
+            replace(each, standing=status_today(self._node.state(), each, day, found))
             async for each in self._node.desk.paced(items)
         ]
 
@@ -517,7 +517,7 @@ def needs_chart(item: TimelineItem) -> bool:
     return item.kind in CHARTED and GONE.isdisjoint(item.marks)
 
 
-def standing_now(
+def status_today(
     state: Readable, item: TimelineItem, day: date, charted: Mapping[bytes, Standing]
 ) -> Standing | None:
     """A record's standing: as ``charted``, or by its marks and words; ``None`` if it is closed."""

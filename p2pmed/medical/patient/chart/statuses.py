@@ -47,7 +47,7 @@ DATED: Final = CHARTED | {*_LASTING}
 """The types whose standing can change with the date alone."""
 
 
-def standings_of(
+def statuses_of(
     chart: Chart, records: Iterable[SourceRecord], writings: Mapping[bytes, Writing]
 ) -> dict[bytes, Standing]:
     """The standing of each of the ``records`` of which a chart was made."""
@@ -69,10 +69,10 @@ def standings_of(
     }
 
 
-def _fitted(standing: Standing, members: Mapping[str, Any]) -> Standing:
+def _fitted(status: Standing, members: Mapping[str, Any]) -> Standing:
     """A record that says itself that it is over, or is only a proposal, keeps its status."""
-    is_kept = standing.status and (not may_end(members) or is_only_planned(members))
-    return replace(standing, status="") if is_kept else standing
+    is_kept = status.status and (not may_end(members) or is_only_planned(members))
+    return replace(status, status="") if is_kept else status
 
 
 def unlisted_standing(members: Mapping[str, Any], today: date) -> Standing:

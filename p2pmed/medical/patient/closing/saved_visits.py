@@ -39,8 +39,8 @@ def revealing_entries(
     catalogue: Catalogue, items: Sequence[TimelineItem], visits: Mapping[str, Category]
 ) -> list[SplitEntry]:
     """List the open entries of these ``visits`` that have telling words, or had in a version."""
-    standing = (each for each in items if not (each.superseded or each.retracted))
-    current = [(each, members_of(each.resource)) for each in standing if each.resource]
+    valid = (each for each in items if not (each.superseded or each.retracted))
+    current = [(each, members_of(each.resource)) for each in valid if each.resource]
     public = [members for each, members in current if not each.is_restricted]
     by_id, found = {each.id: each for each in items}, list[SplitEntry]()
     for visit in filter(VISIT_ID.fullmatch, visits):

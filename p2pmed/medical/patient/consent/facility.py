@@ -312,14 +312,14 @@ class Facility:
         return [each.id for each in found[:_LEFT_OUT_MAX]]
 
     def _must_hold_key(self) -> None:
-        self._must_have_standing()
+        self._must_have_right()
         if clinic_of(self._node.desk).is_apart:
             raise Denied(
                 "this computer is not one of the clinic's computers",
                 hint="do this on one of the clinic's computers",
             )
 
-    def _must_have_standing(self) -> None:
+    def _must_have_right(self) -> None:
         me = member(state := self._node.state(), self._node.key)
         # The clinic would encrypt every new patient to a key that the pharmacy made.
         if is_pharmacy_beside_clinic(state, me) and self._node.key not in self.holders():
@@ -377,6 +377,6 @@ class Facility:
             if category in rows
         )
         assert self.place  # or it says why
-        self._must_have_standing()  # a laptop that waits may have a policy of its own
+        self._must_have_right()  # a laptop that waits may have a policy of its own
         draft = Draft(body=FacilityPolicy(rows=spelled), refs=lookups.facility_refs(self._node))
         return (await self._node.submit_drafts([draft]))[-1]

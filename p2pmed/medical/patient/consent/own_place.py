@@ -106,8 +106,8 @@ class OwnPlace:
         found = []
         for patient in lookups.known(self._node) if patients is None else patients:
             rows = [grant.row for grant in grants(self._node.state(), patient)]
-            standing = {row.grantee for row in rows if not row.revoked}
-            if not former.isdisjoint(standing) and own not in {row.grantee for row in rows}:
+            current = {row.grantee for row in rows if not row.revoked}
+            if not former.isdisjoint(current) and own not in {row.grantee for row in rows}:
                 found.append(patient)
         return found
 

@@ -276,12 +276,12 @@ class Consent:
         if by is not None:
             body = _signed(body, "grant", by, self._node.network)
         if by:
-            standing = self._signed_with(by)
+            status = self._signed_with(by)
         elif sources:
-            standing = (*(each.row.entry for each in sources), *lookups.facility_refs(self._node))
+            status = (*(each.row.entry for each in sources), *lookups.facility_refs(self._node))
         else:
-            standing = self.standing(patient)
-        refs = self.refs(patient, body.under, answers, *standing)
+            status = self.standing(patient)
+        refs = self.refs(patient, body.under, answers, *status)
         return Draft(body=body, subject=patient, refs=refs)
 
     def sources(self, patient: bytes, wanted: set[Category]) -> list[Grant]:
@@ -460,13 +460,13 @@ class Consent:
         now = self._node.opener.now_ms()
         ended |= ending_with(state, patient, set(ended))
         ended |= {each.id for each in ended_for_good(self._node.desk, patient)}
-        standing = [
+        current = [
             each
             for each in grants_in_force(state, patient, inherited=self._node.opener.inherited)
             if each.id not in ended and not 0 < each.row.until <= now
         ]
         wanted, lost = dict[bytes, set[Category]](), lost_keys(state)
-        for key, scope in self._readers.scopes(patient, standing).values():
+        for key, scope in self._readers.scopes(patient, current).values():
             if box_id(reader := newest_key(self._node.desk, key)) in lost.dead:
                 is_inherited = box_id(key) in self._node.opener.secrets()
                 heir = lost.succeeded.get(box_id(key), b"")

@@ -377,10 +377,10 @@ class Known:
         found = []
         for row in rows:
             versions = self._of_one_server(Step(row=row, server=tag))
-            standing = [one.record for one in versions if not one.former]
-            state_row = record_row(self._node.state(), standing[-1]) if standing else None
-            if state_row and not state_row.retracted and self._may_change(standing[-1]):
-                found.append((state_row.subject, standing[-1]))
+            current = [one.record for one in versions if not one.former]
+            state_row = record_row(self._node.state(), current[-1]) if current else None
+            if state_row and not state_row.retracted and self._may_change(current[-1]):
+                found.append((state_row.subject, current[-1]))
         return found
 
     def _may_change(self, record: bytes) -> bool:

@@ -233,8 +233,8 @@ class WayBack:
         if not (head := sent(self._head(said.patient, said.type, first)) if first else b""):
             return None
         newest, is_known = head[:32], bool(said.content) and sent(said.content) == first
-        content, standing = msgspec.msgpack.decode(head[32:])
-        newer = order(said.standing, standing)
+        content, current = msgspec.msgpack.decode(head[32:])
+        newer = order(said.standing, current)
         is_current = newer < 0 or (is_known and (newer == 0 or content == said.content))
         if self.is_gone(said.patient, first):
             return Earlier(first=first, newest=newest) if is_current or said.is_ended else None
@@ -336,7 +336,7 @@ class WayBack:
             if said.contents is not None:
                 changed[first or number.to_bytes(4)] = said.contents
         spared = {*deleted, *(first for first, _ in written)}
-        gone = {e: [*self._standing(patient, e)] for e in held.let_go(changed, spared)}
+        gone = {e: [*self._entries_to_retract(patient, e)] for e in held.let_go(changed, spared)}
         if records := [record for some in gone.values() for record in some]:
             await node.patients._must_have_role(patient, records)
         return Withdrawals(
@@ -344,13 +344,13 @@ class WayBack:
             rows=tuple((held.gone_row(e), e) for e in (*deleted, *filter(gone.get, gone))),
         )
 
-    def _standing(self, patient: bytes, first: bytes) -> Iterator[bytes]:
+    def _entries_to_retract(self, patient: bytes, first: bytes) -> Iterator[bytes]:
         """The transactions to retract, if this device wrote a resource and has not ended it."""
         heads = (self._journal.sent(self._head(patient, kind, first)) for kind in resource_types())
         if not (head := next(filter(None, heads), b"")):
             return
-        state, standing = self._node.state(), msgspec.msgpack.decode(head[ID_BYTES:])[1]
-        if msgspec.json.decode(standing)["status"] in _ENDED:
+        state, current = self._node.state(), msgspec.msgpack.decode(head[ID_BYTES:])[1]
+        if msgspec.json.decode(current)["status"] in _ENDED:
             return
         if returned_entry(self._node, head[:ID_BYTES]):
             yield head[:ID_BYTES]

@@ -78,8 +78,8 @@ async def _status_given(node: RegistrationContext, target: bytes, raw: bytes) ->
         return ""
     with reads_to("select"):
         opened = await node.charts._open(subject_of(node, target))
-    standing = (await node.charts._standings(opened)).get(target)
-    return standing.status if standing else ""
+    status = (await node.charts._standings(opened)).get(target)
+    return status.status if status else ""
 
 
 @contextmanager

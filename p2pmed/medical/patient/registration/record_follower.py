@@ -16,7 +16,7 @@ from p2pmed.medical.patient.registration.feed import cases
 from p2pmed.medical.patient.registration.feed.access import PassedAccess
 from p2pmed.medical.patient.registration.feed.batches import Batches
 from p2pmed.medical.patient.registration.feed.owners import Owners, patients_after, undone_by
-from p2pmed.medical.patient.registration.feed.statuses import Standings
+from p2pmed.medical.patient.registration.feed.statuses import RecordStatusCache
 from p2pmed.medical.patient.registration.feed.stream import (
     Stream,
     decode_cursor,
@@ -110,7 +110,9 @@ class Follower(Stream[Followed[T]]):
     ) -> None:
         self._wanted, self._resource = wanted, resource_type(wanted)
         super().__init__(node, [self._resource])
-        self._standings = Standings(node, self._stack.enter_context(node.desk.unread(None)))
+        self._status_cache = RecordStatusCache(
+            node, self._stack.enter_context(node.desk.unread(None))
+        )
         at = (
             decode_cursor(cursor, *CURSOR_FORMS)
             if cursor
@@ -296,7 +298,7 @@ class Follower(Stream[Followed[T]]):
             entry = work.records[0]
             item = await self._opened(entry, work)
             if item and item.kind == self._resource:
-                item = await self._standings.added(item)
+                item = await self._status_cache.added(item)
             is_due = self._count(entry, item, work)
             work.records.popleft()
             if item and is_due and (typed := self._typed(item)) is not None:

@@ -524,7 +524,7 @@ class Registration:
         must_be_known(node, patient)
         if as_of_ms is None:
             is_whole = len(node.linking.person(patient)) == 1
-            items = await node.charts._with_standings(patient, items, is_whole=is_whole)
+            items = await node.charts._with_statuses(patient, items, is_whole=is_whole)
         return [each for each in items if "/" not in each.kind]
 
     def follow(

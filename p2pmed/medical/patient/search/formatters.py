@@ -79,7 +79,7 @@ def page_lines(answer: Mapping[str, Any]) -> list[str]:
     return more + [closed] * answer["closed"]
 
 
-def standing(row: Mapping[str, Any]) -> str:
+def status_mark(row: Mapping[str, Any]) -> str:
     """A mark for a ``RecordFound`` that does not surely hold today; else empty."""
     marks = {
         "ended": say("ended"),
@@ -92,7 +92,7 @@ def standing(row: Mapping[str, Any]) -> str:
 def records(answer: Mapping[str, Any]) -> list[str]:
     """A line for each record."""
     rows = [
-        (row["patient"], row["record"][:12], row["day"], row["text"], standing(row))
+        (row["patient"], row["record"][:12], row["day"], row["text"], status_mark(row))
         for row in answer["records"]
     ]
     none = say("this computer cannot open any record with that code")

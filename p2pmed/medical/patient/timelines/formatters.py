@@ -62,9 +62,9 @@ def missing(answer: Mapping[str, Any]) -> list[str]:
 
 def _oddities(row: Mapping[str, Any]) -> str:
     """With the end of a record whose own words say that it goes on."""
-    standing, end = row.get("standing") or {}, ""
-    if standing.get("status"):
-        end = say("has ended") if standing["is_sure"] else say("assumed to be over")
+    current, end = row.get("standing") or {}, ""
+    if current.get("status"):
+        end = say("has ended") if current["is_sure"] else say("assumed to be over")
     return join_sentences(", ", filter(None, (end, oddities(row))))
 
 

@@ -50,8 +50,8 @@ class Then:
                 if isinstance(body, RecordAmend) and record_row(state, entry.id) is not None:
                     self._amended.setdefault(body.supersedes, []).append(entry.id)
         life = [each.id for each, _ in node.people.versions(patient) if self._had(each.id)]
-        standing = [each for each in life if each not in self._retracted]
-        self._people.update((each, each in standing[:-1]) for each in life)
+        current = [each for each in life if each not in self._retracted]
+        self._people.update((each, each in current[:-1]) for each in life)
         self._disputes.update(
             (name, row.answer) for name, row in disputes_of(state, patient).items()
         )

@@ -178,7 +178,7 @@ async def _references(
     node: _SummaryContext, items: Sequence[TimelineItem], read: Mapping[bytes, dict[str, Any]]
 ) -> References[Filed]:
     documents = came_with(items)
-    standing: list[Filed] = []
+    current: list[Filed] = []
     others: list[Filed] = []
     for item in items:
         if not _is_read(item):
@@ -190,9 +190,9 @@ async def _references(
             url=origin.url,
             document=origin.document,
         )
-        (others if item.retracted or item.superseded else standing).append(filed)
-    await node.codes.name(filed.members for filed in (*standing, *others))
-    return await in_thread_if_many(len(items) // LIGHT, References, standing, others)
+        (others if item.retracted or item.superseded else current).append(filed)
+    await node.codes.name(filed.members for filed in (*current, *others))
+    return await in_thread_if_many(len(items) // LIGHT, References, current, others)
 
 
 def _is_read(item: TimelineItem) -> bool:

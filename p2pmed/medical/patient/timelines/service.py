@@ -483,7 +483,7 @@ class Timelines:
     ) -> list[TimelineItem]:
         """Without an import's own notes; with their standings, unless they are history."""
         if is_now:
-            found = await self._node.hooks.with_standings(patient, found, is_whole=True)
+            found = await self._node.hooks.with_statuses(patient, found, is_whole=True)
         return [item for item in found if "/" not in item.kind]
 
     @act(
@@ -518,7 +518,7 @@ class Timelines:
             items = await self.of(patient, person=True, bundles=True)
             references = await read_together(node, items)
         found = references[record]
-        [judged] = await node.hooks.with_standings(patient, [item])
+        [judged] = await node.hooks.with_statuses(patient, [item])
         return ShownRecord(
             record=item.id,
             patient=item.patient,
@@ -574,12 +574,14 @@ class _Items:
         stored, flags = node.desk.rows_of(RECORD_ROWS, own), node.desk.rows_of(FLAGS, own)
         rows = [None if e.id in story.lost else row for e, row in zip(own, stored, strict=True)]
         with many_reads(node.desk.disk, len(own)):
-            standings = [*map(self._standing, reversed(own), reversed(rows), strict=False)][::-1]
+            statuses = [*map(self._ledger_status, reversed(own), reversed(rows), strict=False)][
+                ::-1
+            ]
             self._refused = node.desk.refused_by_county(each.id for each in own)
         filed = self._filed(own, opened)
         return [
-            self._item(entry, opened.get(entry.id), row, flag, filed.get(entry.id), *standing)
-            for entry, row, flag, standing in zip(own, rows, flags, standings, strict=True)
+            self._item(entry, opened.get(entry.id), row, flag, filed.get(entry.id), *current)
+            for entry, row, flag, current in zip(own, rows, flags, statuses, strict=True)
         ]
 
     def _filed(self, own: Sequence[Entry], opened: Container[bytes]) -> dict[bytes, Category]:
@@ -664,7 +666,7 @@ class _Items:
             restriction=_RESTRICTIONS[category],
         )
 
-    def _standing(self, entry: Entry, row: StateRow | None) -> tuple[bool, str]:
+    def _ledger_status(self, entry: Entry, row: StateRow | None) -> tuple[bool, str]:
         """Whether it is final, and why a rule says no to it, if one does; of what has a row in the
         state nobody need ask for the verdict.
         """

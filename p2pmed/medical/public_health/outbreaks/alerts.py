@@ -46,7 +46,7 @@ def _alert(rows: Sequence[StepRow]) -> Alert | None:
 
     said = max((each.alert for each in own), key=lambda e: (e.week, e.cases + e.deaths))
     signed = [each for each in rows if each.alert.step not in ("false", "unknown")]
-    standing = "provisional" if len({each.signer for each in signed}) > 1 else "unconfirmed"
+    current = "provisional" if len({each.signer for each in signed}) > 1 else "unconfirmed"
     outcomes = [each.alert.step for each in own if each.alert.step in OUTCOMES]
     return Alert(
         id=said.name,
@@ -58,7 +58,7 @@ def _alert(rows: Sequence[StepRow]) -> Alert | None:
         level=max(each.alert.level for each in own),
         cases=said.cases,
         deaths=said.deaths,
-        standing="confirmed" if any(each.is_office for each in signed) else standing,
+        standing="confirmed" if any(each.is_office for each in signed) else current,
         raised=Moment(own[0].hlc >> 16),
         verified=first("verified", "investigated"),
         investigated=first("investigated"),

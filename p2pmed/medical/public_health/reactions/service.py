@@ -22,7 +22,7 @@ from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.vaccines import SYMPTOMS_MAX, Dose, SeriousReaction
 from p2pmed.medical.care.vaccines.answers import AdverseEvent
-from p2pmed.medical.care.vaccines.reactions import standing
+from p2pmed.medical.care.vaccines.reactions import valid_reactions
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.oversight.reports import Cell, Sums
 from p2pmed.medical.public_health.reactions import formatters, records, upkeep
@@ -331,7 +331,7 @@ class Reactions:
         linked = {each: linked_pseudonyms(self._node.state(), each) for each in patients}
         every = dict.fromkeys(one for some in linked.values() for one in some)
         worst: dict[bytes, int] = {}
-        reports = sorted(standing(self._node, every), key=lambda each: each[1].envelope.hlc)
+        reports = sorted(valid_reactions(self._node, every), key=lambda each: each[1].envelope.hlc)
         for patient, entry, body in reports:
             grave = records.gravity(body.serious) if body.serious else 0
             if grave <= worst.get(body.sealed.key_id, 0):  # not serious, or told before
@@ -406,7 +406,7 @@ class Reactions:
             and day_text(body.day) <= day <= day_text(body.day + AFTER_DOSE_DAYS)
             and lots <= {records.lot_key(body.lot)}
             and (body.serious or not is_serious)
-            for _, entry, body in standing(node, linked_pseudonyms(node.state(), person))
+            for _, entry, body in valid_reactions(node, linked_pseudonyms(node.state(), person))
         )
 
 

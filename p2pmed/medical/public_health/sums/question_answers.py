@@ -51,7 +51,7 @@ def refused(question: QuestionRow, note: str) -> Sum:
     )
 
 
-def standing(question: QuestionRow, board: steps.Board, today: int) -> Sum:
+def question_status(question: QuestionRow, board: steps.Board, today: int) -> Sum:
     """How far a question has come; its totals are checked against the commitments."""
     totals, agreed = steps.totals(board), board.agreed()
     closed = agreed or next(iter(board.lists().items()), None)

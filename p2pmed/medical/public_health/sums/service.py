@@ -118,7 +118,7 @@ class Sums:
         except INPUT_ERRORS as error:
             return question_answers.refused(requested, error.sentence)
         found = await asyncio.to_thread(
-            question_answers.standing, requested, board, desk.days.this_day()
+            question_answers.question_status, requested, board, desk.days.this_day()
         )
         if found.state != "open":
             return found

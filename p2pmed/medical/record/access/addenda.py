@@ -246,7 +246,7 @@ class SentRecords:
         """The newest versions of ``records`` whose keys the sender has not passed on yet."""
         fates = self.fates()
         waiting = (e for e in records if e in fates and fates[e].outcome is EntryOutcome.AWAITED)
-        newest = (e for one in waiting for e in standing_versions(self._node, self.versions(one)))
+        newest = (e for one in waiting for e in valid_versions(self._node, self.versions(one)))
         return [each for each in newest if each not in self.keys]
 
     def later_details(self) -> list[bytes]:
@@ -258,7 +258,7 @@ class SentRecords:
         return entry is not None and self._node.people.is_about(entry)
 
 
-def standing_versions(node: RecordAccess, versions: Iterable[bytes]) -> list[bytes]:
+def valid_versions(node: RecordAccess, versions: Iterable[bytes]) -> list[bytes]:
     """Those that nobody has corrected or withdrawn. Corrections made apart all stand."""
     state = node.state()
     rows = ((each, record_row(state, each)) for each in versions)
@@ -292,9 +292,9 @@ def _fate(
 ) -> Fate:
     if _is_withheld(node, versions, reported):
         return Fate(record=record, outcome=EntryOutcome.WITHHELD, cause=versions[-1])
-    standing = standing_versions(node, versions)
-    here = tuple(each for each in standing if each in sent and (each == record or node.find(each)))
-    if missing := [each for each in standing if each not in here]:
+    current = valid_versions(node, versions)
+    here = tuple(each for each in current if each in sent and (each == record or node.find(each)))
+    if missing := [each for each in current if each not in here]:
         return Fate(record=record, outcome=EntryOutcome.AWAITED, versions=here, cause=missing[-1])
     if here == (record,):
         return Fate(record=record, outcome=EntryOutcome.UNCHANGED, versions=here)
@@ -320,14 +320,14 @@ def fate_of_quote(node: RecordAccess, quote: QuotedEntry, key: CategoryKey, send
     cause, update = last_update(node, quote, key, sender)
     outcome, reported = update.outcome, [quote.record, *update.versions]
     versions = [*dict.fromkeys(e for one in reported for e in all_versions(node.state(), one))]
-    unreported = [each for each in standing_versions(node, versions) if each not in reported]
+    unreported = [each for each in valid_versions(node, versions) if each not in reported]
     if outcome is EntryOutcome.WITHHELD:
         return Fate(record=quote.record, outcome=outcome, cause=cause, line=quote.line)
     if _is_withheld(node, versions, reported):
         outcome, cause = EntryOutcome.WITHHELD, versions[-1]
     elif unreported:
         outcome, cause = EntryOutcome.AWAITED, unreported[-1]
-    elif update.versions and not standing_versions(node, update.versions):
+    elif update.versions and not valid_versions(node, update.versions):
         outcome, cause = EntryOutcome.WITHDRAWN, versions[-1]
     text = update.text if outcome is EntryOutcome.CORRECTED else ""
     return Fate(record=quote.record, outcome=outcome, cause=cause, line=quote.line, text=text)

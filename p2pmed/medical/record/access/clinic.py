@@ -28,7 +28,7 @@ from p2pmed.mesh.colleagues import (
     last_answer,
     places_of,
 )
-from p2pmed.mesh.expulsions import expulsions_of, is_put_out, rivals_of, standing_expulsions
+from p2pmed.mesh.expulsions import expulsions_of, is_put_out, rivals_of, valid_expulsions
 from p2pmed.mesh.membership import MEMBERS, incarnations, member
 from p2pmed.mesh.pharmacies import is_only_pharmacy
 from p2pmed.mesh.successors import acts_as, is_or_succeeds
@@ -144,7 +144,7 @@ class Clinic:
         """Whether a device succeeds a lost holder, and was neither given a key yet nor put out."""
         rows = facility_keys(self._state, self.place)
         is_given = any(box_id(who.box_key) in self._given(row) for row in rows)
-        return not (is_given or standing_expulsions(self._state, who))
+        return not (is_given or valid_expulsions(self._state, who))
 
     def _is_unchanged(self) -> bool:
         """Whether all who ever got a key still belong. Every write asks, so it is kept cheap."""
@@ -206,12 +206,12 @@ class Clinic:
 
     def _expelled_from(self, device: bytes, who: Member) -> list[int]:
         """The epochs from which a device's keys are not this clinic's."""
-        rows = standing_expulsions(self._state, who)
+        rows = valid_expulsions(self._state, who)
         return [row.epoch for row in rows if not (row.is_mutual and device == self._device)]
 
     def _is_out(self, device: bytes, who: Member) -> bool:
         """Whether a device does not belong, even if it holds the newest key."""
-        return bool(standing_expulsions(self._state, who)) or self._stays_refused(device, who)
+        return bool(valid_expulsions(self._state, who)) or self._stays_refused(device, who)
 
     def _stays_refused(self, device: bytes, who: Member) -> bool:
         """Whether no key has named a device since its refusal; version 0.8 renewed for it too."""
@@ -313,7 +313,7 @@ class Clinic:
 
     def _is_beyond(self, row: FacilityKeyRow, who: Member) -> bool:
         """Whether a key was made when a device was put out already, by one that did not know."""
-        return any(row.epoch >= each.epoch for each in standing_expulsions(self._state, who))
+        return any(row.epoch >= each.epoch for each in valid_expulsions(self._state, who))
 
     def _came_before(self, lost: bytes) -> bool:
         """Whether a revoked device without the clinic's key was its laptop before it had one."""

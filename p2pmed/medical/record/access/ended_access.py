@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from p2pmed.functions.desk import Desk
 
 
-class StandingNo(Redacted, kw_only=True):
+class CurrentDecline(Redacted, kw_only=True):
     """What a person's no to one clinic does to one of her registrations."""
 
     ended: tuple[Grant, ...]
@@ -98,7 +98,7 @@ def _binds(desk: Desk, clinic: Clinic, no: Decline) -> bool:
     return no.hlc > min(joins, default=admitted) and clinic.belonged(no.author, no.hlc)
 
 
-def standing_no(desk: Desk, patient: bytes, device: bytes = b"") -> StandingNo | None:
+def current_decline(desk: Desk, patient: bytes, device: bytes = b"") -> CurrentDecline | None:
     """How a person's no binds this clinic, or that of ``device``; ``None`` if she said none.
 
     Only a grant that she or her guardian signed later lifts it, and only for its own categories and
@@ -112,7 +112,7 @@ def standing_no(desk: Desk, patient: bytes, device: bytes = b"") -> StandingNo |
     others = [e for e in _grants_to(desk, clinic, patient) if e.id not in hers[patient]]
     limited = [e for e in others if later and not _is_over(desk, clinic, patient, e)]
     ended = (each for each in others if each not in limited)
-    return StandingNo(ended=tuple(ended), limited=tuple(limited), later=later)
+    return CurrentDecline(ended=tuple(ended), limited=tuple(limited), later=later)
 
 
 def _in_force(desk: Desk, named: Mapping[bytes, set[bytes]]) -> tuple[tuple[bytes, Grant], ...]:
@@ -148,7 +148,7 @@ def _is_over(desk: Desk, clinic: Clinic, patient: bytes, grant: Grant) -> bool:
 
 def declined_grants(desk: Desk, patient: bytes) -> tuple[Grant, ...]:
     """The grants to this clinic that open nothing because of a person's no."""
-    return no.ended if (no := standing_no(desk, patient)) else ()
+    return no.ended if (no := current_decline(desk, patient)) else ()
 
 
 def ended_for_good(desk: Desk, patient: bytes) -> tuple[Grant, ...]:
@@ -161,7 +161,7 @@ def declined_anywhere(desk: Desk, patient: bytes) -> list[Grant]:
     found = list(declined_grants(desk, patient))
     for author in dict.fromkeys(no.author for _, no in _noes(desk, patient)):
         is_others = not clinic_of(desk).had(author) and not clinic_of(desk, author).is_apart
-        if is_others and (no := standing_no(desk, patient, author)):
+        if is_others and (no := current_decline(desk, patient, author)):
             found += no.ended
     return found
 

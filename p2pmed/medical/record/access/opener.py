@@ -42,7 +42,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.record.access.bodies import RECORDS, Bodies, keys_of
 from p2pmed.medical.record.access.clinic import clinic_of
-from p2pmed.medical.record.access.ended_access import declined_grants, standing_no
+from p2pmed.medical.record.access.ended_access import current_decline, declined_grants
 from p2pmed.medical.record.access.fresh_keys import FreshKeys
 from p2pmed.medical.record.access.lent_records import LentRecords
 from p2pmed.medical.record.access.open_emergencies import Glass
@@ -405,7 +405,7 @@ class Opener:
 
     def limits(self, patient: bytes) -> dict[bytes, set[Category]]:
         """By grant that a person's no covers: the categories that she has opened again since."""
-        if (no := standing_no(self._node.desk, patient)) is None or not no.limited:
+        if (no := current_decline(self._node.desk, patient)) is None or not no.limited:
             return {}
         named = {category for each in no.later for category in self._given_by(*each)}
         return dict.fromkeys((each.id for each in no.limited), named)
@@ -509,7 +509,7 @@ class Opener:
     def revoked_ring(self, patient: bytes) -> KeyRing:
         """The keys of this device's revoked grants: only to recognise what it must stop showing."""
         state, own = self._node.state(), self.secrets(patient)
-        no = standing_no(self._node.desk, patient)
+        no = current_decline(self._node.desk, patient)
         declined = (*no.ended, *no.limited) if no else ()
         ended = (e for e in all_grants(state, patient) if e.row.revoked or e in declined)
         return self.ring_of(patient, [each for each in ended if each.row.grantee in own])

@@ -71,7 +71,7 @@ class UnlockedKeys(Redacted, kw_only=True, eq=False):
         """Whether it is the patient's own, not a delegate's."""
         return not self.under
 
-    def standing_in(self, patient: bytes, delegation: bytes) -> UnlockedKeys:
+    def as_substitute(self, patient: bytes, delegation: bytes) -> UnlockedKeys:
         """This person's hand for another ``patient``, under ``delegation``."""
         return replace(self, patient=patient, under=delegation, master=b"", custody=b"")
 
@@ -89,7 +89,7 @@ def speaking_for(
         if row.sign_key == unlocked_keys.secrets.sign_key and delegation_holds(
             state, patient, name, now_ms
         ):
-            return unlocked_keys.standing_in(patient, name)
+            return unlocked_keys.as_substitute(patient, name)
     raise (NotFound if patient_row(state, patient) is None else Invalid)(
         "that card is neither the patient's nor a guardian's",
         hint="appoint a guardian with `p2pmed patient delegate`",

@@ -103,18 +103,18 @@ class People:
 
     def former(self, patient: bytes) -> frozenset[bytes]:
         """The versions of a patient's details that later ones have replaced."""
-        standing = [each.id for each, _ in self.versions(patient) if not each.retracted]
-        return frozenset(standing[:-1])
+        current = [each.id for each, _ in self.versions(patient) if not each.retracted]
+        return frozenset(current[:-1])
 
     def newest(self, patient: bytes) -> bytes:
         """The transaction with a patient's current details, which the next correction replaces.
 
         Raises ``NotFound`` if the patient is not known here.
         """
-        standing = [each.id for each, _ in self.versions(patient) if not each.retracted]
-        if not standing:
+        current = [each.id for each, _ in self.versions(patient) if not each.retracted]
+        if not current:
             raise NotFound("no such patient is registered here", code="unknown-patient")
-        return standing[-1]
+        return current[-1]
 
     def is_about(self, entry: Entry | None) -> bool:
         """Whether ``entry`` holds a patient's details: a registration, or a correction of it."""

@@ -200,6 +200,6 @@ def _withdrawn_by(provenance: Mapping[str, Any]) -> list[str]:
     return [text_or_empty(each.get("value")) for each in named if each.get("system") == RESULT]
 
 
-def standing(results: Sequence[Result]) -> list[Result]:
+def without_withdrawn(results: Sequence[Result]) -> list[Result]:
     """Without what was withdrawn, and without the withdrawals."""
     return [each for each in results if each.withdrawal is None and each.kind != WITHDRAWAL]

@@ -59,7 +59,7 @@ CONFUSED: Final = tuple(
 """Pairs of pinyin that southern speakers say alike."""
 SPELLED: Final = {"lyu": "lu", "lv": "lu", "nyu": "nu", "nv": "nu"}
 """How passports and keyboards write the letter u with two dots."""
-STANDING: Final = str.maketrans(
+LATIN_EQUIVALENTS: Final = str.maketrans(
     {"ß": "ss", "æ": "ae", "œ": "oe", "ø": "o", "đ": "d", "ð": "d", "þ": "th", "ł": "l", "ı": "i"}
 )
 """Letters that decomposition leaves whole."""
@@ -81,7 +81,7 @@ def folded(text: str) -> str:
 
 
 def _folded(text: str) -> str:
-    whole = unicodedata.normalize("NFKC", text).casefold().translate(STANDING)
+    whole = unicodedata.normalize("NFKC", text).casefold().translate(LATIN_EQUIVALENTS)
     parts = unicodedata.normalize("NFKD", whole)
     bare = "".join(char for char in parts if not unicodedata.combining(char))
     return unicodedata.normalize("NFKC", bare)

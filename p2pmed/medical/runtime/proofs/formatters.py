@@ -16,14 +16,14 @@ def proof(answer: Mapping[str, Any]) -> list[str]:
     lines = [
         "the proof holds.",
         f"network     {answer['network_name']}, id {answer['network']} ({known})",
-        *_standing_lines(record),
+        *_verdict_lines(record),
         *(f"  states    {line}" for line in answer["states"]),
     ]
     if county is not None:
         lines += [
             "",
             f"a county's ledger has received it, up to height {answer['county_executed_height']}:",
-            *_standing_lines(county),
+            *_verdict_lines(county),
         ]
         if answer["county_refused"]:
             lines.append(f"but the county refused this transaction: {answer['county_refused']}")
@@ -34,7 +34,7 @@ def proof(answer: Mapping[str, Any]) -> list[str]:
     return [*lines, "", "NOT proven:", *(f"  {each}" for each in answer["not_proven"])]
 
 
-def _standing_lines(row: Mapping[str, Any]) -> list[str]:
+def _verdict_lines(row: Mapping[str, Any]) -> list[str]:
     roles = ", ".join(row["author_roles"])
     then = "valid" if row["credential_valid_then"] else "NOT VALID"
     validators = ", ".join(

@@ -20,8 +20,8 @@ from p2pmed.medical.supply.coldchain.limits import Phase
 from p2pmed.medical.supply.coldchain.rows import (
     STAYS,
     ColdItem,
+    HoldStatus,
     Stage,
-    Standing,
     Stay,
     known_holds,
     warm_times,
@@ -120,9 +120,9 @@ def spent(desk: Desk, stays: Iterable[Stay], place: str) -> tuple[ColdItem, ...]
 def _is_known(desk: Desk, item: ColdItem, place: str, until: int) -> bool:
     """Whether it is held for that, or was checked since."""
     for _, row in known_holds(desk.state(), item, place):
-        decision = desk.find(row.decided) if row.standing is not Standing.OPEN else None
+        decision = desk.find(row.decided) if row.standing is not HoldStatus.OPEN else None
         checked = decision is not None and decision.envelope.hlc >> 16 >= until
-        if row.reason == WARM_TOO_LONG and (row.standing is Standing.OPEN or checked):
+        if row.reason == WARM_TOO_LONG and (row.standing is HoldStatus.OPEN or checked):
             return True
     return False
 

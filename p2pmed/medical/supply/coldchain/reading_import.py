@@ -34,8 +34,8 @@ from p2pmed.medical.supply.coldchain.rows import (
     WARM,
     ColdItem,
     HoldRow,
+    HoldStatus,
     SensorRow,
-    Standing,
     known_holds,
     limits_of,
     sensor_key,
@@ -256,7 +256,7 @@ def _is_held(desk: Desk, item: ColdItem, place: str, excursion: Excursion) -> bo
 
 
 def _covers(desk: Desk, row: HoldRow, excursion: Excursion) -> bool:
-    if row.standing is Standing.OPEN:
+    if row.standing is HoldStatus.OPEN:
         return True
     decision = desk.find(row.decided)
     return decision is not None and decision.envelope.hlc >> 16 >= excursion.until

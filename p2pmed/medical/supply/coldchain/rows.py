@@ -44,7 +44,7 @@ class Stay(Wire):
     until: TimeMs
 
 
-class Standing(IntEnum):
+class HoldStatus(IntEnum):
     """What was decided of a hold."""
 
     OPEN = 0
@@ -62,7 +62,7 @@ class HoldRow(Wire):
     since: TimeMs
     releaser: Releaser
     evidence: Annotated[tuple[Code, ...], msgspec.Meta(max_length=8)]
-    standing: Standing
+    standing: HoldStatus
     decided: OptionalId
 
 
@@ -179,26 +179,26 @@ def known_holds(view: Readable, item: ColdItem, place: str) -> Iterator[tuple[by
 def holds_of(view: Readable, item: ColdItem, place: str) -> tuple[tuple[bytes, HoldRow], ...]:
     """The open holds of an item at a place, each with its cause; a pack's lot counts too."""
     return tuple(
-        each for each in known_holds(view, item, place) if each[1].standing is Standing.OPEN
+        each for each in known_holds(view, item, place) if each[1].standing is HoldStatus.OPEN
     )
 
 
 def lot_holds(view: Readable, item: ColdItem) -> Iterator[HoldRow]:
     """Holds of a whole lot at any place, unless it was found to be good."""
     for _, row in HOLDS.scan(view, f"{item.gtin}l{item.lot}\0".encode()):
-        if row.standing is not Standing.RELEASED:
+        if row.standing is not HoldStatus.RELEASED:
             yield row
 
 
 def is_discarded(view: Readable, item: ColdItem, place: str) -> bool:
     """Whether somebody found it spoilt."""
-    return any(row.standing is Standing.DISCARDED for _, row in known_holds(view, item, place))
+    return any(row.standing is HoldStatus.DISCARDED for _, row in known_holds(view, item, place))
 
 
 def all_holds(view: Readable) -> Iterator[Hold]:
     """Every hold that is open, by item."""
     for key, row in HOLDS.scan(view):
-        if row.standing is Standing.OPEN:
+        if row.standing is HoldStatus.OPEN:
             gtin, kind = key[:14].decode("ascii"), key[14:15]
             first, _, place = key[15:-33].partition(b"\0")
             name = first.decode("ascii")

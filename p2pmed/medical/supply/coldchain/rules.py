@@ -33,9 +33,9 @@ from p2pmed.medical.supply.coldchain.rows import (
     WARM,
     ColdItem,
     HoldRow,
+    HoldStatus,
     LimitsRow,
     SensorRow,
-    Standing,
     Stay,
     StayRow,
     WarmRow,
@@ -293,7 +293,7 @@ def _hold(
         since=since,
         releaser=releaser,
         evidence=evidence,
-        standing=Standing.OPEN,
+        standing=HoldStatus.OPEN,
         decided=b"",
     )
     HOLDS.put(view, row, item_key(item, place), act.entry.id)
@@ -309,7 +309,7 @@ def _check_decide(act: Act[ColdDecide], view: View) -> Checked:
         row = HOLDS.get(view, item_key(item, body.place), body.cause)
         if row is None:
             return ColdRefusal.HOLD_UNKNOWN
-        if row.standing is not Standing.OPEN:
+        if row.standing is not HoldStatus.OPEN:
             return ColdRefusal.HOLD_ENDED
         if not (item.serial or body.place == act.member.place or oversees):
             return Rejection.NOT_THE_PARTY  # a pack may be elsewhere by now, a lot is not
@@ -346,12 +346,12 @@ def _decide(act: Act[ColdDecide], view: View) -> None:
     discards, `hold_final`, `hold_of_authority` and `evidence_missing`.
     """
     body = act.body
-    standing = Standing.DISCARDED if body.discard else Standing.RELEASED
+    status = HoldStatus.DISCARDED if body.discard else HoldStatus.RELEASED
     for item in body.items:
         key = item_key(item, body.place)
         row = HOLDS.get(view, key, body.cause)
         assert row is not None  # the check has read it
-        decided = msgspec.structs.replace(row, standing=standing, decided=act.entry.id)
+        decided = msgspec.structs.replace(row, standing=status, decided=act.entry.id)
         HOLDS.put(view, decided, key, body.cause)
 
 

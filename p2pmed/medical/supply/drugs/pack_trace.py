@@ -104,7 +104,7 @@ def lots_on(desk: Desk, shelf: Sequence[bytes]) -> Iterator[ShelfLot]:
         expiry, recalled = lot_standing(state, gtin, lot)
         row = UNITS.get(state, unit_key(gtin, serials[0]))
         now, product = desk.now_ms(), product_of(state, gtin)
-        standings = [unit_status(state, gtin, serial, now) for serial in serials]
+        statuses = [unit_status(state, gtin, serial, now) for serial in serials]
         here, full = [Pack(gtin, each) for each in serials], product.units if product else 0
         yield ShelfLot(
             gtin=gtin,
@@ -117,8 +117,8 @@ def lots_on(desk: Desk, shelf: Sequence[bytes]) -> Iterator[ShelfLot]:
             name=pack_name(state, own_place(desk), gtin),
             left=sum((copies[e].left or full) if e in copies else left_in(state, e) for e in here),
             unit=product.unit if product else "",
-            set_aside=sum(each in (UnitStatus.SET_ASIDE, UnitStatus.SPOILT) for each in standings),
-            unreleased=UnitStatus.UNRELEASED in standings,
+            set_aside=sum(each in (UnitStatus.SET_ASIDE, UnitStatus.SPOILT) for each in statuses),
+            unreleased=UnitStatus.UNRELEASED in statuses,
         )
 
 

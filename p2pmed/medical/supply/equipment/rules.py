@@ -150,7 +150,7 @@ class DeviceRecall(Wire):
 EPOCH: Final = date(1970, 1, 1)
 
 
-class Standing(StrEnum):
+class EquipmentStatus(StrEnum):
     """Where a device is in its life."""
 
     IN_USE = "in use"
@@ -177,7 +177,7 @@ class Life(Value, kw_only=True):
 
     place: str = ""
     ward: str = ""
-    standing: Standing = Standing.IN_USE
+    standing: EquipmentStatus = EquipmentStatus.IN_USE
     since: int = 0
     """The day on which it began to stand like that."""
     note: str = ""
@@ -190,12 +190,12 @@ class Life(Value, kw_only=True):
 
 
 _NEXT: Final = {
-    Event.FAULT: Standing.FAULTY,
-    Event.REPAIR: Standing.IN_REPAIR,
-    Event.RELEASED: Standing.IN_USE,
-    Event.RETIRED: Standing.RETIRED,
+    Event.FAULT: EquipmentStatus.FAULTY,
+    Event.REPAIR: EquipmentStatus.IN_REPAIR,
+    Event.RELEASED: EquipmentStatus.IN_USE,
+    Event.RETIRED: EquipmentStatus.RETIRED,
 }
-OUT_OF_USE: Final = (Standing.FAULTY, Standing.IN_REPAIR, Standing.RETIRED)
+OUT_OF_USE: Final = (EquipmentStatus.FAULTY, EquipmentStatus.IN_REPAIR, EquipmentStatus.RETIRED)
 
 
 def life_of(events: Iterable[Happened]) -> Life:
@@ -213,7 +213,7 @@ def _after(life: Life, happened: Happened) -> Life:
     if event is Event.TAKEN:
         came = not life.place or life.awaited == happened.place
         claimed = "" if came else life.claimed if life.place == happened.place else life.place
-        back = Standing.IN_USE if life.standing is Standing.SENT else life.standing
+        back = EquipmentStatus.IN_USE if life.standing is EquipmentStatus.SENT else life.standing
         return replace(
             life,
             place=happened.place,
@@ -226,17 +226,20 @@ def _after(life: Life, happened: Happened) -> Life:
         gave = happened.place == life.claimed and happened.to == life.place
         return replace(life, claimed="") if gave else life
     if event is Event.SENT:
-        standing = life.standing if life.standing in OUT_OF_USE else Standing.SENT
-        return replace(life, awaited=happened.to, standing=standing)
+        status = life.standing if life.standing in OUT_OF_USE else EquipmentStatus.SENT
+        return replace(life, awaited=happened.to, standing=status)
     if event is Event.CHECKED:
         return replace(life, checked=max(life.checked, day))
     after = _NEXT[event]
-    if life.standing is Standing.RETIRED and after in (Standing.FAULTY, Standing.IN_REPAIR):
+    if life.standing is EquipmentStatus.RETIRED and after in (
+        EquipmentStatus.FAULTY,
+        EquipmentStatus.IN_REPAIR,
+    ):
         return life  # noted by somebody who had not heard of it
     # A device is out of use from the first fault on, also while somebody repairs it.
     still = after is life.standing or {after, life.standing} == {
-        Standing.FAULTY,
-        Standing.IN_REPAIR,
+        EquipmentStatus.FAULTY,
+        EquipmentStatus.IN_REPAIR,
     }
     since = life.since if still else day
     return replace(life, standing=after, since=since, note=happened.note or life.note)
@@ -244,7 +247,7 @@ def _after(life: Life, happened: Happened) -> Life:
 
 def due_day(life: Life, months: int) -> int | None:
     """The day of the next check; ``None`` if there is none."""
-    if not months or life.standing is Standing.RETIRED:
+    if not months or life.standing is EquipmentStatus.RETIRED:
         return None
     last = EPOCH + timedelta(days=life.checked)
     at = last.year * 12 + last.month - 1 + months

@@ -34,9 +34,9 @@ from p2pmed.medical.supply.equipment.rules import (
     DeviceRegister,
     DeviceRelease,
     DeviceRow,
+    EquipmentStatus,
     Event,
     Life,
-    Standing,
     Udi,
     due_day,
     events_key,
@@ -384,7 +384,9 @@ def devices_at(desk: Desk, place: str, *, below: bool) -> Devices:
         if any(each == place or (below and each and place_covers(place, each)) for each in near):
             found.append(_device(desk, row, at))
     found.sort(key=_urgency)
-    broken = [each for each in found if each.state in (Standing.FAULTY, Standing.IN_REPAIR)]
+    broken = [
+        each for each in found if each.state in (EquipmentStatus.FAULTY, EquipmentStatus.IN_REPAIR)
+    ]
     working = (each.litres for each in found if not each.why_not)
     return Devices(
         place=place,
@@ -396,6 +398,6 @@ def devices_at(desk: Desk, place: str, *, below: bool) -> Devices:
 
 
 def _urgency(device: Device) -> tuple[bool, bool, int, str, str]:
-    retired = device.state == Standing.RETIRED
+    retired = device.state == EquipmentStatus.RETIRED
     out = bool(device.why_not) and not retired
     return retired, not out, -device.days if out else 0, device.due or "9999", device.name

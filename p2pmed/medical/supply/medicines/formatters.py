@@ -95,11 +95,11 @@ def rules_loaded(answer: Mapping[str, Any]) -> list[str]:
 
 def starter(answer: Mapping[str, Any]) -> list[str]:
     """Part by part, what counts here."""
-    lines = columns([(row["part"], _standing(row)) for row in answer["parts"]], empty="")
+    lines = columns([(row["part"], _status_text(row)) for row in answer["parts"]], empty="")
     return lines if answer["stocked"] else [*lines, say("no medicine is in stock")]
 
 
-def _standing(row: Mapping[str, Any]) -> str:
+def _status_text(row: Mapping[str, Any]) -> str:
     if row["published"] and not (row["adopted"] and row["part"] == "medicines"):
         return say("published by a health authority")
     if not row["adopted"]:

@@ -921,7 +921,7 @@ class Medicines:
     @act(ANYBODY, words=formatters.starter)
     def starter(self) -> StarterSet:
         """Show which of the default clinical tables are in use, unconfirmed or missing."""
-        lines = starter_set.standing(self._node)
+        lines = starter_set.starter_status(self._node)
         country = country_at(self._node.state(), self._place).code
         lying = self.loose.lying(self.loose.store)
         is_loose = bool(lying) and not self.rows().keys().isdisjoint(lying)

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.context import Records
 
 
-def standing(node: Records) -> tuple[StarterLine, ...]:
+def starter_status(node: Records) -> tuple[StarterLine, ...]:
     """Of each part, whether it is published, adopted and confirmed."""
     state, lines = node.state(), []
     country = country_at(state, own_place(node.desk)).code

@@ -252,8 +252,8 @@ def _returned_entries(desk: Desk) -> dict[bytes, BookRow]:
 def to_undo(state: Readable, back: Return, entries: Iterable[bytes]) -> dict[bytes, BookRow]:
     """Those of a return's entries in the book whose goods the shelf's balance still lacks."""
     rows = ((each, MOVED.get(state, each)) for each in entries)
-    standing = ((each, row) for each, row in rows if row and not row.undone)
-    return {each: row for each, row in standing if not back.is_counted(state, row.moves)}
+    current = ((each, row) for each, row in rows if row and not row.undone)
+    return {each: row for each, row in current if not back.is_counted(state, row.moves)}
 
 
 def unbooked(desk: Desk, item: str = "") -> Counter[tuple[MovementEnd, str, str]]:

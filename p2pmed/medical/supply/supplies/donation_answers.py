@@ -80,14 +80,14 @@ def gift_of(desk: Desk, gift: bytes, row: GiftRow) -> Gift:
             )
         )
     if came:
-        standing = "received" if left > 0 else "used up"
+        current = "received" if left > 0 else "used up"
     else:
-        standing = ("accepted" if row.accepted else "declined") if row.decided else "pledged"
+        current = ("accepted" if row.accepted else "declined") if row.decided else "pledged"
     return Gift(
         id=gift,
         giver=pledge.giver,
         place=pledge.place,
-        state=standing,
+        state=current,
         findings=() if row.decided else against(desk, pledge),
         items=tuple(rows),
         asking=tuple(_open_requests(desk, gift, {each.request for each in given})),

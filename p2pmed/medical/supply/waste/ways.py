@@ -65,17 +65,17 @@ def way_of(
     state: Readable, bag: BagRow, steps: Sequence[StepRow], *, hours: int, now_ms: int
 ) -> Way:
     """``steps`` in the order in which they were written; ``hours`` that its class may wait."""
-    holder, standing, grams = bag.place, "sealed", bag.seal.grams
+    holder, current, grams = bag.place, "sealed", bag.seal.grams
     givers: dict[bytes, bytes] = {}
     taken: dict[bytes, bytes] = {}
     treated, ended = False, ""
     for each in steps:
         if each.step is Step.GIVEN:
             givers[each.give] = each.who
-            holder, standing = each.to, "given"
+            holder, current = each.to, "given"
         elif each.step is Step.TAKEN:
             taken[each.give] = each.who
-            standing, grams = "collected", each.grams or grams
+            current, grams = "collected", each.grams or grams
         treated = treated or each.step is Step.TREATED
         ended = _ENDS.get(each.step, ended)
     if ended:
@@ -94,7 +94,7 @@ def way_of(
         missing.append(Missing.LATE)
     return Way(
         holder=holder,
-        state="treated" if treated else standing,
+        state="treated" if treated else current,
         grams=grams,
         missing=tuple(missing),
     )

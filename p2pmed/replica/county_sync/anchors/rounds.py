@@ -625,5 +625,5 @@ class AnchorRounds(Component):
 def county_alarms(disk: Disk) -> list[tuple[bytes, bytes, str]]:
     """Contradictions that county ledgers told of: first id, second id, reason."""
     rows = disk.scan(Space.LOCAL, ALARM, b"alarn", limit=ALARMS_MAX)
-    standing = (row for row in rows if disk.get(Space.LOCAL, _REVIVED + row[0][37:69]) is None)
-    return [(key[5:37], key[37:69], value.decode("utf-8")) for key, value in standing]
+    current = (row for row in rows if disk.get(Space.LOCAL, _REVIVED + row[0][37:69]) is None)
+    return [(key[5:37], key[37:69], value.decode("utf-8")) for key, value in current]

@@ -14,7 +14,7 @@ from typing import Any, Final
 import pytest
 from published import DATA
 
-from p2pmed.medical.care.vaccines.engine import Shot, Standing, Verdict, standings
+from p2pmed.medical.care.vaccines.engine import Shot, VaccineProgress, Verdict, schedule_progress
 from p2pmed.medical.care.vaccines.table_file import read_schedule
 
 CASES = DATA / "vaccine-cases" / "cases.jsonl"
@@ -61,7 +61,7 @@ def agrees(case: dict[str, Any]) -> bool:
         )
         for number, dose in enumerate(case["doses"])
     ]
-    every = standings(VACCINES, date.fromisoformat(case["birth"]), shots, today)
+    every = schedule_progress(VACCINES, date.fromisoformat(case["birth"]), shots, today)
     found = [each for each in every if each.vaccine.code in GROUPS[case["group"]]]
     verdicts = {number: worth(found, bytes([number])) for number in range(len(shots))}
     told = all(
@@ -71,7 +71,7 @@ def agrees(case: dict[str, Any]) -> bool:
     return told and following(found, today) == wanted
 
 
-def worth(found: list[Standing], record: bytes) -> str:
+def worth(found: list[VaccineProgress], record: bytes) -> str:
     """What a dose is worth for all that it holds; empty if it is none of these vaccines."""
     judged = {each.verdict for one in found for each in one.judged if each.shot.record == record}
     if judged <= {Verdict.EXTRA}:
@@ -79,7 +79,7 @@ def worth(found: list[Standing], record: bytes) -> str:
     return "Valid" if judged <= {Verdict.VALID, Verdict.EXTRA} else "Not Valid"
 
 
-def following(found: list[Standing], today: date) -> tuple[str | None, ...]:
+def following(found: list[VaccineProgress], today: date) -> tuple[str | None, ...]:
     """The next dose of a group, as the cases tell it."""
     ahead = [each.next for each in found if each.next]
     if not ahead:

@@ -8,7 +8,13 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import Invalid
-from p2pmed.medical.care.vaccines.engine import Shot, Standing, Verdict, later, standings
+from p2pmed.medical.care.vaccines.engine import (
+    Shot,
+    VaccineProgress,
+    Verdict,
+    later,
+    schedule_progress,
+)
 from p2pmed.medical.care.vaccines.schedule import Span
 from p2pmed.medical.care.vaccines.table_file import read_schedule, schedule_of, span_of
 from p2pmed.medical.countries import GENERAL
@@ -20,7 +26,9 @@ def day(text: str) -> date:
     return date.fromisoformat(text)
 
 
-def stand(vaccine: str, *given: str, born: str = BORN, today: str = "", **changed: Any) -> Standing:
+def stand(
+    vaccine: str, *given: str, born: str = BORN, today: str = "", **changed: Any
+) -> VaccineProgress:
     """How a child stands; a dose is ``2026-02-26`` or ``yf 2026-02-26``."""
     table = schedule_of(GENERAL)
     [row] = [each for each in table["vaccines"] if each["code"] == vaccine]
@@ -30,7 +38,7 @@ def stand(vaccine: str, *given: str, born: str = BORN, today: str = "", **change
         what, _, when = each.rpartition(" ")
         shots.append(Shot(day=day(when), products=frozenset({what or vaccine})))
     now = day(today) if today else max([day(born), *(shot.day for shot in shots)])
-    found = standings(read_schedule(table, since=0).vaccines, day(born), shots, now)
+    found = schedule_progress(read_schedule(table, since=0).vaccines, day(born), shots, now)
     return next(each for each in found if each.vaccine.code == vaccine)
 
 

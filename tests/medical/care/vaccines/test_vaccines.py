@@ -13,7 +13,7 @@ from raw_copy import RawCopy, box_of
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.medical import Demographics, Immunization, PatientName
-from p2pmed.medical.care.certificates.answers import Standing
+from p2pmed.medical.care.certificates.answers import CertificateStatus
 from p2pmed.medical.care.vaccines.answers import Stand
 from p2pmed.medical.care.vaccines.doses import NotVaccinated, VaccineSite
 from p2pmed.medical.care.vaccines.doubts import CheckFirst
@@ -174,7 +174,7 @@ async def test_a_card_is_checked_by_anybody(opened_at: Any, meet: Any) -> None:
         await clinic.vaccines.elsewhere(child, vaccine, ago(clinic, days))
     paper = await clinic.vaccines.paper(child)
     read = await other.certificates.check(paper.code)
-    assert read.standing is Standing.GENUINE
+    assert read.standing is CertificateStatus.GENUINE
     text = " ".join(read.lines)
     assert (EPOCH + timedelta(days=ago(clinic, 322))).isoformat() in text
     assert "Measles-rubella" in text

@@ -9,7 +9,7 @@ from staff_judge import StaffWorld, staff_history
 
 from p2pmed.app.staff.accounts import LocalAccounts
 from p2pmed.app.staff.staff_view import StaffView
-from p2pmed.functions.staff_list import StaffList, Standing
+from p2pmed.functions.staff_list import RolesInForce, StaffList
 from p2pmed.medical.care.prescriptions import in_records
 from p2pmed.medical.oversight.facility.shared_secrets import WrapSharing
 from p2pmed.medical.patient.consent.clinic_decline import Declining
@@ -22,12 +22,12 @@ due, keep_new, brought = StaffList.due, LocalAccounts.keep_new, SharingPolicies.
 
 def spares_the_removed(staff, account, spared=""):
     found = due(staff, account, spared)
-    return Standing(account.roles) if found.is_removed else found
+    return RolesInForce(account.roles) if found.is_removed else found
 
 
 def keeps_an_accounts_roles(staff, account, spared=""):
     found = due(staff, account, spared)
-    return found if found.is_removed else Standing(account.roles)
+    return found if found.is_removed else RolesInForce(account.roles)
 
 
 def decides_by_an_account(accounts, raw, roles):

@@ -139,7 +139,7 @@ async def test_a_guardian_speaks_for_a_child_while_the_delegation_stands(opened_
         delegation = await node.consent.delegate(
             child, mother.secrets.patient_key, mother.secrets.sign_key, by=hand
         )
-    acting = mother.standing_in(child, delegation.id)
+    acting = mother.as_substitute(child, delegation.id)
     raised = await node.disputes.dispute(record.id, WORDS, by=acting)
     assert raised.verdict.applied
     (dispute,) = await node.disputes.waiting()

@@ -360,7 +360,7 @@ async def test_a_guardian_has_a_child_s_record_erased(opened_at: Any) -> None:
         )
 
     async def erase(at: int, who: int) -> None:
-        by = hands[who].standing_in(child.patient, given.id)
+        by = hands[who].as_substitute(child.patient, given.id)
         named = [records[at].id]
         await node.erasure.shred(child.patient, named, reason=ShredReason.PATIENT_WISH, by=by)
 

@@ -127,7 +127,9 @@ async def test_only_a_nullification_from_the_same_place_withdraws_a_result(share
             id=b"n" * 32, author=author, resource=raw, kind="Provenance", occurred_ms=None
         )
         return len(
-            returned_records.standing(returned_records.with_withdrawals(clinic, [result, note]))
+            returned_records.without_withdrawn(
+                returned_records.with_withdrawals(clinic, [result, note])
+            )
         )
 
     assert standing(hospital.key) == 0

@@ -5,7 +5,14 @@ from __future__ import annotations
 from datetime import date
 from typing import Any
 
-from p2pmed.medical.supply.equipment.rules import Event, Happened, Life, Standing, due_day, life_of
+from p2pmed.medical.supply.equipment.rules import (
+    EquipmentStatus,
+    Event,
+    Happened,
+    Life,
+    due_day,
+    life_of,
+)
 
 
 def day(text: str) -> int:
@@ -22,10 +29,10 @@ def test_a_device_is_out_of_use_from_its_first_fault() -> None:
     """The days go on while somebody repairs it, and end when it was released."""
     steps = [(Event.TAKEN, 1, "mu"), (Event.FAULT, 10, "mu"), (Event.REPAIR, 20, "mu")]
     found = after(*steps)
-    assert (found.standing, found.since) == (Standing.IN_REPAIR, 10)
+    assert (found.standing, found.since) == (EquipmentStatus.IN_REPAIR, 10)
     assert after(*steps, (Event.FAULT, 22, "mu")).since == 10
     works = after(*steps, (Event.RELEASED, 25, "mu"))
-    assert (works.standing, works.since) == (Standing.IN_USE, 25)
+    assert (works.standing, works.since) == (EquipmentStatus.IN_USE, 25)
 
 
 def test_a_fault_that_is_noted_after_its_end_changes_nothing() -> None:
@@ -33,7 +40,7 @@ def test_a_fault_that_is_noted_after_its_end_changes_nothing() -> None:
     ended = [(Event.TAKEN, 1, "mu"), (Event.RETIRED, 10, "mu")]
     for late in (Event.FAULT, Event.REPAIR):
         found = after(*ended, (late, 11, "mu"))
-        assert (found.standing, found.since) == (Standing.RETIRED, 10)
+        assert (found.standing, found.since) == (EquipmentStatus.RETIRED, 10)
 
 
 def test_a_move_is_signed_by_both_places() -> None:
@@ -43,9 +50,9 @@ def test_a_move_is_signed_by_both_places() -> None:
     taken = Happened(event=Event.TAKEN, day=1, place="mu")
     sent = Happened(event=Event.SENT, day=2, place="mu", to="north")
     there = Happened(event=Event.TAKEN, day=3, place="north")
-    assert life_of([taken, sent]).standing is Standing.SENT
+    assert life_of([taken, sent]).standing is EquipmentStatus.SENT
     moved = life_of([taken, sent, there])
-    assert (moved.place, moved.standing, moved.claimed) == ("north", Standing.IN_USE, "")
+    assert (moved.place, moved.standing, moved.claimed) == ("north", EquipmentStatus.IN_USE, "")
     claimed = life_of([taken, there])
     assert (claimed.place, claimed.claimed) == ("north", "mu")
     assert life_of([taken, there, there]).claimed == "mu"
@@ -62,7 +69,7 @@ def test_a_broken_device_stays_broken_on_its_way() -> None:
         Happened(event=Event.TAKEN, day=4, place="north"),
     ]
     found = life_of(steps)
-    assert (found.standing, found.since, found.note) == (Standing.FAULTY, 2, "does not cool")
+    assert (found.standing, found.since, found.note) == (EquipmentStatus.FAULTY, 2, "does not cool")
 
 
 def test_the_next_check_is_so_many_months_after_the_last() -> None:

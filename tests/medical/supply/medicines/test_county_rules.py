@@ -10,7 +10,7 @@ from python_calamine import CalamineWorkbook
 
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.care.vaccines.engine import Shot, standings
+from p2pmed.medical.care.vaccines.engine import Shot, schedule_progress
 from p2pmed.medical.care.vaccines.table_file import read_schedule, schedule_of
 from p2pmed.medical.countries import GENERAL
 from p2pmed.medical.supply.medicines.rulebook.in_force import law_at
@@ -208,7 +208,7 @@ def standing(schedule, code, product, born, *ages):
         Shot(day=born + timedelta(age), products=frozenset([product]), record=b"%d" % age)
         for age in ages
     ]
-    found = standings(schedule, born, shots, shots[-1].day + timedelta(1))
+    found = schedule_progress(schedule, born, shots, shots[-1].day + timedelta(1))
     return next(each for each in found if each.vaccine.code == code)
 
 

@@ -19,7 +19,7 @@ from p2pmed.medical.care.prescriptions.prescription_draft import (
     must_be_read,
     terms_of,
 )
-from p2pmed.medical.care.prescriptions.supplies import Gift, Supply, excess, standing
+from p2pmed.medical.care.prescriptions.supplies import Gift, Supply, excess, remaining_supply
 from p2pmed.medical.supply.medicines.dosing.quantities import (
     Unit,
     exact,
@@ -134,7 +134,7 @@ def test_a_mixed_medicine_has_no_single_strength() -> None:
 def test_what_is_owed_is_due_at_once() -> None:
     """21 prescribed and 14 given leave 7: no more, and no later day."""
     of = Supply(quantity=21, supplies=1, days=7)
-    after = standing(of, [Gift(100, 14)], 100)
+    after = remaining_supply(of, [Gift(100, 14)], 100)
     assert (after.given, after.left, after.due) == (14, 7, None)
     assert excess(of, [Gift(100, 14), Gift(100, 10)]) == 1
     assert excess(of, [Gift(100, 14), Gift(100, 7)]) is None
@@ -144,11 +144,11 @@ def test_the_next_supply_is_due_a_week_before_the_last_runs_out() -> None:
     """30 days' supply of 2026-12-23 runs out on 2027-01-22: the next is due from 2027-01-15."""
     of = Supply(quantity=30, supplies=4, days=30)
     first = [Gift(day("2026-12-23"), 30)]
-    early = standing(of, first, day("2027-01-14"))
+    early = remaining_supply(of, first, day("2027-01-14"))
     assert (early.left, early.rest, early.due) == (0, 90, day("2027-01-15"))
-    assert standing(of, first, day("2027-01-15")).left == 30
+    assert remaining_supply(of, first, day("2027-01-15")).left == 30
     late = [*first, Gift(day("2027-02-10"), 30)]  # who comes late does not get two at once then
-    assert standing(of, late, day("2027-02-20")).due == day("2027-03-05")
+    assert remaining_supply(of, late, day("2027-02-20")).due == day("2027-03-05")
 
 
 @given(
@@ -166,7 +166,7 @@ def test_whoever_gives_what_is_left_never_gives_too_much(
     """However people come and go: the sum never passes what was prescribed."""
     gifts: list[Gift] = []
     for on, wanted in sorted(asked):
-        may = min(wanted, standing(of, gifts, on).left)
+        may = min(wanted, remaining_supply(of, gifts, on).left)
         gifts += [Gift(on, may)] if may else []
     assert excess(of, gifts) is None
     assert sum(gift.quantity for gift in gifts) <= of.quantity * of.supplies

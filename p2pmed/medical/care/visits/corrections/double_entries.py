@@ -21,7 +21,7 @@ from p2pmed.medical.care.visits.contacts import task
 from p2pmed.medical.care.visits.corrections.unseen_pairs import unseen_pairs
 from p2pmed.medical.care.visits.corrections.whole_visit import TWICE
 from p2pmed.medical.care.visits.day_lists.lists import DayList, Row
-from p2pmed.medical.care.visits.patient_context import standing_of
+from p2pmed.medical.care.visits.patient_context import patient_context_of
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.fhir.display.record_status import is_empty
@@ -271,5 +271,5 @@ class DoubledEntries:
     async def _add_answer(
         self, written: RecordBatch, patient: bytes, record: bytes, said: str
     ) -> None:
-        about = (await standing_of(self._node, patient, None)).about
+        about = (await patient_context_of(self._node, patient, None)).about
         written.add(task(about, kind="compared", result=said, record=answer_name(record)))

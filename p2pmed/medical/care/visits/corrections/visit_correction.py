@@ -41,7 +41,7 @@ from p2pmed.medical.care.visits.orders.dispensation import (
     pack_line,
 )
 from p2pmed.medical.care.visits.orders.stored_orders import StoredOrder
-from p2pmed.medical.care.visits.patient_context import Standing, standing_of
+from p2pmed.medical.care.visits.patient_context import PatientContext, patient_context_of
 from p2pmed.medical.care.visits.stored_visit import OTHER, VisitParts, diagnosis_of, test_of
 from p2pmed.medical.care.visits.value import ClinicVisit, MedicationOrder
 from p2pmed.medical.care.visits.visit_draft import (
@@ -158,7 +158,7 @@ class VisitCorrection:
     """The difference between a stored visit and its corrected value."""
 
     def __init__(
-        self, node: VisitsContext, stored: VisitParts, visit: ClinicVisit, now: Standing
+        self, node: VisitsContext, stored: VisitParts, visit: ClinicVisit, now: PatientContext
     ) -> None:
         self._node, self._stored, self._now, self._visit = node, stored, now, visit
         self._is_redated = now.about.at != stored.at
@@ -178,7 +178,7 @@ class VisitCorrection:
         cls, node: VisitsContext, stored: VisitParts, visit: ClinicVisit, *, sure: bool
     ) -> Self:
         """Compute the changes needed to turn a saved clinic visit into its edited version."""
-        self = cls(node, stored, visit, await _standing(node, stored, visit.at))
+        self = cls(node, stored, visit, await _patient_before(node, stored, visit.at))
         now, old = self._now, replace(stored.answer.visit, next_visit=None, orders=())
         opened = _without(stored, self._untouched | {each.prescription for each in self._kept})
         opened = self._before_successors(opened)
@@ -704,14 +704,14 @@ def _without(stored: VisitParts, staying: set[bytes]) -> OpenedChart:
     return replace(stored.opened, items=tuple(e for e in stored.opened.items if e.id not in hidden))
 
 
-async def _standing(
+async def _patient_before(
     node: VisitsContext, stored: VisitParts, at: datetime | date | None
-) -> Standing:
+) -> PatientContext:
     """The patient at the time of the visit, as if it had not been saved."""
     answer, parts = stored.answer, {each.id for each in (*stored.whole.parts, stored.whole.visit)}
     is_same = at is None or _is_same_time(node, at, stored)
     moment = moment_of(node, answer.visit.at if is_same else at)
-    now = await standing_of(node, answer.patient, moment, without=parts)
+    now = await patient_context_of(node, answer.patient, moment, without=parts)
     about = replace(now.about, visit=answer.encounter, at=stored.at if is_same else now.about.at)
     start = stored.arrived if is_same else ""
     encounter = stored.opened.said.members[answer.record]

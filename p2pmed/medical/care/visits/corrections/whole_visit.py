@@ -30,7 +30,7 @@ from p2pmed.medical.care.visits.corrections.rival_corrections import is_withdraw
 from p2pmed.medical.care.visits.measurements.danger_signs import Danger
 from p2pmed.medical.care.visits.orders.course_doses import courses_of
 from p2pmed.medical.care.visits.orders.signed_orders import is_signed_for
-from p2pmed.medical.care.visits.patient_context import standing_of
+from p2pmed.medical.care.visits.patient_context import patient_context_of
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.common_elements import own_codes
 from p2pmed.medical.fhir.display.codes import concept_text
@@ -256,7 +256,7 @@ class WholeVisits:
             return b"", "", {}
         visit = opened.said.members[item.id]
         with reads_to("select"):
-            now = await standing_of(self._node, patient, moment_of(visit))
+            now = await patient_context_of(self._node, patient, moment_of(visit))
         period = visit.get("period", {})
         seen = period.get("end") or period.get("start", "")
         # If she came after that visit, she waits for another.
@@ -328,20 +328,20 @@ class WholeVisits:
         """
         if visit.kind != "Encounter":
             return Whole(visit=visit, parts=(), stays=())
-        standing = [e for e in opened.items if e.id in opened.said and GONE.isdisjoint(e.marks)]
+        current = [e for e in opened.items if e.id in opened.said and GONE.isdisjoint(e.marks)]
         name = _visit_named(opened, visit.id)
         before = {each.id: each.replaces for each in opened.items}
         first, stands = [*_versions(before, visit.id)][-1], GONE.isdisjoint(visit.marks)
         twins = [
             each
-            for each in standing
+            for each in current
             if stands and each.replaces and each.id != visit.id and _is_visit(opened, each)
             if [*_versions(before, each.id)][-1] == first
         ]
         origins = origins_of(opened)
         parts = [
             each
-            for each in standing
+            for each in current
             if VISIT_ID.fullmatch(name) and each.kind != "Encounter"
             if each.patient == visit.patient
             if (versions := list(_versions(before, each.id)))
@@ -349,20 +349,20 @@ class WholeVisits:
             if self._all_ours(versions)
         ]
         day = occurred_day(opened.said.members[visit.id])
-        today = [e for e in standing if occurred_day(opened.said.members[e.id]) == day]
+        today = [e for e in current if occurred_day(opened.said.members[e.id]) == day]
         rivals = [e for e in today if _is_visit(opened, e) and e not in (visit, *twins)]
-        prescribed = self._prescribed(opened, visit, standing, rivals)
+        prescribed = self._prescribed(opened, visit, current, rivals)
         prescriptions = [e for e in prescribed if stands and _status(opened, e) == "active"]
         dispensed = [each for each in prescribed if was_given(self._node.state(), each.id)]
         if is_twice and rivals:
             pack_in, prescriptions, dispensed = self._node.drugs.pack_in, [], []
             parts = [each for each in parts if not pack_in(opened.said.members[each.id])]
         going = {visit.id, *(each.id for each in (*parts, *prescriptions, *twins))}
-        going |= {each.id for each in standing if self._is_note_of(each, going)}
+        going |= {each.id for each in current if self._is_note_of(each, going)}
         others = {_visit_named(opened, e.id) for e in opened.items if e.kind == "Encounter"}
         stays = [
             each
-            for each in standing
+            for each in current
             if each.id not in going and each.kind != "Patient"
             if (each.kind, _status(opened, each)) != (REQUEST, "cancelled")
             if (named := _visit_named(opened, each.id)) not in others - {name, ""}
@@ -423,7 +423,7 @@ class WholeVisits:
         self,
         opened: OpenedChart,
         visit: TimelineItem,
-        standing: Sequence[TimelineItem],
+        current: Sequence[TimelineItem],
         rivals: Sequence[TimelineItem],
     ) -> list[TimelineItem]:
         """A visit's prescriptions: those that name it, or were signed for it, or else a guess."""
@@ -433,7 +433,7 @@ class WholeVisits:
         saved, name = saved_versions(opened, visit), _visit_named(opened, visit.id)
         first, day = order[saved[-1].id], occurred_day(opened.said.members[visit.id])
         is_last = all(order[saved_versions(opened, each)[-1].id] < first for each in rivals)
-        names = [_visit_named(opened, e.id) for e in (*standing, visit) if e.kind == "Encounter"]
+        names = [_visit_named(opened, e.id) for e in (*current, visit) if e.kind == "Encounter"]
 
         def is_of_it(each: TimelineItem) -> bool:
             if stored := _visit_named(opened, each.id):
@@ -447,7 +447,7 @@ class WholeVisits:
 
         return [
             each
-            for each in standing
+            for each in current
             if each.kind == REQUEST
             if each.patient == visit.patient and self._is_ours(each.author)
             if (entry := self._node.find(each.id)) and entry.kind == PRESCRIBED
@@ -534,8 +534,8 @@ class WholeVisits:
 
 def _last_visit_before(opened: OpenedChart, end_ms: int) -> int:
     """When the last standing visit before a moment was recorded; 0 if there is none."""
-    standing = (e for e in opened.items if e.id in opened.said and GONE.isdisjoint(e.marks))
-    times = (each.recorded_ms for each in standing if _is_visit(opened, each))
+    current = (e for e in opened.items if e.id in opened.said and GONE.isdisjoint(e.marks))
+    times = (each.recorded_ms for each in current if _is_visit(opened, each))
     return max((each for each in times if each < end_ms), default=0)
 
 

@@ -28,7 +28,7 @@ from p2pmed.medical.care.visits.measurements.danger_signs import (
 )
 from p2pmed.medical.care.visits.measurements.number_checks import MeasuredValue
 from p2pmed.medical.care.visits.measurements.urgency import danger_with_check_in, pregnancy_of
-from p2pmed.medical.care.visits.patient_context import Standing, standing_of
+from p2pmed.medical.care.visits.patient_context import PatientContext, patient_context_of
 from p2pmed.medical.care.visits.privacy import IN_THE_RECORD
 from p2pmed.medical.care.visits.usual_values import Level
 from p2pmed.medical.catalogue import result_in, typed_diagnosis
@@ -101,7 +101,7 @@ async def _follow(
     await read_ahead(node.desk)
     written = RecordBatch(node, patient)
     for day in filter(None, {day_of(time_of(each)[:10]) for each in touched}):
-        now = await standing_of(node, patient, node.desk.days.begins_ms(day))
+        now = await patient_context_of(node, patient, node.desk.days.begins_ms(day))
         judge = _DayOfAlarms(node, now, await pregnancy_of(node, now, (), opened), after)
         judge.rewrite(written, [*before, *earlier.values()], after.values(), may_raise=may_raise)
     if written.has_drafts:
@@ -201,15 +201,15 @@ class _DayOfAlarms:
     def __init__(
         self,
         node: VisitsContext,
-        now: Standing,
+        now: PatientContext,
         pregnancy: Pregnancy,
-        standing: Mapping[bytes, Members],
+        current: Mapping[bytes, Members],
     ) -> None:
         self._node, self._now, self._pregnancy = node, now, pregnancy
         self._day = now.about.at[:10]
-        self._visits = {event_in(e): e for e in standing.values() if "class" in e}
+        self._visits = {event_in(e): e for e in current.values() if "class" in e}
         self._flags: dict[Occasion, list[SourceRecord]] = {}
-        for record, each in standing.items():
+        for record, each in current.items():
             if _is_alarm(each) and (start := _period(each, "start"))[:10] == self._day:
                 self._flags.setdefault((start, event_in(each)), []).append((record, each))
 

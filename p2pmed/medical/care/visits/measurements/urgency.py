@@ -21,7 +21,7 @@ from p2pmed.medical.care.visits.measurements.danger_signs import (
     signs_of,
 )
 from p2pmed.medical.care.visits.measurements.number_checks import MeasuredValue, Question
-from p2pmed.medical.care.visits.patient_context import Standing, time_of_fact
+from p2pmed.medical.care.visits.patient_context import PatientContext, time_of_fact
 from p2pmed.medical.care.visits.privacy import flag_text, is_secret_sign
 from p2pmed.medical.care.visits.usual_values import Level
 from p2pmed.medical.catalogue import LabResult, result_of
@@ -46,7 +46,7 @@ IS_SHE_PREGNANT: Final = (
 
 async def pregnancy_of(
     node: VisitsContext,
-    now: Standing,
+    now: PatientContext,
     unwritten: Iterable[bytes] = (),
     opened: OpenedChart | None = None,
 ) -> Pregnancy:
@@ -58,7 +58,7 @@ async def pregnancy_of(
 
 
 def danger_of(
-    now: Standing,
+    now: PatientContext,
     pregnancy: Pregnancy,
     signs: tuple[str, ...],
     readings: Sequence[MeasuredValue],
@@ -89,7 +89,7 @@ def danger_of(
 
 
 def doubts_of_names(
-    node: VisitsContext, now: Standing, tests: Iterable[LabResult]
+    node: VisitsContext, now: PatientContext, tests: Iterable[LabResult]
 ) -> Iterator[Question]:
     """Ask about each uncoded result that is dangerous as the test that its name suggests.
 
@@ -112,7 +112,7 @@ def doubts_of_names(
 
 async def measured_at_door(
     node: VisitsContext,
-    now: Standing,
+    now: PatientContext,
     readings: Sequence[MeasuredValue],
     opened: OpenedChart | None,
 ) -> list[MeasuredValue]:
@@ -134,7 +134,7 @@ async def measured_at_door(
 
 
 def danger_with_check_in(
-    now: Standing,
+    now: PatientContext,
     pregnancy: Pregnancy,
     signs: tuple[str, ...],
     readings: Sequence[MeasuredValue],
@@ -153,7 +153,9 @@ def danger_with_check_in(
     return whole if whole.level is Level.FIRST else replace(danger, again=whole.again)
 
 
-def unsaid(now: Standing, signs: tuple[str, ...], danger: Danger, *, pregnant: bool) -> list[str]:
+def unsaid(
+    now: PatientContext, signs: tuple[str, ...], danger: Danger, *, pregnant: bool
+) -> list[str]:
     """List a patient's reported clinical danger signs that still have to be recorded.
 
     They are in neither the triage flag nor the record.
@@ -163,7 +165,9 @@ def unsaid(now: Standing, signs: tuple[str, ...], danger: Danger, *, pregnant: b
     return [words for words in every if words not in (*marked, *now.told)]
 
 
-def mark(written: RecordBatch, now: Standing, danger: Danger, done: Ended | None = None) -> None:
+def mark(
+    written: RecordBatch, now: PatientContext, danger: Danger, done: Ended | None = None
+) -> None:
     """Add a triage Flag for a patient in danger; ``done`` records how it was handled.
 
     The patient is seen first until somebody says what was done.
@@ -178,7 +182,7 @@ def mark(written: RecordBatch, now: Standing, danger: Danger, done: Ended | None
     written.add(fhir.danger_flag(now.about, danger, ended=ended))
 
 
-def unmark(written: RecordBatch, now: Standing, done: Ended) -> None:
+def unmark(written: RecordBatch, now: PatientContext, done: Ended) -> None:
     for fact in now.dangers:
         danger = Danger(level=Level(fact.code), words=(fact.said,))
         raw = fhir.danger_flag(now.about, danger, ended=done.words, start=time_of_fact(fact))

@@ -48,7 +48,7 @@ from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
-    from p2pmed.medical.care.visits.patient_context import Standing
+    from p2pmed.medical.care.visits.patient_context import PatientContext
     from p2pmed.medical.patient.chart.service import OpenedChart
 
 
@@ -373,7 +373,7 @@ def _just_given(course: Progress, moment: int) -> Iterator[tuple[FindingLevel, s
 
 async def read_with_doses(
     node: VisitsContext,
-    now: Standing,
+    now: PatientContext,
     orders: Sequence[MedicationOrder],
     opened: OpenedChart | None,
 ) -> list[list[ProductOrder]]:

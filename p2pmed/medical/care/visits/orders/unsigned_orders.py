@@ -147,8 +147,8 @@ def waiting(
     from p2pmed.medical.care.visits.sheet import own_visits
 
     to_sign, to_stop = kept(node, patient)
-    standing = own_visits(node, opened) if to_sign or to_stop else []
-    visits = {opened.said.members[each.id].get("id") for each in standing}
+    current = own_visits(node, opened) if to_sign or to_stop else []
+    visits = {opened.said.members[each.id].get("id") for each in current}
     to_sign = [each for each in to_sign if each.encounter in visits]
     return to_sign, [each for each in to_stop if each.encounter in visits]
 

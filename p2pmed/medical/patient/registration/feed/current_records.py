@@ -12,7 +12,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.patient import chart
-from p2pmed.medical.patient.chart.service import OF_FILES, standing_now
+from p2pmed.medical.patient.chart.service import OF_FILES, status_today
 from p2pmed.medical.patient.registration.feed import cases
 from p2pmed.medical.patient.registration.feed.events import CurrentRecord, PatientChanged
 from p2pmed.medical.patient.registration.feed.owners import Owners, undone_by
@@ -63,7 +63,7 @@ class CurrentRecords:
         opened = await self._open(patient, items, records)
         return PatientChanged(
             patient=patient,
-            records=await self._with_standings(records, opened),
+            records=await self._with_statuses(records, opened),
             person=linked_pseudonyms(state := node.state(), patient),
             is_erased=is_erased(state, patient),
             is_partial=is_partial,
@@ -97,22 +97,22 @@ class CurrentRecords:
             return None
         return await self._node.charts._shown(patient, opened)
 
-    async def _with_standings(
+    async def _with_statuses(
         self, items: Sequence[TimelineItem], opened: OpenedChart | None
     ) -> tuple[CurrentRecord, ...]:
         node, day = self._node, today(self._node)
-        standings = await node.charts._standings(opened) if opened and self._needs_chart else {}
+        statuses = await node.charts._standings(opened) if opened and self._needs_chart else {}
         visits = dict[bytes, bytes]()
         if opened:
             origins, visits = chart.origins_of(opened), _visits_of(opened)
             # Of a visit that two laptops corrected apart, ``visits.read`` gives one version.
             versions = (each.id for each in items if each.kind == "Encounter")
             others = (each for each in versions if origins.event.get(each, each) != each)
-            standings |= dict.fromkeys(others, chart.Standing("ended", ""))
+            statuses |= dict.fromkeys(others, chart.Standing("ended", ""))
         names = node.sessions._device_staff.names() if any(each.actor for each in items) else {}
         return tuple(
             CurrentRecord(
-                **asdict(replace(each, standing=standing_now(node.state(), each, day, standings))),
+                **asdict(replace(each, standing=status_today(node.state(), each, day, statuses))),
                 visit=visits.get(each.id, b""),
                 written_by=names.get(each.actor, ""),
             )

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.functions.purposes import reads_to
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.patient.chart.service import needs_chart, standing_now
+from p2pmed.medical.patient.chart.service import needs_chart, status_today
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 KEPT_MAX: Final = 65_536
 
 
-class Standings:
+class RecordStatusCache:
     """Keeps what it has worked out until the day ends, or something is stored."""
 
     def __init__(self, node: RegistrationContext, later: Unread) -> None:
@@ -32,7 +32,7 @@ class Standings:
         """An open record with its standing."""
         node, day = self._node, today(self._node)
         if not needs_chart(item):
-            return replace(item, standing=standing_now(self._node.state(), item, day, {}))
+            return replace(item, standing=status_today(self._node.state(), item, day, {}))
         kinds = {entry.kind for entry in self._later} - node.desk.types.having(EffectOnReads.NONE)
         stamp = day, node.sessions._number, node.desk.logs.revisions
         if kinds or stamp != self._stamp or len(self._known) > KEPT_MAX:
@@ -45,4 +45,4 @@ class Standings:
                 )
             node.sessions.must_be_open()  # a lock in between would look like closed records
             self._known |= {each.id: found[each.id] for each in items if each.kind == item.kind}
-        return replace(item, standing=standing_now(self._node.state(), item, day, self._known))
+        return replace(item, standing=status_today(self._node.state(), item, day, self._known))

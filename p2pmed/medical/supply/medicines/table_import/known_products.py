@@ -92,8 +92,8 @@ class KnownProducts:
         own = (self.items[code] for code in sorted(self.used_here) if code in self.items)
         self._named = {item.item: [*packs_named(desk, item, self.place)] for item in own}
         self._answers = line_answers(state, self.place)
-        standing = [each for each in self.rows.values() if not each.withdrawn]
-        self._listed = [each for each in standing if each.source != STOCK_BOOK]
+        current = [each for each in self.rows.values() if not each.withdrawn]
+        self._listed = [each for each in current if each.source != STOCK_BOOK]
         self.finder = _finder_of(self._listed, self.tables)
 
     def is_in_starter_set(self, text: str) -> bool:
