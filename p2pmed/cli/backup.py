@@ -136,17 +136,17 @@ def _rights_lines(answer: Mapping[str, Any]) -> list[str]:
 def restore_lines(answer: Mapping[str, Any], *, moved: bool = False) -> list[str]:
     """What a restore says."""
     again = answer["load_again"]
-    lacking = [f"not in the backup, load it again: {name}" for name in again or ()]
+    missing = [f"not in the backup, load it again: {name}" for name in again or ()]
     if again is None:
-        lacking = ["this older backup holds no forms, pathways or code systems: load yours again"]
+        missing = ["this older backup holds no forms, pathways or code systems: load yours again"]
     if damaged := answer["damaged_rows"]:
-        lacking.append(
+        missing.append(
             f"WARNING: damaged rows in this backup: {damaged}; run `p2pmed verify` on the new "
             "home, or restore an older backup"
         )
     return [
         f"restored to {answer['home']}",
-        *lacking,
+        *missing,
         *(
             f"WARNING: {name} is damaged in this backup; {DAMAGED[name]}"
             for name in answer["damaged_files"]

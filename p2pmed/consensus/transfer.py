@@ -79,7 +79,7 @@ class PartialSnapshot(Protocol[PartT]):
         """The listed chunks of the snapshot that have not been received yet, by hash."""
 
     @property
-    def lacks_any(self) -> bool:
+    def is_missing_any(self) -> bool:
         """Whether a part of the snapshot is still missing."""
 
     def begin(self, height: int) -> None:
@@ -130,7 +130,7 @@ class SnapshotFetcher[PeerT, PartT]:
     def down(self, peer: PeerT) -> None:
         """Remove a peer that is gone or faulty."""
         self._peers.pop(peer, None)
-        if peer == self.giver and self._snapshot.lacks_any:
+        if peer == self.giver and self._snapshot.is_missing_any:
             self.leave_giver()  # nobody else may have the parts of its outline
 
     def leave_giver(self) -> None:

@@ -106,10 +106,10 @@ async def fill(sql: Sql, entries: Sequence[tuple[int, Entry]]) -> None:
     """Write entries of which only the id was known, each with the number of its log."""
     months = await _months(sql, (entry for _, entry in entries))
     query = "DELETE FROM p2pmed.missing WHERE log = %s AND seq = %s AND id = %s RETURNING 1"
-    lacking = [
+    missing = [
         (n, each) for n, each in entries if await fetch_rows(sql, query, (n, each.seq, each.id))
     ]
-    await _copy(sql, months, lacking)
+    await _copy(sql, months, missing)
 
 
 async def keep_forks(sql: Sql, log: int, entries: Iterable[Entry]) -> None:

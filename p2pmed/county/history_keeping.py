@@ -126,19 +126,19 @@ class HistoryKeeper:
         """
         await self._own.bring_back()
         days, batch, size = self._node.desk.settings.window_days, dict[bytes, _Due](), 0
-        lacking: set[bytes] = set()
-        for name in self._due(days, lacking):
+        missing: set[bytes] = set()
+        for name in self._due(days, missing):
             if name:
                 batch[name] = due = self._gather(name)
                 size += sum(map(len, due.rows.values())) + RUN * 8
             if size >= PIECE_BYTES:
-                await self._drop(batch, lacking)
+                await self._drop(batch, missing)
                 batch, size = {}, 0
             await asyncio.sleep(0)
-        await self._drop(batch, lacking)
+        await self._drop(batch, missing)
         return LOOK_S + days
 
-    def _due(self, days: int, lacking: set[bytes]) -> Iterator[bytes]:
+    def _due(self, days: int, missing: set[bytes]) -> Iterator[bytes]:
         """The runs that are old and final, with an empty key after each log and ledger.
 
         Those of one log go in order, so the last run that is dropped says where to go on.
@@ -154,7 +154,7 @@ class HistoryKeeper:
         for space, owner, log_key in owners:
             last = next(runs_of(self._near, space, owner, owner + b"\xff", reverse=True), None)
             end = int.from_bytes(last[0][-8:]) + 2 * RUN if last else RUN
-            while self._is_steady(home) and bytes([space]) + owner not in lacking:
+            while self._is_steady(home) and bytes([space]) + owner not in missing:
                 ms = (
                     self._ordered_ms(home, log_key, end)
                     if log_key
@@ -229,14 +229,14 @@ class HistoryKeeper:
             return None
         return None if self._node.inner.core.registry.is_urgent(entry) else entry
 
-    async def _drop(self, batch: dict[bytes, _Due], lacking: set[bytes]) -> None:
+    async def _drop(self, batch: dict[bytes, _Due], missing: set[bytes]) -> None:
         """Drop the runs that the database has; the logs of the others wait for the next look."""
         found, sound = await self._in_database(batch), dict[bytes, _Due]()
         for name, due in batch.items():
-            if name[:-8] not in lacking and checked(name, due.run, found[name]) is not None:
+            if name[:-8] not in missing and checked(name, due.run, found[name]) is not None:
                 sound[name] = due
             else:
-                lacking.add(name[:-8])
+                missing.add(name[:-8])
         number = secrets.token_bytes(8)
         if copied := {name: due.rows for name, due in sound.items() if due.rows}:
             await self._upload(PIECE + number, copied)
@@ -254,7 +254,7 @@ class HistoryKeeper:
                     self._near.stage(Space.SUBJECT, span, b"")
                 run = replace(due.run, piece=number if due.rows else b"")
                 self._near.stage(Space.HISTORY, name, msgpack.encode(run))
-        lacking |= changed
+        missing |= changed
         await self._disk.commit()
 
     async def _in_database(self, names: Iterable[bytes]) -> dict[bytes, Found]:

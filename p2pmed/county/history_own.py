@@ -132,15 +132,15 @@ class OwnHistory:
         """Whether all entries with this subject are on the disk now."""
         disk, places = self._disk, self._node.desk.logs.places_about(subject)
         dropped = [each for each in places if holding(disk.near, Space.ENTRY, each)]
-        lacking = len(dropped)
-        for start in range(0, lacking, AT_ONCE):
+        missing = len(dropped)
+        for start in range(0, missing, AT_ONCE):
             for place in dropped[start : start + AT_ONCE]:
                 with suppress(OutOfReach):  # nothing is awaited here, so no erasure comes between
                     disk.stage(Space.ENTRY, place, disk.get(Space.ENTRY, place))
-                    lacking -= 1
+                    missing -= 1
             await disk.commit()
             await asyncio.sleep(0)
-        return not lacking
+        return not missing
 
     async def _fetch_nameless(self, patient: bytes) -> bool:
         """The same for the entries that only a patient's keys find; later ones will stay too."""

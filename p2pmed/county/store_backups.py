@@ -31,7 +31,7 @@ import msgspec
 from p2pmed.app.backup.backup_file import (
     copy_home,
     empty_backup,
-    lacks_nothing,
+    is_complete,
     open_backup,
     restore_home,
 )
@@ -110,7 +110,7 @@ class ServerBackups:
     def write(self, planned: Backup) -> Backup:
         with _scratch(self.home / SCRATCH) as file:
             copied = copy_home(self.home, file, force=True, for_store=True)
-            made = planned._replace(damaged=not lacks_nothing(copied))
+            made = planned._replace(damaged=not is_complete(copied))
             name = f"{self._server}/backups/{made.made_ms}-{made.erasures}{made.ending}"
             with self._catalogue() as known:
                 rows = partial(_rows, file)
@@ -292,8 +292,8 @@ def connect(home: Path, file: Path) -> dict[str, Any]:
 def _refuse_to_abandon(home: Path, store: Store) -> None:
     """Another store must have the attachments that have left the disk."""
     there = files_in(store, seat_of(home))
-    lacking = (file for file in marks_in(home)[0] if file not in there)
-    if count := sum(not (home / FOLDER / file.hex()).exists() for file in lacking):
+    missing = (file for file in marks_in(home)[0] if file not in there)
+    if count := sum(not (home / FOLDER / file.hex()).exists() for file in missing):
         raise ConfigError(
             say("this store lacks {0} attachments that have left the disk", count),
             hint="copy the former bucket to it; if that is lost, delete the home's folder `stored`",

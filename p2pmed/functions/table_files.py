@@ -315,7 +315,7 @@ def _doubt(
     may_be_date = table.shapes[at] == "date" and any(each in absent for each in dates)
     matters = slip or may_be_date or (may_matter and may_matter(table.head[at]))
     return any(table.distinct(at)) and bool(
-        matters or _may_be_lacking(table, at) or not table.head[at]
+        matters or _may_be_missing(table, at) or not table.head[at]
     )
 
 
@@ -324,13 +324,13 @@ def _is_words(table: MappedSheet, at: int) -> bool:
     return table.shapes[at] == "text" and not any(e[:1].isdecimal() for e in table.distinct(at))
 
 
-def _may_be_lacking(table: MappedSheet, at: int) -> bool:
+def _may_be_missing(table: MappedSheet, at: int) -> bool:
     """Whether a column may be a needed one. Words are no quantity, price or currency."""
-    lacking = {group[0] for group in table.lacking()}
+    missing = {group[0] for group in table.lacking()}
     has_currencies = all(_CURRENCY_CELL.fullmatch(e) for e in table.distinct(at) if e)
-    lacking -= set() if has_currencies and not _currency_in_head(table) else {"currency"}
+    missing -= set() if has_currencies and not _currency_in_head(table) else {"currency"}
     has_numbers = any(map(str.isdecimal, "".join(table.distinct(at))))
-    return bool(lacking if has_numbers else lacking - {"quantity", "amount"})
+    return bool(missing if has_numbers else missing - {"quantity", "amount"})
 
 
 def _words_of(name: str) -> set[str]:

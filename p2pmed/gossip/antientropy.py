@@ -351,8 +351,8 @@ class AntiEntropy:
     def deadline(self) -> Instant | None:
         """When to come back."""
         late = min(request.due for request in self._requests.values()) if self._requests else None
-        lacking = self.wants.deadline() if len(self.wants) else None
-        return earliest(late, lacking, self.scopes.deadline())
+        missing = self.wants.deadline() if len(self.wants) else None
+        return earliest(late, missing, self.scopes.deadline())
 
     # --- asking ----------------------------------------------------------------------------
 

@@ -57,7 +57,7 @@ SCAN_LOGS_MAX: Final = 512
 """Lanes looked at in one step; the others keep their turn."""
 
 
-class _Lack(Mutable):
+class _MissingTail(Mutable):
     """A lane that somebody says goes further than ours."""
 
     due: Instant
@@ -92,7 +92,7 @@ class Wants:
         """By peer that was connected once: the bytes of a part that fitted its line, and how far
         it said to hold what we were fetching."""
         self._slices = Slices()
-        self._lacks: dict[LogKey, _Lack] = {}
+        self._missing_tails: dict[LogKey, _MissingTail] = {}
         self._timers: list[tuple[Instant, LogKey]] = []
         self.ready: dict[LogKey, None] = {}
         """Lanes that are due; these wait for a peer that is free."""
@@ -100,14 +100,14 @@ class Wants:
         self._switched_at = Instant(0)
 
     def __len__(self) -> int:
-        return len(self._lacks)
+        return len(self._missing_tails)
 
     def missing(self, peer: bytes | None = None) -> int:
         """Entries that peers, or one of them, say they hold and that are not here."""
         peers = self._sources if peer is None else (peer,)
         return sum(
             max(0, *(min(self._claimed(p, log_key) - here, SHOWN_MAX) for p in peers))
-            for log_key in self._lacks
+            for log_key in self._missing_tails
             if self._arriving(log_key) >= 0
             for here in (self._table.get(log_key),)
         )
@@ -141,19 +141,19 @@ class Wants:
             self._give_back(requested, now)
         for log_key in foreign:
             if not any(mirror.get(log_key) for mirror in self._mirrors.values()):
-                self._lacks.pop(log_key, None)
+                self._missing_tails.pop(log_key, None)
                 self.ready.pop(log_key, None)
         if not self._sources:
-            self._lacks.clear()
+            self._missing_tails.clear()
             self._timers.clear()
             self.ready.clear()
 
     def lack(self, log_key: LogKey, due: Instant) -> None:
         """Somebody holds more of ``log_key``; ask from ``due`` on, or sooner if so settled."""
-        lack = self._lacks.get(log_key)
-        if lack is None:
-            self._lacks[log_key] = _Lack(due=due)
-        elif lack.asked or log_key in self.ready or due >= lack.due or lack.answered_by:
+        missing = self._missing_tails.get(log_key)
+        if missing is None:
+            self._missing_tails[log_key] = _MissingTail(due=due)
+        elif missing.asked or log_key in self.ready or due >= missing.due or missing.answered_by:
             return
         self._wake_at(log_key, due)
 
@@ -167,19 +167,19 @@ class Wants:
             self._sources[source].failures = 0
         if self._slices:
             self._slices.drop(log_key, self._table.get(log_key))
-        lack = self._lacks.get(log_key)
+        missing = self._missing_tails.get(log_key)
         hopes = (each.hopes.get(log_key, 0) for each in self._sources.values())
-        goal = max(goal, lack.came_to if lack else 0, *hopes)
+        goal = max(goal, missing.came_to if missing else 0, *hopes)
         if goal <= self._table.get(log_key):
-            self._lacks.pop(log_key, None)
+            self._missing_tails.pop(log_key, None)
             self.ready.pop(log_key, None)
             return
-        if lack is None:
+        if missing is None:
             self.lack(log_key, due)
-        elif not lack.asked and self._table.get(log_key) >= lack.came_to:
-            lack.fails = lack.held = 0
-            now_due = lack.answered_by is not None
-            lack.answered_by = None
+        elif not missing.asked and self._table.get(log_key) >= missing.came_to:
+            missing.fails = missing.held = 0
+            now_due = missing.answered_by is not None
+            missing.answered_by = None
             self._wake_at(log_key, Instant(0) if now_due else due)
 
     def answer(
@@ -295,7 +295,7 @@ class Wants:
             start = self._table.get(log_key)
             holders = [p for p in self._sources if self._claimed(p, log_key) > start]
             if not holders or (start == 0 and len(self._table) >= AUTHOR_LOGS_MAX):
-                del self._lacks[log_key]
+                del self._missing_tails[log_key]
                 continue
             able = [p for p in holders if p in free and len(free[p]) < WANT_RANGES_MAX]
             if not able:
@@ -308,9 +308,9 @@ class Wants:
                 self._claimed(peer, log_key), start + most, max(start + 1, self.ceiling(log_key))
             )
             free[peer].append(LogRange(log_key.author, log_key.incarnation, start, end))
-            self._lacks[log_key].asked = True
-            self._lacks[log_key].answered_by = None
-            self._lacks[log_key].came_to = 0
+            self._missing_tails[log_key].asked = True
+            self._missing_tails[log_key].answered_by = None
+            self._missing_tails[log_key].came_to = 0
         return [
             effect
             for peer, ranges in free.items()
@@ -353,62 +353,68 @@ class Wants:
     def _settle(self, peer: bytes, request: Request, now: Instant) -> None:
         """Lanes considered wait for their flush; lanes not reached are due at once."""
         for number, each in enumerate(request.ranges):
-            lack = self._lacks.get(each.log_key)
+            missing = self._missing_tails.get(each.log_key)
             self._sources[peer].hopes.pop(each.log_key, None)
             came = request.came[number] if number < len(request.came) else None
             if came == 0 and self._mirrors[peer].get(each.log_key) > each.start:
                 self._mirrors[peer].put(each.log_key, each.start)
-            if lack is None:
+            if missing is None:
                 continue
-            lack.asked = False
+            missing.asked = False
             if came and self._table.get(each.log_key) < each.start + came:
-                lack.answered_by, lack.came_to = peer, each.start + came
-                wait = min(SETTLE_MS << min(lack.fails, 8), SETTLE_MS_MAX)
-                lack.fails += 1
+                missing.answered_by, missing.came_to = peer, each.start + came
+                wait = min(SETTLE_MS << min(missing.fails, 8), SETTLE_MS_MAX)
+                missing.fails += 1
                 self._wake_at(each.log_key, Instant(now + wait))
             else:
                 self._wake_at(each.log_key, now)
 
     def _give_back(self, ranges: tuple[LogRange, ...], now: Instant) -> None:
         for each in ranges:
-            lack = self._lacks.get(each.log_key)
-            if lack:
-                lack.asked = False
+            missing = self._missing_tails.get(each.log_key)
+            if missing:
+                missing.asked = False
                 self._wake_at(each.log_key, now)
 
     # --- timers ----------------------------------------------------------------------------
 
     def _wake_at(self, log_key: LogKey, due: Instant) -> None:
-        self._lacks[log_key].due = due
+        self._missing_tails[log_key].due = due
         self.ready.pop(log_key, None)
         heappush(self._timers, (due, log_key))
-        if len(self._timers) > 4 * len(self._lacks) + 64:
-            self._timers = [(each.due, key) for key, each in self._lacks.items() if not each.asked]
+        if len(self._timers) > 4 * len(self._missing_tails) + 64:
+            self._timers = [
+                (each.due, key) for key, each in self._missing_tails.items() if not each.asked
+            ]
             heapify(self._timers)
 
     def hasten(self, author_logs: Iterable[LogKey], now: Instant) -> None:
         """These may have come into the scope: look at them now, unless answers disappointed."""
         for log_key in author_logs:
-            lack = self._lacks.get(log_key)
-            if lack and lack.due > now and not (lack.asked or lack.fails or lack.answered_by):
-                lack.due = now
+            missing = self._missing_tails.get(log_key)
+            if (
+                missing
+                and missing.due > now
+                and not (missing.asked or missing.fails or missing.answered_by)
+            ):
+                missing.due = now
                 heappush(self._timers, (now, log_key))
 
     def _wake(self, now: Instant) -> None:
         while self._timers and self._timers[0][0] <= now:
             due, log_key = heappop(self._timers)
-            lack = self._lacks.get(log_key)
-            if lack is None or lack.asked or lack.due != due:
+            missing = self._missing_tails.get(log_key)
+            if missing is None or missing.asked or missing.due != due:
                 continue
             reaches = self._arriving(log_key)
             if reaches == REQUEST_NOTHING or (
-                lack.held < HOLDS_MAX and reaches > self._table.get(log_key)
+                missing.held < HOLDS_MAX and reaches > self._table.get(log_key)
             ):
-                lack.held += reaches >= 0
-                lack.due = Instant(now + (HOLD_MS if reaches >= 0 else SCOPE_MS))
-                heappush(self._timers, (lack.due, log_key))
+                missing.held += reaches >= 0
+                missing.due = Instant(now + (HOLD_MS if reaches >= 0 else SCOPE_MS))
+                heappush(self._timers, (missing.due, log_key))
                 continue
-            if lack.answered_by in self._sources:
+            if missing.answered_by in self._sources:
                 # It answered, and nothing came of it: a fork, or junk.
-                self._sources[lack.answered_by].failures += 1
+                self._sources[missing.answered_by].failures += 1
             self.ready[log_key] = None

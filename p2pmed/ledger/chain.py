@@ -100,7 +100,7 @@ class Chain:
         now: Callable[[], Instant] | None = None,
         heard: Callable[[LogKey], int] = lambda log_key: 0,
         halfway: Callable[[Entry], bool] = lambda entry: False,
-        lacks_verdict: Callable[[Entry], bool] = lambda entry: False,
+        is_missing_verdict: Callable[[Entry], bool] = lambda entry: False,
         has_failed: Callable[[bytes], bool] = lambda entry: False,
         waits: Waits | None = None,
         weight: Weight = ordinary,
@@ -118,7 +118,7 @@ class Chain:
         self.epoch = genesis.epoch()
         """Who decides the next block: after a decided seal, the next epoch."""
         self.epochs = Epochs(disk, self.epoch)
-        self.patience = Patience(logs, now, heard, halfway, lacks_verdict)
+        self.patience = Patience(logs, now, heard, halfway, is_missing_verdict)
         self._unordered = Backlog(logs, self.ordered_next)
         # Under BFT a proposer that waits would lose its view.
         self.gathering = GroupCommit(weight, now if genesis.engine == "raft" else None)

@@ -92,11 +92,11 @@ class Patience:
         now: Callable[[], Instant] | None = None,
         received: Callable[[LogKey], int] = lambda log_key: 0,
         halfway: Callable[[Entry], bool] = lambda entry: False,
-        lacks_verdict: Callable[[Entry], bool] = lambda entry: False,
+        is_missing_verdict: Callable[[Entry], bool] = lambda entry: False,
     ) -> None:
         self._logs = logs
         self._halfway = halfway
-        self.lacks_verdict = lacks_verdict
+        self.is_missing_verdict = is_missing_verdict
         """Whether an entry's verdict in another ledger counts here, and is not known yet."""
         self._now = now
         self._received = received
@@ -129,7 +129,7 @@ class Patience:
             reached = self._reached(ref, below)
             if reached is not None:
                 return ref if self._waits_on(entry, ref, reached, self._now) else None
-        if self.lacks_verdict(entry) and entry.seq >= self._waited_below.get(entry.log_key, 0):
+        if self.is_missing_verdict(entry) and entry.seq >= self._waited_below.get(entry.log_key, 0):
             return entry.id if self._waits_on(entry, entry.id, 0, self._now) else None
         return None
 
@@ -193,7 +193,7 @@ class Patience:
 
     def _for_verdict(self, wait: _Wait, now: Instant) -> Instant | None:
         """As ``_longer``. After a wait in vain, the rest of that log does not wait again."""
-        if not self.lacks_verdict(wait.entry):
+        if not self.is_missing_verdict(wait.entry):
             return None
         if now - wait.since < VERDICT_MS:
             return Instant(now + LOOK_MS)

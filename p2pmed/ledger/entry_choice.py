@@ -85,8 +85,8 @@ class Picker:
                     break  # it was damaged, and is being fetched
                 if room <= for_others or len(entry.raw) > space or not self._ready(entry):
                     break
-                if (lacks := self._patience.lacks(entry, below, taken)) is not None:
-                    stopped.setdefault(lacks, []).append((key, entry.seq, end))
+                if (missing := self._patience.lacks(entry, below, taken)) is not None:
+                    stopped.setdefault(missing, []).append((key, entry.seq, end))
                     break
                 room, space = room - self._weight(entry, below), space - len(entry.raw)
                 entries.append(entry)

@@ -295,14 +295,14 @@ class AuthorLogs:
         author_log = self._author_logs.get(key)
         if author_log is None or seq < start:
             return None
-        found, lacks = self._walk(author_log, start, seq, entry_id)
-        if lacks is None:
+        found, missing = self._walk(author_log, start, seq, entry_id)
+        if missing is None:
             return found if len(found) == seq + 1 - start else None  # stubs do not count
         self.ordered[key] = max(seq + 1, self.ordered.get(key, 0))
-        if (author_log.frozen or lacks[0] < author_log.durable_next) and len(
+        if (author_log.frozen or missing[0] < author_log.durable_next) and len(
             self.wanted
         ) < BRANCHES_WANTED_MAX:
-            self.wanted[key, lacks[0], lacks[1]] = None
+            self.wanted[key, missing[0], missing[1]] = None
         return None
 
     def staged_branch(

@@ -124,7 +124,7 @@ class Overlay:
         self._layer = Layer(self.base)
         self._cursors: dict[LogKey, int] = {}
         self._refused = dict(kept.refused) if kept else {}
-        self._lacking: dict[bytes, None] = {}
+        self._missing: dict[bytes, None] = {}
         """What is not here, and had entries refused that refer to it."""
         self._came = False
         """Whether some of it has come since, or the log of what was applied ahead of it."""
@@ -142,7 +142,7 @@ class Overlay:
         self._layer = Layer(self.base)
         self._cursors = {}
         self._refused = dict(self.kept.refused) if self.kept else {}
-        self._lacking = {}
+        self._missing = {}
         self._came = False
         self._early = {}
         self._count = 0
@@ -154,7 +154,7 @@ class Overlay:
 
     def copied(self, entries: Iterable[Entry]) -> None:
         """Copies have come: what was refused for want of one is judged again."""
-        self._came = self._came or any(each.id in self._lacking for each in entries)
+        self._came = self._came or any(each.id in self._missing for each in entries)
 
     def state(self) -> Layer:
         """The provisional state, up to date."""
@@ -191,7 +191,7 @@ class Overlay:
     def settled(self) -> Kept | None:
         """Where it stands; ``None`` if what is still to come may change it."""
         layer = self.state()
-        if self._lacking or self._early or self._came:
+        if self._missing or self._early or self._came:
             return None
         reached = {author_log.key: self._reached(author_log.key) for author_log in self._logs}
         return Kept(state=layer, reached=reached, refused=dict(self._refused))
@@ -266,14 +266,14 @@ class Overlay:
             for entry in self._logs.entries(author_log.key, start, author_log.next_seq):
                 if entry.seq != self._cursors[author_log.key]:
                     break  # the one before it was damaged, and is being fetched
-                self._came = self._came or entry.id in self._lacking
-                lacks = [ref for ref in entry.envelope.refs if not self._is_taken(ref)]
-                if moved >= room or (lacks and (patient or any(map(self._logs.find, lacks)))):
+                self._came = self._came or entry.id in self._missing
+                missing = [ref for ref in entry.envelope.refs if not self._is_taken(ref)]
+                if moved >= room or (missing and (patient or any(map(self._logs.find, missing)))):
                     break
                 if entry.seq >= end or not self._is_ready(entry):
                     break
                 moved += 1 if room == _ALL else self._weight(entry, self._layer)
-                self._take(entry, lacks, _dated(context, entry, present))
+                self._take(entry, missing, _dated(context, entry, present))
                 self._cursors[author_log.key] = entry.seq + 1  # the next may refer to it
                 self._count += 1
         return moved
@@ -285,12 +285,13 @@ class Overlay:
             limit = self._waits.limit(author_log.key, self._reached, self._here)
         return author_log.next_seq if limit is None else limit
 
-    def _take(self, entry: Entry, lacks: Sequence[bytes], context: BlockContext) -> None:
-        """Execute ``entry`` unless it was ahead of its log, or refuse it for what it ``lacks``."""
-        if lacks:
+    def _take(self, entry: Entry, missing: Sequence[bytes], context: BlockContext) -> None:
+        """Execute ``entry`` unless it was ahead of its log, or refuse it for what it
+        ``missing``."""
+        if missing:
             verdict = _UNCONNECTED
-            if len(self._lacking) < LACKING_MAX:
-                self._lacking |= dict.fromkeys(lacks)
+            if len(self._missing) < LACKING_MAX:
+                self._missing |= dict.fromkeys(missing)
         else:
             verdict = self._early.get(entry.id) or self.machine.apply(entry, self._layer, context)
         if not verdict.applied and len(self._refused) < REFUSALS_KEPT_MAX:

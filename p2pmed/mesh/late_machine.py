@@ -88,9 +88,9 @@ class History(Villages, Protocol):
         """Whether the home ledger, in this state, has ordered an entry with its log."""
 
 
-def _lacked_something(state: Readable, entry: Entry, kind: Kind[Any], first: str | None) -> bool:
+def _missing_something(state: Readable, entry: Entry, kind: Kind[Any], first: str | None) -> bool:
     """Whether an entry got its first verdict without its type, its bytes, or a laptop's join."""
-    if outcomes.lacked_type(entry, first) or was_lost(state, entry):
+    if outcomes.missing_type(entry, first) or was_lost(state, entry):
         return True
     return first in AS_A_STRANGER and not kind.ordered and follows_late_join(state, entry)
 
@@ -286,7 +286,7 @@ class LateMachine:
         if postponed_steps.is_postponed(state, entry.id):
             return postponed_steps.is_step_due(state, entry.id)
         first = self._history.first_verdict(home, entry.id)
-        unknown = _lacked_something(state, entry, kind, first)
+        unknown = _missing_something(state, entry, kind, first)
         was_put_off = kind.in_turn and first == Rejection.CARRIED
         if not (outcomes.is_spend(kind) or was_put_off) or ledger in (b"", home):
             return unknown
@@ -482,7 +482,7 @@ class LateMachine:
             if isinstance(body, Anchor):
                 assert isinstance(self._inner, CountyMachine)
                 for block in self._history.blocks(body.ledger, body.start, body.height):
-                    yield from self._lacking_reclaimed([block], state, home)
+                    yield from self._missing_reclaimed([block], state, home)
                     yield from self._inner.merged.lacking(block.entries, body.ledger, state)
         elif entry.kind in (RESUME, RECLAIM):
             for ref in entry.envelope.refs:
@@ -495,17 +495,17 @@ class LateMachine:
                     yield ledger, needed
         elif (announced := self._imported(entry, Verdict(code=APPLIED), state, home)) is not None:
             yield from (
-                self._lacking_blocks(announced, state, home) if announced.into == home else ()
+                self._missing_blocks(announced, state, home) if announced.into == home else ()
             )
 
-    def _lacking_reclaimed(
+    def _missing_reclaimed(
         self, blocks: Iterable[VillageBlock], state: Readable, home: bytes
     ) -> Iterator[tuple[LogKey, int] | tuple[bytes, int]]:
         for entry in (each for block in blocks for each in block.entries):
             if entry.kind == RECLAIM:
                 yield from self.lacking(entry, state, home)
 
-    def _lacking_blocks(
+    def _missing_blocks(
         self, body: MeshImport, state: Readable, home: bytes
     ) -> Iterator[tuple[LogKey, int] | tuple[bytes, int]]:
         held = self._history.blocks(body.ledger, body.start, body.height)
@@ -513,10 +513,10 @@ class LateMachine:
         if len(blocks) < body.height - body.start:
             yield body.ledger, body.start + len(blocks) + 1
             return
-        yield from self._lacking_reclaimed(blocks, state, home)
+        yield from self._missing_reclaimed(blocks, state, home)
         if all(entry.kind != IMPORT for block in blocks for entry in block.entries):
             return
         for block, verdicts in self._judged(body) or ():
             for entry, verdict in zip(block.entries, verdicts, strict=True):
                 if (inner := self._imported(entry, verdict, state, home)) is not None:
-                    yield from self._lacking_blocks(inner, state, home)
+                    yield from self._missing_blocks(inner, state, home)

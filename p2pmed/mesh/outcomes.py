@@ -77,7 +77,7 @@ def is_spend(kind: Kind[Any] | None) -> bool:
     return kind is not None and kind.ordered and not kind.everywhere and not kind.local
 
 
-def lacked_type(entry: Entry, code: str | None) -> bool:
+def missing_type(entry: Entry, code: str | None) -> bool:
     """Whether a verdict may say only that the ledger did not have the entry's type yet."""
     return code == Rejection.UNKNOWN_TYPE or (code == Rejection.MALFORMED and entry.is_enclosed)
 

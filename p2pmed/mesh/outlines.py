@@ -75,7 +75,7 @@ def application_types(rules: Registry) -> tuple[str, ...]:
     return tuple(dict.fromkeys(own))
 
 
-def lacks_commands(own: Registry, rules: Registry) -> bool:
+def is_missing_commands(own: Registry, rules: Registry) -> bool:
     """Whether ``rules`` have a machine or command that ``own`` lacks."""
     return any(own.find(f"{of}.{name}", 1) is None for of, name, _ in outline_of(rules))
 

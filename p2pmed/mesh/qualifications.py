@@ -198,7 +198,7 @@ def qualification_fault(
     """
     if not is_registered(view):
         return None
-    return lack_of(view, actor, scope, time_ms, place=place)
+    return missing_qualification(view, actor, scope, time_ms, place=place)
 
 
 def is_for_arbiter(scopes: Iterable[str]) -> bool:
@@ -206,7 +206,7 @@ def is_for_arbiter(scopes: Iterable[str]) -> bool:
     return set(scopes).issubset(ARBITER_SCOPES)
 
 
-def lack_of(
+def missing_qualification(
     view: Readable, actor: bytes, scope: str, time_ms: int, *, place: str | None = None
 ) -> Rejection | None:
     """Why ``actor`` holds no valid qualification for ``scope``, with or without a register."""

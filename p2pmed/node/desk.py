@@ -470,7 +470,7 @@ class NodeDesk:
     @property
     def lacks_keys(self) -> bool:
         """Whether ``lacks_key`` may be true of any transaction."""
-        return self._node.inner.core.component(KeyBackfill).lacks_any
+        return self._node.inner.core.component(KeyBackfill).is_missing_any
 
     def lacks_key(self, entry: Entry) -> bool:
         """Whether a transaction is here without its key, though nobody erased it."""
@@ -595,8 +595,8 @@ class NodeDesk:
         """Return whether this ledger applied a transaction, rejected it, or does not judge it."""
         verdict = self._node.receipt(entry.id).verdict
         # A village that holds only its part lacks what others' transactions refer to.
-        lacks = verdict.code == Rejection.REFERENCE_MISSING and self.scope.held
-        if lacks and self.is_judged_elsewhere(entry.author):
+        missing = verdict.code == Rejection.REFERENCE_MISSING and self.scope.held
+        if missing and self.is_judged_elsewhere(entry.author):
             return VerdictStatus.ELSEWHERE
         return verdict.status
 

@@ -110,13 +110,15 @@ class Reading(Protocol):
 
         Worth calling after many transactions came at once. May be cancelled at any time.
         """
-        if self._lacks_own_spends():
-            await self.inner.until(lambda: not self._lacks_own_spends(), RECLAIM_MS / 1_000)
+        if self._is_missing_own_spends():
+            await self.inner.until(lambda: not self._is_missing_own_spends(), RECLAIM_MS / 1_000)
         while self.inner.core.overlay.approach(CATCH_UP_ENTRIES):
             await yield_to_loop()
 
-    def _lacks_own_spends(self) -> bool:
-        return self.inner.core.component(Restart).lacks_own_spends(self.inner.world.clock.now())
+    def _is_missing_own_spends(self) -> bool:
+        return self.inner.core.component(Restart).is_missing_own_spends(
+            self.inner.world.clock.now()
+        )
 
     def final_state(self) -> Readable:
         """The state with final transactions only; empty while the node has no ledger."""

@@ -51,7 +51,9 @@ def rescue(path: Path) -> Path | None:
             target.execute("BEGIN")
             size = max((PAGE_BYTES, 2 * PAGE_BYTES), key=lambda each: _Pages(file, each).score())
             _copy(_Pages(file, size).records(), target)
-            if target.execute(_LONG_ROWS, (Space.STATE,)).fetchone() and _lacks_long_rows(path):
+            if target.execute(_LONG_ROWS, (Space.STATE,)).fetchone() and _is_missing_long_rows(
+                path
+            ):
                 torn.append(Space.STATE)
             for space in torn:
                 _put(target, space, UNKNOWN_KEY, b"", -1)
@@ -94,7 +96,7 @@ def _torn_spaces(path: Path) -> list[Space]:
     return torn
 
 
-def _lacks_long_rows(path: Path) -> bool:
+def _is_missing_long_rows(path: Path) -> bool:
     """Whether a state may have lost some of its rows in ``bulk``."""
     with suppress(sqlite3.DatabaseError), closing(sqlite3.connect(path)) as old:
         old.execute("PRAGMA writable_schema = 1")

@@ -136,7 +136,7 @@ def storage_error(error: sqlite3.Error, doing: str, *, written: Path | None = No
     return StorageError(sentence, hint="stop, check the disk, then start again")
 
 
-def may_lack_room(error: sqlite3.Error) -> bool:
+def may_be_disk_full(error: sqlite3.Error) -> bool:
     """Whether a write was refused, perhaps for want of room. A flush that failed is no such."""
     name = getattr(error, "sqlite_errorname", "")
     return name in NO_ROOM or name == _MAYBE_NO_ROOM

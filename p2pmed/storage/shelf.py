@@ -110,7 +110,7 @@ class Shelf:
             tail = read_at(part.handle, HASH_BYTES * chunk_count(size), size)
             if not is_tail(file, size, tail):
                 return b"", tuple(range(chunk_count(size)))
-            return tail, _lacking(part.handle, size, split_tail(tail))
+            return tail, _missing(part.handle, size, split_tail(tail))
 
     def write(self, file: bytes, offset: int, piece: bytes) -> None:
         """Put verified bytes in their place. Raises ``StorageError``."""
@@ -273,7 +273,7 @@ class Incoming:
         self._file.discard()
 
 
-def _lacking(handle: int, size: int, leaves: list[bytes]) -> tuple[int, ...]:
+def _missing(handle: int, size: int, leaves: list[bytes]) -> tuple[int, ...]:
     found = []
     for index, leaf in enumerate(leaves):
         start, length = span(size, index)

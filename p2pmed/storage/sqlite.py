@@ -54,7 +54,7 @@ from p2pmed.storage.memory import Row, StagedMap
 from p2pmed.storage.pace import Pace
 from p2pmed.storage.reader import Reader
 from p2pmed.storage.row_repair import mend
-from p2pmed.storage.schema import BUSY_MS, may_lack_room, prepare, refuse_damage, storage_error
+from p2pmed.storage.schema import BUSY_MS, may_be_disk_full, prepare, refuse_damage, storage_error
 from p2pmed.system.files import FILE_MODE
 from p2pmed.world import Space
 
@@ -347,7 +347,7 @@ class SqliteDisk:
             else:
                 await on_thread(self._writer, self._raw, work)
         except sqlite3.OperationalError as error:
-            if not (spend and may_lack_room(error) and self.spend_ballast()):
+            if not (spend and may_be_disk_full(error) and self.spend_ballast()):
                 raise
             await on_thread(self._writer, self._raw, work)
         piece.done()
@@ -486,7 +486,7 @@ class SqliteDisk:
                 await self._write(self._journal.settle(), spend=False)
                 await _checkpoint(self._writer)
         except sqlite3.OperationalError as error:
-            if keep_ballast or not may_lack_room(error):
+            if keep_ballast or not may_be_disk_full(error):
                 raise
         self.low = not (keep_ballast and self._ballast.hold())
 
@@ -598,7 +598,7 @@ async def _connect(
         try:
             await attempt(keep_ballast=True)
         except sqlite3.OperationalError as error:
-            if not may_lack_room(error):
+            if not may_be_disk_full(error):
                 raise
             _ballast(path).release()
             await attempt(keep_ballast=False)

@@ -185,7 +185,7 @@ _OWN_AT: Final = 40
 _RAFT_KIND_AT: Final = _OWN_AT + 13
 
 
-def lacking(
+def block_faults(
     rows: Mapping[bytes, bytes | None],
     own: SimDisk,
     validators: Sequence[SimDisk | None],

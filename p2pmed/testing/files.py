@@ -76,12 +76,12 @@ class SimFiles:
         if not is_tail(file, size, tail):
             return b"", tuple(range(chunk_count(size)))
         leaves = split_tail(tail)
-        lacking = [
+        missing = [
             index
             for index, leaf in enumerate(leaves)
             if chunk_hash(self.read(file, *span(size, index))) != leaf
         ]
-        return tail, tuple(lacking)
+        return tail, tuple(missing)
 
     def write(self, file: bytes, offset: int, piece: bytes) -> None:
         """See ``Files``."""

@@ -55,7 +55,7 @@ from p2pmed.replica.ordering.engine_storage import row_key
 from p2pmed.replica.ordering.local_ledger import LocalLedger
 from p2pmed.replica.replica import NodeIdentity, Replica
 from p2pmed.testing.bounds import overgrown
-from p2pmed.testing.checkers import Oracle, VoteWatch, holds, lacking
+from p2pmed.testing.checkers import Oracle, VoteWatch, block_faults, holds
 from p2pmed.testing.clock import EPOCH_MS, Agenda, SimClock, SimEntropy, seeded
 from p2pmed.testing.defect_patches import Plant
 from p2pmed.testing.disk import SimDisk
@@ -796,7 +796,7 @@ class Simulation:
             None if each.node in self.suspects else self._by_key[each.node][0].disk
             for each in epoch.validators
         ]
-        for fault in lacking(rows, node.disk, validators, self.suspects):
+        for fault in block_faults(rows, node.disk, validators, self.suspects):
             self.violated("a block has its bodies", f"{node.name}: {fault}")
 
     def _check_drop(self, node: SimNode, peer: bytes, reason: str) -> None:

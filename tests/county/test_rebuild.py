@@ -21,7 +21,7 @@ from p2pmed.county.store import Store
 from p2pmed.errors import Denied
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical.record.erasure_rules import ShredReason
-from p2pmed.replica.logs.key_backfill import count_lacking
+from p2pmed.replica.logs.key_backfill import count_missing
 from tests.county.test_history import _nothing_waits, found, new_seat, register, start, write  # noqa: F401
 
 
@@ -129,7 +129,7 @@ async def test_a_record_without_its_key_is_missing_and_not_erased(
     assert await read(shared) == (["Patient", "AllergyIntolerance"], 0, 0)
     assert (await mu.timelines.by_date(alone)).missing == 1
     assert "keys_missing" not in found(mu)  # only the seat can write it again
-    assert count_lacking(seat.desk.disk, seat.find(second).envelope.wall + 60_000, 10) == 0
+    assert count_missing(seat.desk.disk, seat.find(second).envelope.wall + 60_000, 10) == 0
     await erase(seat, alone, second)
     assert await read(alone) == (["Patient", "erased"], 0, 0)
     await eventually(lambda: "keys_missing" not in found(seat) | found(mu), "no finding")

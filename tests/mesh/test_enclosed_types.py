@@ -7,7 +7,7 @@ from p2pmed.ledger.transaction import open_entry
 from p2pmed.medical.supply.shops import StockShop
 from p2pmed.medical.transaction_types import kinds
 from p2pmed.mesh.machine import MedicalMachine
-from p2pmed.mesh.outcomes import lacked_type
+from p2pmed.mesh.outcomes import missing_type
 from p2pmed.wire import cbor, cose
 from tests.harness.toy_hamlet import NETWORK
 
@@ -49,7 +49,7 @@ def test_older_rules_refuse_it_as_their_releases_do(h, edition):
     entry = h.sign("pharmacy", StockShop(is_shop=True))
     misfit = h.sign("pharmacy", ["no.such_type", True], "attachment.drop")
     assert [verdict_in(h, edition, each) for each in (entry, misfit)] == ["malformed"] * 2
-    assert [lacked_type(each, "malformed") for each in (entry, misfit)] == [True, False]
+    assert [missing_type(each, "malformed") for each in (entry, misfit)] == [True, False]
 
 
 @pytest.mark.parametrize("body", [["mesh.leave", 1], [["stock.shop"], True], []])

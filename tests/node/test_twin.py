@@ -132,7 +132,7 @@ def any_answered_key_will_do(patch):
 
 
 def a_lacking_key_closes_nothing(patch):
-    patch.setattr(medicine_list, "_lacks_key", lambda *_: False)
+    patch.setattr(medicine_list, "_is_missing_key", lambda *_: False)
 
 
 def a_card_sends_nothing_home(patch):

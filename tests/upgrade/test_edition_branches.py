@@ -128,7 +128,7 @@ def test_followers_need_not_have_a_new_machine_from_edition_8():
 
 def test_rules_of_a_later_edition_name_no_lacking_type():
     stored = StoredOutline(edition=9, types=("van.refuel",))
-    assert [stored.lacking_types(registry_of(each)) for each in (8, 9)] == [[], ["van.refuel"]]
+    assert [stored.missing_types(registry_of(each)) for each in (8, 9)] == [[], ["van.refuel"]]
 
 
 async def test_a_purge_needs_edition_10():

@@ -98,7 +98,7 @@ from p2pmed.storage.row_repair import MARK
 from p2pmed.storage.schema import (
     APPLICATION_ID,
     SCHEMA_VERSION,
-    may_lack_room,
+    may_be_disk_full,
     migrate,
     read_only_uri,
     rotten_rows,
@@ -224,7 +224,7 @@ def copy_home(
     }
 
 
-def lacks_nothing(answer: Mapping[str, Any]) -> bool:
+def is_complete(answer: Mapping[str, Any]) -> bool:
     """Whether the backup that gave this answer can replace older ones.
 
     A running node replaces a damaged entry with a stub, whose checksum is right, until a peer
@@ -355,7 +355,7 @@ def _sqlite(doing: str, written: Path | None = None) -> Iterator[None]:
     try:
         yield
     except sqlite3.Error as error:
-        refused = write_refused(written) if written and may_lack_room(error) else None
+        refused = write_refused(written) if written and may_be_disk_full(error) else None
         raise (refused or storage_error(error, doing)) from error
 
 

@@ -25,7 +25,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.app.admin import formatters
 from p2pmed.app.admin.answer_types import DailyBackupMade, DriveExchanged
 from p2pmed.app.backup import rotation
-from p2pmed.app.backup.backup_file import SUFFIX, copy_home, is_whole, lacks_nothing
+from p2pmed.app.backup.backup_file import SUFFIX, copy_home, is_complete, is_whole
 from p2pmed.app.backup.rotation import COUNTER, Backup, TargetFull
 from p2pmed.app.backup.salvage import salvage
 from p2pmed.app.drives.exchange import bundles_in, exchange, exchanged
@@ -90,7 +90,7 @@ class Drive:
             raise TargetFull(
                 error.sentence, hint="free some space on the drive, or use another one"
             ) from None
-        made = planned._replace(damaged=not lacks_nothing(answer))
+        made = planned._replace(damaged=not is_complete(answer))
         rename(file, file := self.mount / f"{begins}{made.ending}{SUFFIX}")
         self.answer = answer | {
             "file": str(file),

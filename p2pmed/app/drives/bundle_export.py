@@ -191,7 +191,7 @@ def room_for(size: int) -> int:
     return size + size // 64 + 1024
 
 
-def lacking_files(node: FilesOperatorPort, known: Known = NOTHING) -> Iterator[tuple[bytes, int]]:
+def missing_files(node: FilesOperatorPort, known: Known = NOTHING) -> Iterator[tuple[bytes, int]]:
     """Every attachment that is here and wanted, but for those that the receiver has."""
     return (each for each in node.desk.files.each_needed() if each[0] not in known.files)
 

@@ -39,10 +39,10 @@ if TYPE_CHECKING:
 SUFFIX: Final = ".lacks"
 DOMAIN: Final = "drive lacks"
 LACKING_MAX: Final = 1_024
-LACKING_RECORDS_MAX: Final = 64
+MISSING_RECORDS_MAX: Final = 64
 
 
-class _Lacking(Wire):
+class _MissingFilesRow(Wire):
     files: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=LACKING_MAX)]
 
 
@@ -53,7 +53,7 @@ class RecordFiles(Wire):
     files: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=LACKING_MAX)]
 
 
-LackingFiles = Annotated[tuple[RecordFiles, ...], msgspec.Meta(max_length=LACKING_RECORDS_MAX)]
+MissingFiles = Annotated[tuple[RecordFiles, ...], msgspec.Meta(max_length=MISSING_RECORDS_MAX)]
 
 
 class DueFiles(Value):
@@ -88,7 +88,7 @@ async def due_files(node: FilesOperatorPort, arrivals: Sequence[Arrival]) -> Due
     """What this device is to leave on a drive, if there is room."""
     held, is_county = node.desk.files.held, notes.is_county(node)
     requested = [
-        file for each in arrivals if not each.is_own for file in await _lacking(node, each)
+        file for each in arrivals if not each.is_own for file in await _requested_files(node, each)
     ]
     shared, own = list[bytes](), dict[bytes, None]()
     if not is_county:
@@ -107,7 +107,7 @@ async def shared_files(node: FilesOperatorPort, place: str = "") -> list[bytes]:
     return [*dict.fromkeys(file for files in named.values() for file in files)]
 
 
-async def lacking_by_record(node: FilesOperatorPort) -> LackingFiles:
+async def missing_by_record(node: FilesOperatorPort) -> MissingFiles:
     """List the shared attachments that this device lacks, by record, up to a parcel's limit."""
     named = await node.attachments.shared_files() if node.has_medicine else {}
     held = node.desk.files.held
@@ -115,11 +115,11 @@ async def lacking_by_record(node: FilesOperatorPort) -> LackingFiles:
         RecordFiles(record, tuple(each for each in files if each not in held)[:LACKING_MAX])
         for record, files in named.items()
     )
-    return tuple(each for each in found if each.files)[:LACKING_RECORDS_MAX]
+    return tuple(each for each in found if each.files)[:MISSING_RECORDS_MAX]
 
 
 async def list_files(
-    node: FilesOperatorPort, place: str, requested: LackingFiles = ()
+    node: FilesOperatorPort, place: str, requested: MissingFiles = ()
 ) -> tuple[bytes, ...]:
     """List for a place the shared files whose records go there, and return these files.
 
@@ -152,21 +152,23 @@ def _not_at_county(node: FilesOperatorPort) -> Iterator[bytes]:
             yield file
 
 
-async def _lacking(node: FilesOperatorPort, arrival: Arrival) -> tuple[bytes, ...]:
+async def _requested_files(node: FilesOperatorPort, arrival: Arrival) -> tuple[bytes, ...]:
     """The files that a member has asked for; its next exchange replaces a damaged list."""
     with suppress(*REFUSED):
         if raw := await signed_file.read_file(arrival.file.with_suffix(SUFFIX)):
             file = signed_file.opened(node, DOMAIN, raw)
             if file.by is not None and not file.is_revoked:
-                return codec.decode(file.contents, _Lacking, limit=signed_file.BYTES_MAX).files
+                return codec.decode(
+                    file.contents, _MissingFilesRow, limit=signed_file.BYTES_MAX
+                ).files
     return ()
 
 
-async def leave_lacking(node: FilesOperatorPort, own: Path, due: DueFiles) -> None:
+async def leave_missing(node: FilesOperatorPort, own: Path, due: DueFiles) -> None:
     """Replace the list beside this device's bundle, ``own``."""
     path = own.with_suffix(SUFFIX)
     await in_thread(partial(path.unlink, missing_ok=True))
     if due.lacking:
-        raw = signed_file.signed(node, DOMAIN, _Lacking(due.lacking))
+        raw = signed_file.signed(node, DOMAIN, _MissingFilesRow(due.lacking))
         with suppress(StorageError):  # on a full drive, records go first
             await in_thread(partial(write_new, path, raw, force=True))

@@ -20,7 +20,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.app.drives import notes, parts, signed_file
 from p2pmed.app.drives.arrivals import Arrival
 from p2pmed.app.drives.bundle_export import export_bundle
-from p2pmed.app.drives.carried_files import DueFiles, due_files, leave_lacking, list_files
+from p2pmed.app.drives.carried_files import DueFiles, due_files, leave_missing, list_files
 from p2pmed.app.drives.contents import Known
 from p2pmed.app.drives.difference import Difference, Want, difference, founding_size
 from p2pmed.app.drives.holdings import is_ledger
@@ -118,7 +118,7 @@ async def _write(
 
     contents = _contents(node, wants, found)
     await export_bundle(node, own, files=carried.items(), force=True, report=written, **contents)
-    await leave_lacking(node, own, due)
+    await leave_missing(node, own, due)
     places = sorted({each.place for each in readers})
     return {"places": places, "fits": note.fits, **due.counts(len(carried))}
 

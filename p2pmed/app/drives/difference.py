@@ -71,7 +71,7 @@ async def _interleave(
     node: OperatorPort, wants: Sequence[Want], found: Difference, room: int, most: int
 ) -> None:
     page = max(1, min(BATCH_BYTES_MAX, (room - found.size) // (ROUNDS_MIN * max(1, len(wants)))))
-    pieces = [_lacking(node, want, found.spans, page) for want in wants]
+    pieces = [_missing_pieces(node, want, found.spans, page) for want in wants]
     rounds, served = [(0, reader) for reader in range(len(wants))], set[int]()
     while rounds:
         taken, reader = heappop(rounds)
@@ -89,7 +89,7 @@ async def _interleave(
         await node.desk.give_way()
 
 
-def _lacking(
+def _missing_pieces(
     node: OperatorPort, want: Want, chosen: Spans, page: int
 ) -> Iterator[tuple[bytes, int, int, int]]:
     """Series, start, end and size of each piece that one reader lacks and that is not chosen."""

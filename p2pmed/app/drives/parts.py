@@ -284,11 +284,11 @@ class OwnPart:
         for each in self._listed.urgent:
             core.component(Urgent).take(effects, each)
         proofs = core.component(AnchorProofClient)
-        lacking = list(proofs.lacking())
+        missing = list(proofs.lacking())
         for part in self._parts:
             for answer in (each for each in part.anchors if each.county in core.watches):
                 begin = _ask_in(self._anchors_from, answer.county, answer.village)
-                here = _ask_in(lacking, answer.county, answer.village)
+                here = _ask_in(missing, answer.county, answer.village)
                 if begin.after <= here.after and begin.epoch <= here.epoch:  # else some are missing
                     proofs.take(effects, answer, is_county=is_county)
             if is_county and not self._listings:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.admin.answer_types import BundleImported, BundleWritten, Holdings
 from p2pmed.app.drives import formatters
-from p2pmed.app.drives.bundle_export import export_bundle, lacking_files
+from p2pmed.app.drives.bundle_export import export_bundle, missing_files
 from p2pmed.app.drives.bundle_import import import_bundle
 from p2pmed.app.drives.contents import NOTHING, describe_known, read_known
 from p2pmed.app.drives.county_blocks import note_county_blocks
@@ -73,7 +73,7 @@ class Bundles:
             file,
             known=known,
             force=force,
-            files=lacking_files(node, known) if attachments else (),
+            files=missing_files(node, known) if attachments else (),
             snapshot=snapshot,
             report=lambda reported: report_figures(report, reported),
         )

@@ -41,7 +41,7 @@ class AttachmentImport:
         """Whether it is taken in."""
         self._tail = bytearray()
         self._leaves: list[bytes] = []
-        self._lacking: set[int] = set()
+        self._missing: set[int] = set()
         self.new = 0
         """Attachments that are here whole now."""
         self.unfit: dict[bytes, None] = {}
@@ -96,7 +96,7 @@ class AttachmentImport:
             self._shelf.write(file, size, tail)
             return self._shelf.begin(file, size)[1]
 
-        self._lacking = set(await in_thread(begin))
+        self._missing = set(await in_thread(begin))
         self._leaves = split_tail(tail)
         await self._end(size)
 
@@ -105,13 +105,13 @@ class AttachmentImport:
             return
         for at in range(0, len(frame.data), CHUNK_BYTES):
             index, chunk = (frame.offset + at) // CHUNK_BYTES, frame.data[at : at + CHUNK_BYTES]
-            if index in self._lacking and chunk_hash(chunk) == self._leaves[index]:
+            if index in self._missing and chunk_hash(chunk) == self._leaves[index]:
                 await in_thread(self._shelf.write, frame.file, frame.offset + at, chunk)
-                self._lacking.discard(index)
+                self._missing.discard(index)
         await self._end(frame.size)
 
     async def _end(self, size: int) -> None:
-        if self._lacking:
+        if self._missing:
             return
         file, self._open = self._seen, False
         if file not in self._engine.held:  # a peer may have been quicker

@@ -150,7 +150,7 @@ class _Replay:
         villages = VillageBlocks(self.disk, self._logs, chains)
         machine = MedicalMachine(registry, opener)
         self._registry = registry
-        self._lacking: list[str] = []
+        self._missing: list[str] = []
         self._machine: StateMachine = LateMachine(machine, villages, county=county)
         self._state = DurableState(self.disk, ledger.id)
 
@@ -196,7 +196,7 @@ class _Replay:
             stored = stored_outline(self.disk, rules)
             found = outlines.rebuilt(self._registry, rules, [stored.commands])
             machines = outlines.missing_machines(found) if found else []
-            self._lacking = [*machines, *stored.lacking_types(self._registry)]
+            self._missing = [*machines, *stored.missing_types(self._registry)]
             if found is None or machines:
                 return False
             self._registry.adopt(found)
@@ -205,8 +205,8 @@ class _Replay:
     def _other_rules(self) -> bool:
         what = "this program does not know its rules, so it was not executed again to its end"
         do = "verify with the version, and the application's types, that the node runs with"
-        if self._lacking:
-            what += f"; it lacks {', '.join(self._lacking)}"
+        if self._missing:
+            what += f"; it lacks {', '.join(self._missing)}"
             do = "pass each machine's class as `--machine MODULE:CLASS`; install other types"
         self._findings.add(self._name, what, do=do)
         return False

@@ -37,7 +37,7 @@ class Footing(Enum):
     BROKEN = "broken"
 
 
-class Lacks(Value):
+class MissingCertificate(Value):
     """A certificate (or certified block) of this view is needed first."""
 
     view: int
@@ -143,7 +143,7 @@ class Live:
         if certificate is not None and certificate.digest == digest:
             self.bodiless[digest] = block.header.view
 
-    def parent_for(self, view: int, usable: Callable[[bytes], bool]) -> Parent | Lacks:
+    def parent_for(self, view: int, usable: Callable[[bytes], bool]) -> Parent | MissingCertificate:
         """R2: walk down from ``view`` to the first usable certified block."""
         below = view - 1
         while below > self.floor:
@@ -152,11 +152,11 @@ class Live:
                 header = self.blocks[certificate.digest].header
                 return Parent(certificate.digest, below, header.height)
             if below not in self.nullified:
-                return Lacks(below)
+                return MissingCertificate(below)
             below -= 1
         return Parent(self.tip_digest, self.floor, self.height)
 
-    def footing(self, header: Header) -> Footing | Lacks:
+    def footing(self, header: Header) -> Footing | MissingCertificate:
         """R3: whether certificates allow ``header`` to follow its parent."""
         if not self.floor <= header.parent_view < header.view:
             return Footing.BROKEN
@@ -165,20 +165,20 @@ class Live:
         else:
             certificate = self.certified(header.parent_view)
             if certificate is None:
-                return Lacks(header.parent_view)
+                return MissingCertificate(header.parent_view)
             parent = self.blocks.get(certificate.digest)
             if parent is None:
-                return Lacks(header.parent_view)
+                return MissingCertificate(header.parent_view)
             digest, height = certificate.digest, parent.header.height
         if header.parent != digest or header.height != height + 1:
             return Footing.BROKEN
         return self.skipped(header)
 
-    def skipped(self, header: Header) -> Footing | Lacks:
+    def skipped(self, header: Header) -> Footing | MissingCertificate:
         """Every view between parent and block must be proved nullified (section 3.5)."""
         for view in range(header.parent_view + 1, header.view):
             if view not in self.nullified:
-                return Lacks(view)
+                return MissingCertificate(view)
         return Footing.READY
 
     def way_to(self, header: Header, digest: bytes) -> tuple[Certificate, ...]:

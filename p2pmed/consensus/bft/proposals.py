@@ -19,7 +19,7 @@ from collections.abc import Callable
 
 from p2pmed.consensus.bft.ballots import Ballots
 from p2pmed.consensus.bft.execution import Execution
-from p2pmed.consensus.bft.live import Footing, Lacks, Live, Parent
+from p2pmed.consensus.bft.live import Footing, Live, MissingCertificate, Parent
 from p2pmed.consensus.bft.messages import CONTENT_BYTES_MAX, JUSTIFICATION_MAX, Proposal
 from p2pmed.consensus.bft.outbox import Outbox
 from p2pmed.consensus.interface import Application, Block, BlockCheck, Header, header_digest
@@ -49,7 +49,7 @@ class Proposals:
         self._ahead: tuple[int, bytes] = (0, b"")
         """View and digest of our own block that went out before its view came."""
 
-    def lead(self, view: int) -> Lacks | None:
+    def lead(self, view: int) -> MissingCertificate | None:
         """R2: propose, if this view is ours and there is something to order.
 
         Returns what is missing for it. Raises ``LocalProtocolError`` if the application
@@ -58,7 +58,7 @@ class Proposals:
         if self._ballots.leader(view) != self._own_index or not self._ballots.may_notarize(view):
             return None
         parent = self._live.parent_for(view, self._execution.is_valid)
-        if isinstance(parent, Lacks):
+        if isinstance(parent, MissingCertificate):
             return parent
         block = self._foreseen(parent, view)
         if block is None:
@@ -111,7 +111,7 @@ class Proposals:
         self._outbox.broadcast(self.message(block))
         return block
 
-    def judge(self, view: int, *, patient: bool = False) -> Lacks | None:
+    def judge(self, view: int, *, patient: bool = False) -> MissingCertificate | None:
         """R3, R4: vote for the leader's block, or against it; returns what is missing.
 
         ``patient`` leaves the vote against it to the timer (``Pacemaker.patient``).
@@ -128,7 +128,7 @@ class Proposals:
                 self._ballots.nullify(view)
             return None
         footing = live.footing(block.header)
-        if isinstance(footing, Lacks):
+        if isinstance(footing, MissingCertificate):
             return footing
         verdict = BlockCheck.INVALID if footing is Footing.BROKEN else self._execution.check(digest)
         if verdict is BlockCheck.VALID and self._is_timely(
@@ -141,12 +141,12 @@ class Proposals:
                 self._ballots.nullify(view)
         return None
 
-    def _judge_early(self, view: int) -> Lacks | None:
+    def _judge_early(self, view: int) -> MissingCertificate | None:
         """A block that came in advance is the leader's if all came as it foresaw."""
         digest = self._live.early.get(view, b"")
         block = self._live.blocks.get(digest)
         footing = Footing.BROKEN if block is None else self._live.footing(block.header)
-        if isinstance(footing, Lacks):
+        if isinstance(footing, MissingCertificate):
             return footing
         if footing is Footing.BROKEN:
             return None

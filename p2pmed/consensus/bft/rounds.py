@@ -100,11 +100,11 @@ class Rounds:
         ballots, view = self._ballots, self._ballots.view
         if ballots.gave_up(view):
             ballots.nullify(view)
-        lacks = self._proposals.lead(view)
-        if lacks is None:
-            lacks = self._proposals.judge(view, patient=self._pacemaker.patient)
-        if lacks is not None:
-            self._news.lacks = lacks.view
+        missing = self._proposals.lead(view)
+        if missing is None:
+            missing = self._proposals.judge(view, patient=self._pacemaker.patient)
+        if missing is not None:
+            self._news.lacks = missing.view
             self._news.ask(ballots.leader(view), view, now)
 
     def _finalize(self) -> None:

@@ -50,7 +50,7 @@ class StateParts:
         self._parts: dict[bytes, bytes] = {}
 
     @property
-    def lacks_any(self) -> bool:
+    def is_missing_any(self) -> bool:
         """Whether any chunk of the snapshot is still missing."""
         return bool(self.lacking)
 

@@ -40,7 +40,7 @@ class Following:
         """Whether the answer should repeat what may have been lost."""
         self._offer: tuple[Offer, int, Slot] | None = None
         """The last offer, its sender and its entry, until that is taken."""
-        self._lacks = False
+        self._is_missing_blocks = False
         """Whether its bodies were not here at the last look."""
 
     def on_offer(self, message: Offer, validator_index: int) -> None:
@@ -51,15 +51,15 @@ class Following:
         except ValueError, DecodeError:
             self._replica.refused += 1
             return
-        self._offer, self._lacks = (message, validator_index, slot), False
+        self._offer, self._is_missing_blocks = (message, validator_index, slot), False
 
     def look_again(self) -> None:
         """What an offered block lacked may have come."""
-        self._lacks = False
+        self._is_missing_blocks = False
 
     def settle_offer(self) -> None:
         """Take the offered block if it can be executed: its bodies are staged before it."""
-        if self._offer is None or self._lacks:
+        if self._offer is None or self._is_missing_blocks:
             return
         r, (message, validator_index, slot) = self._replica, self._offer
         if message.term != r.term:
@@ -71,8 +71,8 @@ class Following:
             self._offer = None  # answered as a heartbeat would be: the leader goes back
             self.on_append(replace(message, entries=()), validator_index)
         elif r.finality.checked + 1 >= slot.block.header.height:
-            self._lacks = r.application.check(slot.block) is not BlockCheck.VALID
-            if not self._lacks:
+            self._is_missing_blocks = r.application.check(slot.block) is not BlockCheck.VALID
+            if not self._is_missing_blocks:
                 self._offer = None
                 self.on_append(message, validator_index)
 

@@ -290,11 +290,11 @@ class MappedSheet:
         self.drop(lambda row: bool(width) and row.cells[:width] == self._written, TITLE)
         rivals = self._propose(self._place_given())
         meant = {at: field for field, places in self.places.items() for at in places}
-        lacking = self._lacking_shapes(by_shape=by_shape)
+        missing = self._missing_shapes(by_shape=by_shape)
         for at, key in enumerate(self.keys):
             question = say("what is in the column {0}?", repr(key))
             answer = meant.get(at, "" if choices.is_shown else rivals.get(at, ""))
-            if not answer and at not in rivals and self.shapes[at] not in lacking:
+            if not answer and at not in rivals and self.shapes[at] not in missing:
                 requested = doubt(self, at)
                 question = requested if requested and isinstance(requested, str) else question
                 answer = "" if requested else fields.rest
@@ -319,7 +319,7 @@ class MappedSheet:
         self._correct_lines()
         self._ask_about_errors()
 
-    def _lacking_shapes(self, *, by_shape: bool) -> set[str]:
+    def _missing_shapes(self, *, by_shape: bool) -> set[str]:
         return {self.fields.fields[each[0]].holds for each in self.lacking() if by_shape}
 
     def _correct_lines(self) -> None:

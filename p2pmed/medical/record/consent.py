@@ -316,7 +316,7 @@ def _are_unsafe(view: Readable, keys: frozenset[bytes], lost: LostKeys) -> bool:
     return not keys.isdisjoint(lost.dead) or any(is_outdated(view, each, lost) for each in keys)
 
 
-def successor_lacks_keys(view: Readable, patient: bytes, lost: LostKeys, at_ms: int) -> bool:
+def successor_is_missing_keys(view: Readable, patient: bytes, lost: LostKeys, at_ms: int) -> bool:
     """Whether a patient's keys changed before the successor of one of her readers was known."""
     newest = _epoch_row(view, patient) if lost.succeeded else None
     for grant in active_grants(view, patient, at_ms) if newest else ():

@@ -703,7 +703,7 @@ def is_resolved(state: Readable, prefix: bytes, name: bytes) -> bool:
     return state.get(prefix + _SETTLED + name) is not None
 
 
-def is_lacking(state: Readable, prefix: bytes, name: bytes) -> bool:
+def is_missing(state: Readable, prefix: bytes, name: bytes) -> bool:
     """Whether this ledger has yet to receive the details of a state machine call's conflict.
 
     The report may exist in the ledger that first executed the call.

@@ -599,7 +599,7 @@ class _Execution:
         view, found = self._view, None
         if len(discrepancy) == len(self._context.entry.id):
             found = choose(view, self._own_prefix, self._prefix, discrepancy)
-            if self._village and conflicts.is_lacking(view, self._own_prefix, discrepancy):
+            if self._village and conflicts.is_missing(view, self._own_prefix, discrepancy):
                 self._can_follow = False
         if found is None:
             return RETURNED + b"false"

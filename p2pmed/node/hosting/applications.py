@@ -169,8 +169,8 @@ def _loaded(function: Function, field: str, name: object) -> Any:
     try:
         return load(name)
     except (ImportError, AttributeError) as error:
-        lacking = error.name if isinstance(error, ModuleNotFoundError) else None
-        if field == "pages" and lacking in ("aiohttp", "jinja2", "markupsafe"):
+        missing = error.name if isinstance(error, ModuleNotFoundError) else None
+        if field == "pages" and missing in ("aiohttp", "jinja2", "markupsafe"):
             return None
         raise _wrong(function, field, f"cannot load {name}: {error}") from error
 

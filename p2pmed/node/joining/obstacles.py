@@ -40,8 +40,8 @@ def differing_commands(node: OperatorPort) -> str:
         return ""
     if proposer := core.home.chain.omitted_by:
         return unfit_validator(node, proposer, ", ".join(e.partition(".")[0] for e in own))
-    lacks_class = len(own) < len(core.registry.skippable.intersection(kinds))
-    return "" if lacks_class else other_result(own)
+    is_missing_class = len(own) < len(core.registry.skippable.intersection(kinds))
+    return "" if is_missing_class else other_result(own)
 
 
 def unfit_validator(node: OperatorPort, device: bytes, machine: str) -> str:

@@ -295,8 +295,8 @@ class CallQueue:
         else:
             validators = validators_without(node.inner.core, rules.group.name)
             needed = f"run this version of p2pmed, and {rules.machine.__name__}"
-        lacking = f"; update {names_of(node, validators)}" if validators else ""
-        return f"every seat must first {needed}{lacking}"
+        missing = f"; update {names_of(node, validators)}" if validators else ""
+        return f"every seat must first {needed}{missing}"
 
     async def _send_group(self, sent: list[_Call], calls: list[groups.Call]) -> None:
         node, rules = self._node, self._rules

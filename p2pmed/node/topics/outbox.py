@@ -73,8 +73,8 @@ class Outbox:
         node, core = self._node, self._node.inner.core
         if core.home is None or core.home.halted or node.desk.knows(POST.name, 1):
             return
-        if lacking := validators_without(core, POST.name):
-            text = say("not published: pass topics=True to join() on {0}", names_of(node, lacking))
+        if missing := validators_without(core, POST.name):
+            text = say("not published: pass topics=True to join() on {0}", names_of(node, missing))
             raise Conflict(text, code="older-rules")
 
     def _groups(self, waiting: list[_Waiting]) -> Iterator[list[_Waiting]]:

@@ -32,7 +32,7 @@ REQUESTED_MAX: Final = 256
 ANSWERS_MAX: Final = 32
 """To one peer within ``ANSWERS_MS``: 8,192 keys; whoever lacks more asks at the next contact."""
 ANSWERS_MS: Final = 1_000
-LACKING: Final = b"lacking"
+MISSING_KEY: Final = b"lacking"
 """Row of ``Space.LOCAL``, before the id of an entry whose loose key is not here. It holds the
 entry's time if this device wrote it and may have to write it again, else nothing."""
 _DROPPED: Final = b"dropped key "
@@ -53,14 +53,14 @@ class LooseKeys(Wire, tag=44):
     keys: Annotated[tuple[tuple[Bytes32, Bytes32], ...], msgspec.Meta(max_length=REQUESTED_MAX)]
 
 
-def count_lacking(disk: Disk, since_ms: int, limit: int) -> int:
+def count_missing(disk: Disk, since_ms: int, limit: int) -> int:
     """How many entries that this device wrote since then lack their key, of ``limit`` looked at."""
-    rows = disk.scan(Space.LOCAL, LACKING, LACKING + b"\xff" * 33, limit=limit)
+    rows = disk.scan(Space.LOCAL, MISSING_KEY, MISSING_KEY + b"\xff" * 33, limit=limit)
     return sum(bool(wall) and int.from_bytes(wall) >= since_ms for _, wall in rows)
 
 
 def _rows_of(entry: Entry) -> tuple[bytes, bytes]:
-    return LACKING + entry.id, _DROPPED + entry.envelope.subject + entry.id
+    return MISSING_KEY + entry.id, _DROPPED + entry.envelope.subject + entry.id
 
 
 class KeyBackfill(Component):
@@ -82,7 +82,7 @@ class KeyBackfill(Component):
         """By peer: the last id it was asked for."""
         self._answered: dict[bytes, tuple[Instant, int]] = {}
         """By peer: since when answers are counted, and how many there were."""
-        self._may_lack = True
+        self._may_miss = True
         """False from a scan that found nothing until the next ``note``: each operation asks."""
         self.has_dropped = bool(self._dropped(b"", limit=1))
         """Whether a stranger's key may have been dropped here."""
@@ -91,21 +91,21 @@ class KeyBackfill(Component):
         """An entry is being stored without its key, or has lost it to an erasure that is void."""
         is_own = entry.author == self._device and not others_have_it
         wall = entry.envelope.wall.to_bytes(8) if is_own else b""
-        self._disk.stage(Space.LOCAL, LACKING + entry.id, wall)
-        self._may_lack = True
+        self._disk.stage(Space.LOCAL, MISSING_KEY + entry.id, wall)
+        self._may_miss = True
 
     @property
-    def lacks_any(self) -> bool:
+    def is_missing_any(self) -> bool:
         """Whether any key lacks here that nobody erased."""
         return self.has_dropped or self.is_asking
 
     @property
     def is_asking(self) -> bool:
         """Whether any key lacks for which peers are asked."""
-        if self._may_lack:
-            rows = self._disk.scan(Space.LOCAL, LACKING, LACKING + b"\xff" * 33, limit=1)
-            self._may_lack = bool(rows)
-        return self._may_lack
+        if self._may_miss:
+            rows = self._disk.scan(Space.LOCAL, MISSING_KEY, MISSING_KEY + b"\xff" * 33, limit=1)
+            self._may_miss = bool(rows)
+        return self._may_miss
 
     def lacks(self, entry: Entry) -> bool:
         """Whether nobody erased what lacks here of ``entry``."""
@@ -117,8 +117,8 @@ class KeyBackfill(Component):
         if entry.loose:
             self._logs.blank(entry)
             self._disk.scrub()
-        lacking, dropped = _rows_of(entry)
-        self._disk.stage(Space.LOCAL, lacking, None)
+        missing, dropped = _rows_of(entry)
+        self._disk.stage(Space.LOCAL, missing, None)
         self._disk.stage(Space.LOCAL, dropped, b"")
         self.has_dropped = True
 
@@ -142,8 +142,8 @@ class KeyBackfill(Component):
         rows = [name for name, _ in rows_under(self._disk, Space.LOCAL, _DROPPED + patient)]
         for name in rows:
             self._disk.stage(Space.LOCAL, _DROPPED + patient + name, None)
-            self._disk.stage(Space.LOCAL, LACKING + name, b"")
-            self._may_lack = True
+            self._disk.stage(Space.LOCAL, MISSING_KEY + name, b"")
+            self._may_miss = True
         return bool(rows)
 
     def put_back(self, name: bytes, key: bytes) -> bool:
@@ -169,10 +169,10 @@ class KeyBackfill(Component):
         self._send_request(effects, peer)
 
     def _send_request(self, effects: StepEffects, peer: bytes) -> None:
-        start = LACKING + self._requested.get(peer, b"") + b"\x00" * (peer in self._requested)
-        rows = self._disk.scan(Space.LOCAL, start, LACKING + b"\xff" * 33, limit=REQUESTED_MAX)
+        start = MISSING_KEY + self._requested.get(peer, b"") + b"\x00" * (peer in self._requested)
+        rows = self._disk.scan(Space.LOCAL, start, MISSING_KEY + b"\xff" * 33, limit=REQUESTED_MAX)
         if rows:
-            ids = tuple(key[len(LACKING) :] for key, _ in rows)
+            ids = tuple(key[len(MISSING_KEY) :] for key, _ in rows)
             self._requested[peer] = ids[-1]
             effects.send(peer, LooseRequest(ids=ids), control=False)
         else:

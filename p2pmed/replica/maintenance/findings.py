@@ -24,7 +24,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.mesh.renewals import has_renewer, valid_until
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES, county_heard_ms
 from p2pmed.replica.county_sync.sync_times import CLOCKS_APART_MS, Received, received_on
-from p2pmed.replica.logs.key_backfill import count_lacking
+from p2pmed.replica.logs.key_backfill import count_missing
 from p2pmed.replica.maintenance.damage import DROPPED_MS, NOTES_MAX, Damage, damage_on, sound_row
 from p2pmed.replica.membership.vote_keys import WENT_BACK
 from p2pmed.replica.network.gossip import GossipDriver
@@ -169,7 +169,7 @@ def facts_on_disk(
     with suppress(CorruptRow):  # damage is a finding of its own
         waits = bool(disk.scan(Space.LOCAL, EARLY, EARLY + b"\xff" * 73, limit=1))
         refusal = refusal_finding(disk.get(Space.LOCAL, COUNTY_REFUSES) or b"", own.subject)
-        keyless = count_lacking(disk, now_ms - DROPPED_MS, NOTES_MAX)
+        keyless = count_missing(disk, now_ms - DROPPED_MS, NOTES_MAX)
         state = DurableState(disk, home or bytes(32))
         if (known := member(state, own.subject)) is not None:
             end = max(end, valid_until(state, own.subject, known))

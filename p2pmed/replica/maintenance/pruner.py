@@ -151,7 +151,7 @@ class Pruning(Component):
         log_key = LogKey(request.author, request.incarnation)
         held = bytearray(BATCH_ENTRIES_MAX // 8)
         doubtful = (
-            self._key_backfill.lacks_any
+            self._key_backfill.is_missing_any
         )  # else nothing need be decoded for anybody's question
         for place in range(BATCH_ENTRIES_MAX):
             seq = request.start + place

@@ -238,7 +238,7 @@ class Snapshots(Component):
 
     # --- joining ----------------------------------------------------------------------------
 
-    def _lacks_deleted(self, effects: StepEffects, home: LocalLedger) -> bool:
+    def _is_missing_deleted(self, effects: StepEffects, home: LocalLedger) -> bool:
         """Whether the next block's entries may be on no node any more."""
         progress, (before, since) = (home.chain.height, self._logs.grown), self._fed
         if progress != before or effects.now - self._fed_looked > STARVED_MS // 2:
@@ -277,7 +277,7 @@ class Snapshots(Component):
         behind = sum(self._chains.claimed(ledger) for ledger, _ in line) - height
         stuck = behind > 0 and effects.now - self._moved[1] >= STUCK_MS
         if behind > 0 and self.expiry.days is not None:
-            stuck = stuck or self._lacks_deleted(effects, home)
+            stuck = stuck or self._is_missing_deleted(effects, home)
             self._look_at = self._again_at
         if home.halted:  # only the successor's state leads on, once it has a block
             if self._chains.claimed(line[-1][0]):

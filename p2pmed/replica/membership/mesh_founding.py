@@ -329,8 +329,8 @@ class Formation:
         if self._me not in offer.consents:
             return []
         validators = [validator.node for validator in offer.genesis.validators]
-        lack = [node for node in validators if node in came and node not in offer.consents]
-        return [SendFormation(node, GenesisOffer(genesis=offer.genesis)) for node in lack]
+        missing = [node for node in validators if node in came and node not in offer.consents]
+        return [SendFormation(node, GenesisOffer(genesis=offer.genesis)) for node in missing]
 
     def _eligible(self, seen: Mapping[bytes, Neighbour]) -> list[bytes]:
         wanted = self._policy.roles

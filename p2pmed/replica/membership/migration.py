@@ -42,7 +42,7 @@ from p2pmed.mesh.county import (
 )
 from p2pmed.mesh.ledger_merge import MeshImport, admissions
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.outcomes import is_spend, lacked_type, outcome_of
+from p2pmed.mesh.outcomes import is_spend, missing_type, outcome_of
 from p2pmed.mesh.seat_changes import MeshJoin, MeshKeys
 from p2pmed.mesh.seats import KEYS_AHEAD, keys_ahead, nodes_of
 from p2pmed.replica.component import Component
@@ -364,4 +364,4 @@ class Migration(Component):
 
 def _is_undecided(entry: Entry, verdict: Verdict) -> bool:
     """Whether a refusal leaves the entry to another ledger, or to newer rules."""
-    return verdict.code == Rejection.CARRIED or lacked_type(entry, verdict.code)
+    return verdict.code == Rejection.CARRIED or missing_type(entry, verdict.code)

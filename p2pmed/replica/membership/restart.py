@@ -305,7 +305,7 @@ class Restart(Component):
 
     # --- reclaims ---------------------------------------------------------------------------
 
-    def lacks_own_spends(self, now: Instant) -> bool:
+    def is_missing_own_spends(self, now: Instant) -> bool:
         """Whether a ledger restored from backup has yet to replay this device's latest dispenses.
 
         Until then a pack that was opened before the restart looks full.

@@ -89,7 +89,7 @@ class Succession:
         """Whether it forms a mesh by itself, once enough others are in sight."""
         self._waits_since: Instant | None = None
         """Since when it does not live in a ledger that is known."""
-        self._lacks_rules = lacks_rules
+        self._is_missing_rules = lacks_rules
         """Whether a device is halted at the home's rules, as this one is, and so casts no vote."""
 
     def is_first(self, founding: Founding, *, county: bool) -> bool:
@@ -292,7 +292,7 @@ class Succession:
         now = self._chains.epoch(ledger_id(founding.genesis))
         moved = founders.union(nodes_of(now) if now else ())
         left = (old - moved) & {self._me, *self._links}
-        voters = [each for each in sorted(left) if not self._lacks_rules(each)]
+        voters = [each for each in sorted(left) if not self._is_missing_rules(each)]
         if len(voters) >= last.quorum or any(map(self._is_revoked, sorted(founders))):
             return False
         if self._is_believed(founding, last):

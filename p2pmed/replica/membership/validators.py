@@ -281,14 +281,14 @@ class Validators(Component):
         final = keys_ahead(home.chain.state, self._me)  # their secret halves are durable, or gone
         lost = [key for key in ahead if key in final and self._is_lost(home, key)]
         wanted = keys_wanted(home.epoch, home.founding.genesis.engine)
-        lacking = min(wanted - len(ahead) + len(lost), KEYS_REPORTED_MAX)
+        missing = min(wanted - len(ahead) + len(lost), KEYS_REPORTED_MAX)
         if keyless and home.seat is not None and self._me not in lost_validators(state, home.epoch):
             lost.append(home.epoch.validators[home.seat].vote_key)
         drafts: list[Draft] = []
-        if lacking > 0 or lost:
+        if missing > 0 or lost:
             network = self._ledgers.identity.network
             made = self.vote_keys.make(
-                max(0, lacking), network=network, ledger=home.ledger, fresh=muted
+                max(0, missing), network=network, ledger=home.ledger, fresh=muted
             )
             drafts.append(Draft(body=MeshKeys(keys=made, lost=tuple(sorted({*lost})))))
         following = next_epoch_of(state)  # after a seal it is the one that has just begun

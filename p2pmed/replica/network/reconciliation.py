@@ -272,9 +272,9 @@ class Reconciliation(Component):
         else:
             self._session = None
             needed = dict.fromkeys(session.need)
-            lacks = [each for each in needed if self._logs.place(each) is None]
-            if lacks:
-                effects.send(peer, CompareGive(tuple(lacks[:BATCH_ENTRIES_MAX])), control=False)
+            missing = [each for each in needed if self._logs.place(each) is None]
+            if missing:
+                effects.send(peer, CompareGive(tuple(missing[:BATCH_ENTRIES_MAX])), control=False)
 
     def _give(self, effects: StepEffects, peer: bytes, ids: tuple[bytes, ...]) -> None:
         """What a peer lacks, as far as it fits one message; it finds the rest next time."""

@@ -34,7 +34,7 @@ from p2pmed.mesh.outcomes import (
     RESUME,
     is_spend,
     keeps_outcomes,
-    lacked_type,
+    missing_type,
     outcome_of,
     waits_for_witness,
     witnessed_by,
@@ -161,7 +161,7 @@ class DeferredEntries(Component):
                 self._named.clear()
             if entry.is_tombstone:
                 self._note_lost(home)
-            elif lacked_type(entry, verdict.code) or (
+            elif missing_type(entry, verdict.code) or (
                 verdict.code == Rejection.CARRIED and self._is_late(home, entry)
             ):
                 self._note(home, entry)
@@ -295,7 +295,7 @@ class DeferredEntries(Component):
             for name, verdict in rows_under(self._disk, Space.VERDICT, home.ledger):
                 code = _MAY_WAIT.get(verdict)
                 entry = self._logs.find(name) if code else None
-                if entry and (lacked_type(entry, code) or self._lacked_a_join(home, entry, code)):
+                if entry and (missing_type(entry, code) or self._missing_a_join(home, entry, code)):
                     self._note(home, entry)
             self._note_lost(home)
         for ledger in closed:
@@ -303,7 +303,7 @@ class DeferredEntries(Component):
                 if self._is_late(home, entry):
                     self._note(home, entry)
 
-    def _lacked_a_join(self, home: LocalLedger, entry: Entry, code: str | None) -> bool:
+    def _missing_a_join(self, home: LocalLedger, entry: Entry, code: str | None) -> bool:
         if code not in AS_A_STRANGER:
             return False
         kind = self._anchoring.registry.find(entry.kind, entry.envelope.kind_version)

@@ -162,7 +162,7 @@ class LocalLedger:
             now=world.clock.now,
             heard=lambda log_key: max((holds(peer, log_key) for peer in links), default=0),
             halfway=anchoring.is_halfway,
-            lacks_verdict=anchoring.lacks_verdict,
+            is_missing_verdict=anchoring.is_missing_verdict,
             has_failed=partial(anchoring.village_blocks.has_failed, anchoring.registry),
             waits=anchoring.revocation_cutoffs,
             weight=anchoring.registry.weight,
@@ -469,8 +469,8 @@ class LocalLedger:
         decided = self.chain.decide(block, certificate, tail)
         effects.work = True
         if is_own and self._registry.adopted and self.leads:
-            lacking = (e.kind for e in decided.entries if not self._registry.find(e.kind, 1))
-            self._is_substituting |= not self._skippable.isdisjoint(lacking)
+            missing = (e.kind for e in decided.entries if not self._registry.find(e.kind, 1))
+            self._is_substituting |= not self._skippable.isdisjoint(missing)
         self.decided_only_calls = is_own and self._answers_at_once(decided)
         if self.decided_only_calls:
             self.answered_height = decided.header.height

@@ -149,14 +149,14 @@ class RuleOutlines(Component):
     def _is_released(self, home: LocalLedger) -> bool:
         return self._disk.get(Space.LOCAL, _RELEASED) == home.chain.rules
 
-    def _lacking_types(self, home: LocalLedger) -> list[str]:
-        return stored_outline(self._disk, home.chain.rules).lacking_types(self._registry)
+    def _missing_types(self, home: LocalLedger) -> list[str]:
+        return stored_outline(self._disk, home.chain.rules).missing_types(self._registry)
 
     def advice(self) -> str:
         """What helps, if this node lacks rules that this folder once knew."""
         if (home := self._without_rules()) is None:
             return ""
-        if names := self._lacking_types(home):
+        if names := self._missing_types(home):
             return say(
                 "this program lacks the ledger's transaction types {0}: pass their `kinds` or "
                 "function again; to go on without them, run `p2pmed mesh recover` on one "
@@ -199,10 +199,10 @@ class RuleOutlines(Component):
             if log.key.author in (self._me, *self._lacking)
             for entry in self._logs.entries(log.key, home.chain.ordered_next(log.key), log.next_seq)
         )
-        if outlines.application_types(own) or self._lacking_types(home):
+        if outlines.application_types(own) or self._missing_types(home):
             return False
-        lacking = (e.kind for e in unordered if not own.find(e.kind, e.envelope.kind_version))
-        return all(kind.endswith(".calls.group") for kind in lacking)  # nobody has their answers
+        missing = (e.kind for e in unordered if not own.find(e.kind, e.envelope.kind_version))
+        return all(kind.endswith(".calls.group") for kind in missing)  # nobody has their answers
 
     def _is_founder(self, home: LocalLedger) -> bool:
         """Whether all laptops lack the rules, and this is the first validator with all blocks.

@@ -27,7 +27,7 @@ from p2pmed.mesh.outlines import (
     SINCE,
     additions,
     foundation,
-    lacks_commands,
+    is_missing_commands,
     next_rules,
 )
 from p2pmed.mesh.rule_changes import (
@@ -130,7 +130,7 @@ class RuleUpgrades(Component):
         announced = {
             rules_reported(home.chain.state, validator) for validator in nodes_of(home.epoch)
         }
-        is_whole = rules is not None and not lacks_commands(self._registry, rules)
+        is_whole = rules is not None and not is_missing_commands(self._registry, rules)
         return not home.assumes_rules and (is_whole or announced == {self.announced()})
 
     def _only_adds(self, home: LocalLedger, rules: bytes) -> bool:

@@ -27,7 +27,7 @@ class StoredOutline(Wire):
     types: tuple[str, ...] = ()
     """The names of its other transaction types."""
 
-    def lacking_types(self, own: Registry) -> list[str]:
+    def missing_types(self, own: Registry) -> list[str]:
         """Those of ``types`` that ``own`` lacks; none if the rules are of a later p2pmed."""
         has = outlines.application_types(own)
         return [name for name in self.types if name not in has and self.edition <= own.edition]

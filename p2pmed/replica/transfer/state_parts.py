@@ -133,7 +133,7 @@ class Gathering:
             del self.lacking[name]
 
     @property
-    def lacks_any(self) -> bool:
+    def is_missing_any(self) -> bool:
         """Whether parts that are told of are not here, or the block that vouches for them."""
         return bool(self.lacking) or self._block_at(self.ledger, self.height) is None
 

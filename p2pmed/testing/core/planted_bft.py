@@ -14,7 +14,7 @@ from p2pmed.consensus.bft.engine import BftEngine
 from p2pmed.consensus.bft.execution import Execution
 from p2pmed.consensus.bft.first_vote import Greeting, Phase
 from p2pmed.consensus.bft.journal import Journal, Memory
-from p2pmed.consensus.bft.live import Footing, Lacks, Live
+from p2pmed.consensus.bft.live import Footing, Live, MissingCertificate
 from p2pmed.consensus.bft.news import News
 from p2pmed.consensus.bft.pacemaker import DELTA_MS, Pacemaker
 from p2pmed.consensus.bft.proposals import Proposals
@@ -245,7 +245,7 @@ BFT.add(
 @instead(Live, "footing")
 def _any_parent(self: Live, header: Header) -> Any:
     if header.parent != self.tip_digest and header.parent not in self.blocks:
-        return Lacks(header.parent_view)
+        return MissingCertificate(header.parent_view)
     return self.skipped(header)
 
 

@@ -7,7 +7,7 @@ from typing import Any
 from p2pmed.consensus.bft.ballots import Ballots
 from p2pmed.consensus.bft.engine import BftEngine
 from p2pmed.consensus.bft.journal import Journal, Memory
-from p2pmed.consensus.bft.live import Footing, Lacks, Live
+from p2pmed.consensus.bft.live import Footing, Live, MissingCertificate
 from p2pmed.consensus.interface import Header, Store
 from p2pmed.quorum.certificate import Epoch
 
@@ -58,7 +58,7 @@ class FinalizeAfterNullify(BftEngine):
 
 
 class _LeapingLive(Live):
-    def skipped(self, header: Header) -> Footing | Lacks:
+    def skipped(self, header: Header) -> Footing | MissingCertificate:
         return Footing.READY
 
 
@@ -71,9 +71,9 @@ class SkippedUnchecked(BftEngine):
 
 
 class _OrphanLive(Live):
-    def footing(self, header: Header) -> Footing | Lacks:
+    def footing(self, header: Header) -> Footing | MissingCertificate:
         if header.parent != self.tip_digest and header.parent not in self.blocks:
-            return Lacks(header.parent_view)
+            return MissingCertificate(header.parent_view)
         return self.skipped(header)
 
 

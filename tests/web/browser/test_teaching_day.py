@@ -11,7 +11,7 @@ from homes import meet  # noqa: F401 (a fixture)
 from person import Person
 from window import PASSPHRASE, PHONE
 
-from p2pmed.app.drives.bundle_export import export_bundle, lacking_files
+from p2pmed.app.drives.bundle_export import export_bundle, missing_files
 from p2pmed.app.drives.bundle_import import import_bundle
 from p2pmed.app.web.server import serve_http
 from p2pmed.identity.key_stretching import CHEAP
@@ -88,7 +88,7 @@ async def test_a_round_a_lesson_and_a_formula(browser, tmp_path, meet, language)
         }
         await me.send("main .go", "a round", to=chest.key.hex(), **typed)
         assert await browser.count("article img") == 2
-        await export_bundle(mu, tmp_path / "stick", files=lacking_files(mu))
+        await export_bundle(mu, tmp_path / "stick", files=missing_files(mu))
         await import_bundle(skin, tmp_path / "stick")
         for url, answer in ((urls[1], "The lung is clear."), (urls[2], "Mei: stop the tea.")):
             await meet(*nodes)

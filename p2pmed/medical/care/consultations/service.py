@@ -545,12 +545,12 @@ class Consultations:
         files = attachments_of(question, answers)
         if folder is not None:
             folder.mkdir(exist_ok=True)
-        lacking = await write_attached(self._node, folder, files) if folder else []
+        missing = await write_attached(self._node, folder, files) if folder else []
         describe = self._node.desk.describe
         return ConsultationCase(
             **self._row(found),
             question=question.words,
-            not_in_reach=tuple(lacking),
+            not_in_reach=tuple(missing),
             attachments=tuple(AttachedFile(f.name, f.type, len(f.content)) for f in files),
             answers=tuple(
                 SaidBy(

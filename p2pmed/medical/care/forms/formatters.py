@@ -46,8 +46,8 @@ def shown(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["questions"]
     ]
-    lacks = [say("lacks {0}", each) for each in answer["form"]["lacks"]]
-    return [answer["form"]["title"], *columns(rows, empty=say("no questions")), *lacks]
+    missing = [say("lacks {0}", each) for each in answer["form"]["lacks"]]
+    return [answer["form"]["title"], *columns(rows, empty=say("no questions")), *missing]
 
 
 def filled(answer: Mapping[str, Any]) -> list[str]:

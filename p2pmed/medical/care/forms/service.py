@@ -42,7 +42,7 @@ from p2pmed.medical.care.forms.extraction import as_terms, danger_signs, extract
 from p2pmed.medical.care.forms.filled_form import Filled, Offer, fill
 from p2pmed.medical.care.forms.measurements import known_values, measured_items
 from p2pmed.medical.care.forms.questionnaire import Answer, Item, Questionnaire, read_form
-from p2pmed.medical.care.forms.support import check_form, lacking, unweighed
+from p2pmed.medical.care.forms.support import check_form, unsupported_features, unweighed
 from p2pmed.medical.care.terminology import (
     FILE_BYTES_MAX,
     Coding,
@@ -208,23 +208,25 @@ class Forms:
         return await self._node.desk.by_size(len(raw), read_form, raw, work.called)
 
     async def _form_answer(self, form: Questionnaire) -> Form:
-        lacks = await asyncio.to_thread(list, lacking(form))
+        missing = await asyncio.to_thread(list, unsupported_features(form))
         if await asyncio.to_thread(_is_scored, form):
-            lacks += unweighed(await self._offers(form, {}))
+            missing += unweighed(await self._offers(form, {}))
         for item in form.every():
             if item.answer_value_set:
                 try:
                     if not await self._codes(form, item.answer_value_set):
-                        lacks.append(f"{item.link_id}: its value set has no codes that are loaded")
+                        missing.append(
+                            f"{item.link_id}: its value set has no codes that are loaded"
+                        )
                 except INPUT_ERRORS as error:
-                    lacks.append(say("{0}: {1}", item.link_id, error))
+                    missing.append(say("{0}: {1}", item.link_id, error))
         return Form(
             url=form.url,
             version=form.version,
             title=form.called,
             questions=sum(each.is_question for each in form.every()),
             own=form.url in self._shipped(),
-            lacks=tuple(dict.fromkeys(lacks)),
+            lacks=tuple(dict.fromkeys(missing)),
         )
 
     @act(ANYBODY, example="'Antenatal contact'", words=formatters.shown)

@@ -109,7 +109,7 @@ def check_form(form: Questionnaire) -> None:
                 )
 
 
-def lacking(form: Questionnaire) -> Iterator[str]:
+def unsupported_features(form: Questionnaire) -> Iterator[str]:
     """What does not work here, in words, beginning with the item."""
     yield from _extensions("the form", form.extension, VARIABLES | _defined(form.extension))
     if form.all("sdc-questionnaire-definitionExtract"):

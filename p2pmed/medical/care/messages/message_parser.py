@@ -175,7 +175,7 @@ def understand(text: str, *, spoken: bool = False) -> Understood:
     rest = _READING.sub("", plain).strip(" .,;!()。、،؛။၊")
     is_all = 0 < len(dict(found)) == len(found) and not rest and len(text) <= CHARS_MAX
     is_all &= not _SPLIT.search(_BESIDE.sub("\0", word))
-    if is_all and guessed == written and not any(map(_lacks_a_part, matches)):
+    if is_all and guessed == written and not any(map(_is_missing_a_part, matches)):
         return Understood(numbers=dict(found), is_whole=True, says_more=has_meal)
     others = _READING.sub("\0" * 6, plain)
     found += tuple(("upper", each) for each in _PRESSURE.findall(others))
@@ -205,7 +205,7 @@ def _named(reading: re.Match[str]) -> tuple[str, str]:
     return next(name for name in _CALLED if reading[name]), re.sub(" ?/ ?", "/", reading["value"])
 
 
-def _lacks_a_part(reading: re.Match[str]) -> bool:
+def _is_missing_a_part(reading: re.Match[str]) -> bool:
     """Half a pressure, or no unit where people use two whose numbers overlap.
 
     Beside kg, Chinese has jin and Burmese pounds; beside mmol/L, French has g/L.

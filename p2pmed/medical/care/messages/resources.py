@@ -92,8 +92,8 @@ def _phones(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[tuple[
     since, died = record.corrected_ms or record.written_ms, bool(death_of(members))
     earlier = [(at, _numbers(parse_json(raw, "record"))) for at, raw in record.earlier]
     for number in _numbers(members):
-        lacked = (at for at, had in earlier if not any(is_same_number(number, e) for e in had))
-        yield "text_phone", number[-DIGITS_MIN:], number, died, since, max(lacked, default=0)
+        missed = (at for at, had in earlier if not any(is_same_number(number, e) for e in had))
+        yield "text_phone", number[-DIGITS_MIN:], number, died, since, max(missed, default=0)
 
 
 def _lots(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:

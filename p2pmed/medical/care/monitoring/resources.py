@@ -152,13 +152,13 @@ def read_typed(
     """
     found, last = [], {"weight": weighed} if weighed else {}
     readings = read_numbers(typed, months=age, last=last, sure=sure, jin=jin)
-    lacking = [name for name in PRESSURES if all(each.name != name for each in readings)]
+    missing = [name for name in PRESSURES if all(each.name != name for each in readings)]
     for each in readings:
         if each.value is not None and (short := rounded(each.name, each.value)) != each.value:
             each = replace(each, value=short)
-        is_half = each.name in PRESSURES and bool(lacking) and not sure
+        is_half = each.name in PRESSURES and bool(missing) and not sure
         if (doubted or is_half) and each.question is None:
-            text = say("{0}: a number is needed", label_of(lacking[0])) if is_half else ""
+            text = say("{0}: a number is needed", label_of(missing[0])) if is_half else ""
             question = Question(name=each.name, typed=each.typed, text=text, recorded=True)
             each = replace(each, question=question)
         found.append(each)

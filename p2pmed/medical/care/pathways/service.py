@@ -378,9 +378,9 @@ class Pathways:
         for patient in dict.fromkeys(each.patient for each in found):
             async with self._node.reader.reading(self._entries(patient)):
                 pass  # only those who are listed were seen
-        lacking = self._node.resources.table.lacking()
+        absent = self._node.resources.table.lacking()
         found.sort(key=lambda each: (each.title, each.name, each.patient))
-        return Deviations(people=tuple(found), closed=lacking, not_loaded=tuple(sorted(missing)))
+        return Deviations(people=tuple(found), closed=absent, not_loaded=tuple(sorted(missing)))
 
     async def _begun_by(self) -> list[bytes]:
         """Patients who are on any pathway."""

@@ -54,8 +54,10 @@ class VisitOrder:
         is_saved: bool = False,
     ) -> None:
         if (words := ordered.unread_words) and not is_saved:
-            lacks_unit = ordered.order.is_unsure and not ordered.unread_line
-            raise Invalid(say(NO_UNIT) if lacks_unit else not_understood(words[0]), field="orders")
+            is_missing_unit = ordered.order.is_unsure and not ordered.unread_line
+            raise Invalid(
+                say(NO_UNIT) if is_missing_unit else not_understood(words[0]), field="orders"
+            )
         name, order = _name_and_order(ordered)
         _must_be_prescribable(ordered, order)
         _must_fit_label(order)

@@ -524,7 +524,8 @@ async def _one(
         ending=ending_of(node, found),
         closing=closing,
         closing_words=CLOSING,
-        lacks_number=found.row.to == _own_place(node) and node.intake.lacks_number(found.patient),
+        is_missing_number=found.row.to == _own_place(node)
+        and node.intake.is_missing_number(found.patient),
         other_place=found.row.to if _is_ours(node, found) else _place_of(node, found.row.author),
         lines=tuple(lines),
         words=text,

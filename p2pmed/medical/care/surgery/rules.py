@@ -272,7 +272,7 @@ def _count(act: Act[Any], view: View) -> None:
         COUNTS.put(view, row, act.body.surgery, act.entry.author)
 
 
-def lacking(body: SurgeryChecklist | SurgeryClose) -> Rejection | None:
+def missing_steps(body: SurgeryChecklist | SurgeryClose) -> Rejection | None:
     """What a phase or a close lacks by its own words: answers, order, or a signer it needs."""
     present = [signed.role for signed in body.signers]
     if isinstance(body, SurgeryChecklist):
@@ -289,7 +289,9 @@ def lacking(body: SurgeryChecklist | SurgeryClose) -> Rejection | None:
 
 def _check_signed(act: Act[Any], view: View) -> Rejection | None:
     body = act.body
-    fault = _entry_fault(act, view) or lacking(body) or signers_fault(body, act.context.network)
+    fault = (
+        _entry_fault(act, view) or missing_steps(body) or signers_fault(body, act.context.network)
+    )
     if fault is not None:
         return fault
     for signed in body.signers:

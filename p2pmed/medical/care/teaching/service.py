@@ -410,9 +410,9 @@ class Teaching:
     async def show(self, case: CaseId, *, folder: Folder = None) -> ShownCase:
         """Read a teaching case. Files that you save in a folder cannot be withdrawn later."""
         title, lesson = await self.lesson(case)
-        lacking = await self._write(folder, lesson.files)
+        missing = await self._write(folder, lesson.files)
         names = tuple(each.name for each in lesson.files)
-        return ShownCase(title=title, text=lesson.text, files=names, not_in_reach=tuple(lacking))
+        return ShownCase(title=title, text=lesson.text, files=names, not_in_reach=tuple(missing))
 
     async def lesson(self, case: bytes) -> tuple[str, Lesson]:
         """Write the audit entry, then decrypt a case's title and content. Raises ``Denied``."""

@@ -55,11 +55,11 @@ def adds_to_check_in(now: PatientContext, reasons: Sequence[str], *findings: obj
 
 def _with_both_pressures(visit: ClinicVisit, corrected: Iterable[SourceRecord]) -> ClinicVisit:
     """A pressure is one entry, so correcting one of its numbers must keep the other."""
-    lacking = PRESSURE.keys() - by_form_name(visit.measurements).keys()
+    missing = PRESSURE.keys() - by_form_name(visit.measurements).keys()
     saved = {each.name: each for _, members in corrected for each in fhir.readings_of(members)}
-    if len(lacking) != 1 or not PRESSURE.keys() <= saved.keys():
+    if len(missing) != 1 or not PRESSURE.keys() <= saved.keys():
         return visit
-    kept = {PRESSURE[each]: saved[each].value for each in lacking}
+    kept = {PRESSURE[each]: saved[each].value for each in missing}
     return replace(visit, measurements=replace(visit.measurements, **kept))
 
 

@@ -13,7 +13,7 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.aio.threads import in_thread_if_large
-from p2pmed.app.drives.carried_files import LackingFiles
+from p2pmed.app.drives.carried_files import MissingFiles
 from p2pmed.app.drives.contents import Known
 from p2pmed.app.drives.notes import Note
 from p2pmed.app.drives.parcel import LABEL_BYTES_MAX
@@ -106,7 +106,7 @@ class Route(Wire):
     """To a place in another county: all logs here when the last parcel was packed."""
     note: Note | None = None
     """From the annex of its last parcel that had one."""
-    lacking: LackingFiles = ()
+    lacking: MissingFiles = ()
     """Likewise."""
 
 

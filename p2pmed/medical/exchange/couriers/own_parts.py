@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.drives import notes, parts, signed_file
-from p2pmed.app.drives.carried_files import LackingFiles, list_files
+from p2pmed.app.drives.carried_files import MissingFiles, list_files
 from p2pmed.app.drives.contents import NOTHING, Known
 from p2pmed.app.drives.copies import ANY_LISTS, BY_NEED
 from p2pmed.app.drives.difference import difference
@@ -51,7 +51,7 @@ class Annex(Wire):
     """The signed list of parts, for a village that syncs by need."""
     received_ms: TimeMs = 0
     """All that the county had at this time was listed."""
-    lacking: LackingFiles = ()
+    lacking: MissingFiles = ()
     """The files that it wants in the answer."""
 
 
@@ -148,7 +148,7 @@ async def ask_about_listings(node: OperatorPort, place: str, route: Route) -> No
 
 
 async def own_part_for(
-    node: FilesOperatorPort, reader: Visitor, room: int, requested: LackingFiles = ()
+    node: FilesOperatorPort, reader: Visitor, room: int, requested: MissingFiles = ()
 ) -> OwnPartParcel:
     """What a village lacks of its own part, in about ``room`` bytes."""
     desk = node.desk

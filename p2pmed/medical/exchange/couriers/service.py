@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 from msgspec.structs import replace
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.app.drives.bundle_export import export_bundle, lacking_files, room_for
+from p2pmed.app.drives.bundle_export import export_bundle, missing_files, room_for
 from p2pmed.app.drives.bundle_import import import_bundle
-from p2pmed.app.drives.carried_files import lacking_by_record, shared_files
+from p2pmed.app.drives.carried_files import missing_by_record, shared_files
 from p2pmed.app.drives.contents import NOTHING, Known, known_here
 from p2pmed.app.drives.county_blocks import note_county_blocks
 from p2pmed.app.drives.formatters import imported
@@ -141,7 +141,7 @@ class Couriers:
         node, readers = self._node, self._readers(to)
         theirs = route_to(node.desk.disk, to).last
         await node.desk.give_way()  # a label may be megabytes
-        if theirs is not None and not self._lacking(theirs):
+        if theirs is not None and not self._missing_logs(theirs):
             await self._anchored(theirs.ledger)
         await node.desk.give_way()
         path = await in_thread(_new_path, file, _number(name := node.desk.entropy.token(16)))
@@ -196,8 +196,8 @@ class Couriers:
         """``room`` is for listings beside whole logs; another county gets none, and no request."""
         node, route = self._node, route_to(self._node.desk.disk, to)
         annex = part.annex if part else await first_annex(node, to, route, room)
-        lacking = await lacking_by_record(node) if room and node.desk.syncs_by_need else ()
-        return signed(node, ANNEX, replace(annex, lacking=lacking))
+        missing = await missing_by_record(node) if room and node.desk.syncs_by_need else ()
+        return signed(node, ANNEX, replace(annex, lacking=missing))
 
     async def _left_behind(
         self, to: str, theirs: Label | None, part: OwnPartParcel | None, *, is_abroad: bool
@@ -231,7 +231,7 @@ class Couriers:
         first = part.files if part else await shared_files(node, to)
         due = {each: held[each] for each in first if each in held and each not in known.files}
         is_to_village = part is not None or (is_county(node) and not is_abroad)
-        return due if is_to_village else due | dict(lacking_files(node, known))
+        return due if is_to_village else due | dict(missing_files(node, known))
 
     def _readers(self, place: str) -> list[bytes]:
         """The keys of a place's devices; of many, those whose credentials last longest."""
@@ -422,8 +422,8 @@ class Couriers:
         await note_county_blocks(node, _left_out(node, label, sender))
         label = await self._take_listed(path, label, annex, reported, unfit)
         await read_ahead(node.desk.disk, sender.place)
-        lacking = self._lacking(label)
-        whole = reported["complete"] and not reported["refusals"] and not lacking
+        absent = self._missing_logs(label)
+        whole = reported["complete"] and not reported["refusals"] and not absent
         route = route_to(node.desk.disk, sender.place)
         arrived = [at for at, each in enumerate(route.out, 1) if each.id in label.took]
         is_new = label.id not in route.took and not self._is_late(label, device, route)
@@ -441,7 +441,7 @@ class Couriers:
             sender=sender.place,
             whole=whole,
             entries_new=reported["entries_new"],
-            lacking=lacking,
+            lacking=absent,
             details=tuple(imported(reported)[1:]),
             no_room=len(unfit),
         )
@@ -497,15 +497,15 @@ class Couriers:
     def _missing(self, names: Iterable[bytes]) -> tuple[bytes, ...]:
         """Those of some attachments that are neither here nor deleted."""
         files = self._node.desk.files
-        lacking = (e for e in dict.fromkeys(names) if e in files.wanted and e not in files.held)
-        return tuple(islice(lacking, FILES_MAX))
+        missing = (e for e in dict.fromkeys(names) if e in files.wanted and e not in files.held)
+        return tuple(islice(missing, FILES_MAX))
 
     def _is_answered_here(self) -> bool:
         """Whether this is a county's or a hospital's device, of which villages await news."""
         me = member(self._node.state(), self._node.key)
         return me is not None and not COUNTY_ROLES.isdisjoint(me.roles)
 
-    def _lacking(self, label: Label) -> int:
+    def _missing_logs(self, label: Label) -> int:
         """A log that forked goes no further, whatever is carried."""
         logs = self._node.desk.logs
         carried = (label.logs[at] for at in label.carried if at < len(label.logs))
@@ -536,7 +536,7 @@ class Couriers:
                     if not self._is_anchored(place, each)
                 ),
                 heard_ms=route.heard_ms or None,
-                lacking=self._lacking(route.last) if route.last else 0,
+                lacking=self._missing_logs(route.last) if route.last else 0,
                 awaits_answer=not route.is_answered,
                 no_room_here=len(self._missing(route.unfit)),
                 no_room_there=route.last.no_room if route.last else 0,

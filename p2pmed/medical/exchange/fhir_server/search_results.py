@@ -154,7 +154,7 @@ class Searching:
             patients=_patients(search),
             found=question if found is None else array("q", found[skipped:]),
             total=None if warning else total,
-            redacted=self._store.index.is_lacking(_patients(search)),
+            redacted=self._store.index.is_missing(_patients(search)),
             warning=warning,
             deletions=deletions,
         )
@@ -177,7 +177,7 @@ class Searching:
             patients=patients,
             found=array("q", found),
             total=len(found),
-            redacted=self._store.index.is_lacking(patients),
+            redacted=self._store.index.is_missing(patients),
             address=address,
         )
         return await self._first(opened, base)
@@ -292,7 +292,7 @@ class Searching:
             has_skipped = OFFSET in dict(search.used)
             left = len(now or ()) if has_skipped else len(found) - found.count(0)
             total = None if opened.total is None else left
-        redacted = index.is_lacking(opened.patients)
+        redacted = index.is_missing(opened.patients)
         return replace(opened, found=found, total=total, redacted=redacted, deletions=deletions)
 
     # --- one page -----------------------------------------------------------------------------

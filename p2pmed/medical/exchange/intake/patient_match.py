@@ -90,7 +90,7 @@ class Router:
             why = say("it may be a patient who was referred here")
             raise Question(why).about(raw, dict.fromkeys((*offered, *fitting)))
         if referred:
-            if self._lacking(referred[0], person):
+            if self._missing_numbers(referred[0], person):
                 await self._tie(referred[0], person, fitting)
             return referred[0]
         unlike = [each for each in owners if each not in fitting]
@@ -203,13 +203,13 @@ class Router:
                 keep_numbers(self._node, patient, person)
         return patient
 
-    def _lacking(self, patient: bytes, person: Members) -> list[str]:
+    def _missing_numbers(self, patient: bytes, person: Members) -> list[str]:
         """The numbers of a message that its patient's tie does not have."""
         tied = tied_numbers(self._node, patient)
         return [e for e in numbers_of(person) if e not in tied and not e.endswith(patient.hex())]
 
     async def _tie(self, patient: bytes, person: Members, fitting: Sequence[bytes]) -> None:
-        numbers = [*tied_numbers(self._node, patient), *self._lacking(patient, person)]
+        numbers = [*tied_numbers(self._node, patient), *self._missing_numbers(patient, person)]
         linked = linked_pseudonyms(self._node.state(), patient)
         await self._ties.change(patient, numbers, [each for each in fitting if each not in linked])
 

@@ -382,12 +382,12 @@ class Intake:
             ties, known = self._filing().ties, self._likely
             self._likely = {
                 each: known[each] if each in known else [*await ties.likely(each)]
-                for each in self._lacking()
+                for each in self._unnumbered_referrals()
             }
             await self._refresh_strays()
             self._followed = state
 
-    def _lacking(self) -> dict[bytes, bytes]:
+    def _unnumbered_referrals(self) -> dict[bytes, bytes]:
         """By patient, the first open referrals that have no number."""
         node = self._node
         return dict(islice(untied_referrals(node, node.referrals._not_closed()).items(), SHOWN))
@@ -572,7 +572,7 @@ class Intake:
     async def _untied(self) -> tuple[UntiedReferral, ...]:
         """List open referrals without a number; without an HL7 feed, only likely matches."""
         node, ties = self._node, self._filing().ties
-        found = [await ties.lacking(*each) for each in self._lacking().items()]
+        found = [await ties.lacking(*each) for each in self._unnumbered_referrals().items()]
         self._likely = {e.patient.patient: [one.patient.patient for one in e.likely] for e in found}
         await self._refresh_strays()
         return tuple(each for each in found if each.likely or takes_hl7(node.desk.disk))
@@ -748,7 +748,7 @@ class Intake:
         await self._refresh_strays(*((each, patient) for each in doubted))
         await node.desk.flush()
 
-    def lacks_number(self, patient: bytes) -> bool:
+    def is_missing_number(self, patient: bytes) -> bool:
         """Whether a referred patient still needs a medical record number to match HL7 messages.
 
         False if this device receives no HL7 v2.

@@ -148,8 +148,8 @@ def waiting_gravities(disk: Disk) -> list[str]:
 def untied_referrals(node: Records, referrals: Iterable[Referral]) -> dict[bytes, bytes]:
     """Map each referred patient without a local medical record number to one active referral."""
     disk, lent = node.desk.disk, node.opener.lent_records
-    lacking = (each for each in referrals if not JOURNAL.get(disk, TIE + each.patient))
-    return {each.patient: each.id for each in lacking if each.id in lent.received(each.patient)}
+    missing = (each for each in referrals if not JOURNAL.get(disk, TIE + each.patient))
+    return {each.patient: each.id for each in missing if each.id in lent.received(each.patient)}
 
 
 def takes_hl7(disk: Disk) -> bool:

@@ -92,7 +92,7 @@ class Index:
         except OverflowError, ValueError:  # a year that no clock has
             return day * 86_400_000
 
-    def is_lacking(self, patients: Iterable[bytes] | None) -> bool:
+    def is_missing(self, patients: Iterable[bytes] | None) -> bool:
         """Whether the index is incomplete because a record could not be decrypted.
 
         It considers ``patients``, or all indexed patients if that is ``None``.

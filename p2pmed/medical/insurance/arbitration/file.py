@@ -211,9 +211,9 @@ class DisputeFile:
     @cached_property
     def stage(self) -> Stage:
         """What it waits for. An appeal that was written in time counts, however late it arrives."""
-        return Stage.NOT_KNOWN if self._lacks_step() else self._stage_by_steps()
+        return Stage.NOT_KNOWN if self._is_missing_step() else self._stage_by_steps()
 
-    def _lacks_step(self) -> bool:
+    def _is_missing_step(self) -> bool:
         """Whether a step of the office waits here for what it rests on."""
         waiting = (name for name, row in all_postponed(self._state) if row.kind in OFFICE_STEPS)
         found = filter(None, map(self._node.find, waiting))

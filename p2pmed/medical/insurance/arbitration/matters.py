@@ -259,12 +259,12 @@ async def operation_facts(
         each |= {"sealed": False, "words": ""}
     said = [file.statement(each) for each in file.of(Step.EVIDENCE)]
     given = {copy.record for each in (requested.statement, *said) if each for copy in each.copies}
-    lacking = sum(
+    missing = sum(
         isinstance(body, SurgeryPlan | SurgeryNote) and entry.id not in given
         for entry, body in node.surgery.entries(operation)
     )
-    missed = say_check("CHECK: notes of the operation that nobody handed in: {0}", lacking)
-    return [*shown(record), *[missed] * bool(lacking)]
+    missed = say_check("CHECK: notes of the operation that nobody handed in: {0}", missing)
+    return [*shown(record), *[missed] * bool(missing)]
 
 
 def consequence(file: DisputeFile, claim: JudgedClaim | None) -> Iterator[str]:

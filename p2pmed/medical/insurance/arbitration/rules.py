@@ -32,7 +32,12 @@ from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.colleagues import is_at
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.qualifications import ARBITER_SCOPES, is_registered, lack_of, qualifications
+from p2pmed.mesh.qualifications import (
+    ARBITER_SCOPES,
+    is_registered,
+    missing_qualification,
+    qualifications,
+)
 from p2pmed.mesh.successors import acts_as
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
@@ -250,7 +255,7 @@ def unfit(view: Readable, matter: Matter, person: bytes, at_ms: int) -> RefusalR
     issuers = {each.issuer for each in qualifications(view, person) if not each.revoked}
     if any(is_partial(view, matter, device) for device in (offer.device, *sorted(issuers))):
         return Refused.PARTIAL
-    return lack_of(view, person, matter.scope, at_ms, place=matter.provider)
+    return missing_qualification(view, person, matter.scope, at_ms, place=matter.provider)
 
 
 def signed(author: bytes, *said: bytes | str | int) -> bytes:

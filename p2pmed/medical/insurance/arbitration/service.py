@@ -64,7 +64,7 @@ from p2pmed.medical.record.named_things import wrap_for_readers
 from p2pmed.medical.record.sealed_body import SealedContent, seal_body
 from p2pmed.mesh.colleagues import is_at, present_place
 from p2pmed.mesh.membership import MEMBERS
-from p2pmed.mesh.qualifications import lack_of
+from p2pmed.mesh.qualifications import missing_qualification
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import local_path
 from p2pmed.storage.new_file import write_new
@@ -142,7 +142,9 @@ class Arbitration:
                 person=person,
                 name=row.name,
                 at=self._desk.describe(row.device),
-                scopes=tuple(each for each in scopes if not lack_of(state, person, each, now)),
+                scopes=tuple(
+                    each for each in scopes if not missing_qualification(state, person, each, now)
+                ),
                 unfit=self._unfit(file, person) if file else "",
             )
             for person, row in rules.ARBITERS.scan(state)

@@ -280,8 +280,8 @@ class Debts:
 
 def _is_debt(bill: VisitBill) -> bool:
     """Without a visit, goods that have no price anywhere are taken to be free."""
-    lacks_price = any(each.needs_price for each in bill.lines) and not bill.is_hand_over
-    return bool(bill.left or bill.to_do or lacks_price)
+    is_missing_price = any(each.needs_price for each in bill.lines) and not bill.is_hand_over
+    return bool(bill.left or bill.to_do or is_missing_price)
 
 
 def _current_claim(claim: JudgedClaim | None) -> bytes:

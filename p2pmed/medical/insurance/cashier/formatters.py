@@ -153,7 +153,7 @@ def unpaid(answer: Answer) -> list[str]:
             each["patient_name"] or say("closed"),
             each["visit"][:8],
             money(each["left"], each["currency"]) if each["left"] else "",
-            join_sentences(" ", each["to_do"]) or (NO_PRICE if _lacks_price(each) else ""),
+            join_sentences(" ", each["to_do"]) or (NO_PRICE if _is_missing_price(each) else ""),
         )
         for each in answer["bills"]
     ]
@@ -166,7 +166,7 @@ def unpaid(answer: Answer) -> list[str]:
     return lines
 
 
-def _lacks_price(bill: Answer) -> bool:
+def _is_missing_price(bill: Answer) -> bool:
     return any(each["due"] is None and each["kind"] in PRICED for each in bill["lines"])
 
 

@@ -26,7 +26,7 @@ from p2pmed.medical.insurance.cashier.argument_types import Currency, PaymentMet
 from p2pmed.medical.insurance.cashier.part_payments import OWED, PAID_AHEAD, balance
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, UnsignedReceipt, visit_name
 from p2pmed.medical.insurance.cashier.rules import Method, ReceiptContent
-from p2pmed.medical.record.access.concurrent_writes import first_lacked, times_apart
+from p2pmed.medical.record.access.concurrent_writes import first_missing, times_apart
 from p2pmed.medical.record.access.medicine_names import open_category_keys
 from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.record.attendance import is_joined
@@ -96,8 +96,8 @@ def second_receipt(desk: Desk, bill: VisitBill) -> PatientReceipt | None:
 
 def _were_apart(desk: Desk, *receipts: bytes) -> bool:
     entries = sorted(filter(None, map(desk.find, receipts)), key=lambda each: each.envelope.hlc)
-    lacked = first_lacked(desk, entries[-1], entries[0].log_key)
-    return lacked is not None and entries[0].seq >= lacked
+    missed = first_missing(desk, entries[-1], entries[0].log_key)
+    return missed is not None and entries[0].seq >= missed
 
 
 def paid_on_two(node: CashierContext, book: ReceiptBook) -> list[tuple[bytes, bytes]]:

@@ -73,8 +73,8 @@ def with_prices(bill: VisitBill, prices: Sequence[str]) -> VisitBill:
             item, name = _printed(item, item)
             lines.append(BillLine(kind="other", item=item, name=name, due=price, unpaid_units=1))
         priced.add(len(lines) - 1 if at is None else at)
-    if lacking := next((each for each in lines if each.needs_price), None):
-        raise _no_price(lacking)
+    if missing := next((each for each in lines if each.needs_price), None):
+        raise _no_price(missing)
     return replace(bill, lines=tuple(lines))
 
 

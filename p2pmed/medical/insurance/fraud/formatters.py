@@ -26,7 +26,7 @@ RULES: Final = {
     "unusual": say("Unusual for a place of this size"),
     "all": say("All rules"),
 }
-LACKS: Final = {
+MISSING_DATA_TEXTS: Final = {
     "after-death": say("no deaths are known"),
     "price-class": say("an item has no list price"),
     "overcharged": say("no receipt"),
@@ -53,7 +53,7 @@ def head(summary: ResultJson) -> str:
 def unchecked(summary: ResultJson) -> Iterator[str]:
     """What each rule could not check, and why."""
     for rule, count in summary["unchecked"].items():
-        why = LACKS.get(rule, say("the product does not say what kind an item is"))
+        why = MISSING_DATA_TEXTS.get(rule, say("the product does not say what kind an item is"))
         yield say("{0}: claims not checked: {1} ({2})", name(rule), count, why)
 
 

@@ -170,7 +170,7 @@ class Fraud:
                 raise Invalid(say("{0}: {1} is in none of your products", "place", repr(place)))
             cares, struck, closed = await self._cares(first, last)
             facts = await in_thread(Facts, [*self._facts(await notes.read(self._node))])
-            found, lacking = await in_thread(_found, cares, facts)
+            found, missing = await in_thread(_found, cares, facts)
             found += await in_thread(_of_reversed, cares, struck, facts, found)
             if self._last.clear not in self._node.sessions._at_lock:
                 self._node.sessions._at_lock.append(self._last.clear)
@@ -182,7 +182,7 @@ class Fraud:
                     until=day_text(last),
                     claims=len(cares),
                     totals=(),
-                    unchecked=dict(lacking + Counter(all=closed)),
+                    unchecked=dict(missing + Counter(all=closed)),
                     signs=tuple(found),
                 )
             ]
@@ -298,8 +298,8 @@ class Fraud:
             )
         found = await self.search(since=since, until=until, most=0)
         totals = tuple(Total(**asdict(each)) for each in found.totals)
-        lacking = tuple(sorted((str(rule), count) for rule, count in found.unchecked.items()))
-        note = Note(report=Report(found.since, found.until, found.claims, totals, lacking))
+        missing = tuple(sorted((str(rule), count) for rule, count in found.unchecked.items()))
+        note = Note(report=Report(found.since, found.until, found.claims, totals, missing))
         return await notes.write(self._node, auditor, validated_body(lambda: note))
 
     @act(ADMINISTRATOR, words=formatters.reported)
@@ -351,15 +351,15 @@ def _care(claim: JudgedClaim, family: bytes, charged: int | None) -> Care:
 
 
 def _found(cares: Sequence[Care], facts: Facts) -> tuple[list[Finding], Counter[str]]:
-    found, lacking = (
+    found, missing = (
         list[Sign](),
         Counter[str]({str(e): n for e, n in unchecked(cares, facts).items()}),
     )
     for some in grouped(cares, lambda each: each.currency).values():
         found += [*signs(some, facts), *patterns(some, facts)]
         compared = peers_of(grouped(some, lambda each: each.place))
-        lacking[Rule.UNUSUAL.value] += sum(each.place not in compared for each in some)
-    return [_finding(each) for each in found], lacking
+        missing[Rule.UNUSUAL.value] += sum(each.place not in compared for each in some)
+    return [_finding(each) for each in found], missing
 
 
 def _reversed(claims: Sequence[JudgedClaim]) -> list[JudgedClaim]:

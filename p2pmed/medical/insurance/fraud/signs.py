@@ -180,9 +180,9 @@ def _other_drug(own: Sequence[Care], facts: Facts) -> Iterator[Sign]:
         for line in added if len(added) < len(care.lines) else ():
             if line.kind == "medicine":
                 why = say("{0} is claimed, but is not recorded as handed out.", line.item)
-                lacking = {e.value for e in facts.on(Sort.STOCK_OUT, care.place, care.first)}
+                missing = {e.value for e in facts.on(Sort.STOCK_OUT, care.place, care.first)}
                 out = say("It was out of stock, so a replacement may have been given.")
-                excuse = out if line.item in lacking else ""
+                excuse = out if line.item in missing else ""
                 yield sign(Rule.OTHER_DRUG, [care], 65, why, excuse, line.item, line.amount)
 
 

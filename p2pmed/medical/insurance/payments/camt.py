@@ -140,7 +140,7 @@ def _statement(part: _Element) -> Statement:
     amount = part.first("Ntry/Amt", "Bal/Amt")
     currency = part.text("Acct/Ccy") or (amount.currency if amount else "")
     if not re.fullmatch("[A-Z]{3}", currency):
-        raise _lacks(part, "Ccy")
+        raise _missing_element(part, "Ccy")
     lines, skipped = list[Line](), list[int]()
     for entry in part.all("Ntry"):
         status = entry.text("Sts/Cd", "Sts")
@@ -149,7 +149,7 @@ def _statement(part: _Element) -> Statement:
         elif status == "BOOK":
             lines += _lines(entry, currency)
         else:
-            raise _lacks(entry, "Sts")
+            raise _missing_element(entry, "Sts")
     balances: dict[str, list[_Element]] = {}
     for each in part.all("Bal"):
         balances.setdefault(each.text("Tp/CdOrPrtry/Cd"), []).append(each)
@@ -213,7 +213,7 @@ def _element_text(element: _Element, without: str = "RltdAgts") -> str:
 def _signed(element: _Element, currency: str) -> int:
     amount, sign = element.first("Amt"), _SIGNS.get(element.text("CdtDbtInd"))
     if amount is None or sign is None:
-        raise _lacks(element, "CdtDbtInd" if amount else "Amt")
+        raise _missing_element(element, "CdtDbtInd" if amount else "Amt")
     if amount.currency != currency:
         where, other = at_line(amount.line), amount.currency[:8]
         raise Invalid(say("{0}: this is in {1}, the account in {2}", where, other, currency))
@@ -233,9 +233,9 @@ def _day(entry: _Element) -> int:
     text = entry.text("BookgDt/Dt", "BookgDt/DtTm", "ValDt/Dt", "ValDt/DtTm")
     if (day := day_of(text)) is not None and day >= 0:
         return day
-    raise _lacks(entry, "BookgDt")
+    raise _missing_element(entry, "BookgDt")
 
 
-def _lacks(element: _Element, name: str) -> Invalid:
+def _missing_element(element: _Element, name: str) -> Invalid:
     where = at_line(element.line)
     return Invalid(say("{0}: {1} is missing or not understood", where, name), hint=NEW_EXPORT)

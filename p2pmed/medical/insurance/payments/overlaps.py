@@ -38,15 +38,15 @@ def new_lines(
             loads[each.about].append(each)
     rivals = _Rivals(bank, lines, [line for _, line in new])
     missed = [each for some in loads.values() for each in rivals(some)]
-    lacking = Counter((each.day, each.on(Account.BANK)) for each in missed)
+    missing = Counter((each.day, each.on(Account.BANK)) for each in missed)
     if not missed:
         return new
     others = []
     for tag, line in new:
-        lacking[line.day, line.amount] -= 1
-        if lacking[line.day, line.amount] < 0:
+        missing[line.day, line.amount] -= 1
+        if missing[line.day, line.amount] < 0:
             others.append((tag, line))
-    return others if _answer(choices, missed, may_be_same=not +lacking) == "same" else new
+    return others if _answer(choices, missed, may_be_same=not +missing) == "same" else new
 
 
 def _answer(choices: ImportChoices, missed: Sequence[Posting], *, may_be_same: bool) -> str:
@@ -94,16 +94,16 @@ class _Rivals:
 
     def __call__(self, load: Sequence[Posting]) -> list[Posting]:
         since, until = (end(each.day for each in load) for end in (min, max))
-        lacking = [each for each in load if each.source not in self._lines]
+        missing = [each for each in load if each.source not in self._lines]
         if since <= self._last and self._first <= until:
             near = [
                 each
-                for each in lacking
+                for each in missing
                 if self._is_missed(each) or self._moved.get(each.source) == 1 or self._recurs(each)
             ]
             # If a new line lies within days that the load had whole, any may have become it.
-            return near or lacking * (bisect(self._days, since) < bisect(self._days, until - 1))
-        repeated = [e for e in lacking if e.source in self._moved or self._recurs(e)]
+            return near or missing * (bisect(self._days, since) < bisect(self._days, until - 1))
+        repeated = [e for e in missing if e.source in self._moved or self._recurs(e)]
         return repeated * (2 * len(repeated) > len(load))
 
     def _recurs(self, booked: Posting) -> bool:

@@ -132,7 +132,7 @@ class Insuring:
                 found += chain(*self._book.topics_of(each))
         return found
 
-    def may_lack_policies(self, patient: bytes) -> bool:
+    def may_miss_policies(self, patient: bytes) -> bool:
         """Whether the county may have policies or premiums of a person that have not come."""
         if not (topics := self._topics(patient)) or self._desk.asking.holds_all(*topics):
             return False
@@ -140,7 +140,7 @@ class Insuring:
         return self._node.desk.syncs_by_need or not self.families(patient)
 
     def _must_have_come(self, patient: bytes) -> None:
-        if self.may_lack_policies(patient):
+        if self.may_miss_policies(patient):
             raise Unavailable(NOT_COME, code="policy-awaited")
 
     async def fetch_policies(self, patient: bytes) -> None:

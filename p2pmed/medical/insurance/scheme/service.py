@@ -421,7 +421,7 @@ class Scheme:
         people = dict.fromkeys((patient, *self._node.linking.person(patient)))
         claims = [self.veiled(e, one) for one in people for e in self.book.of_patient(one)]
         self._node.reader.reading_soon([(patient, Category.INSURANCE)] if found or claims else [])
-        is_whole = not self._insuring.may_lack_policies(patient)
+        is_whole = not self._insuring.may_miss_policies(patient)
         return Covered(policies=tuple(found), claims=tuple(claims), is_whole=is_whole)
 
     def veiled(self, claim: JudgedClaim, patient: bytes | None = None) -> JudgedClaim:

@@ -33,7 +33,12 @@ from p2pmed.ledger.state import APPLIED, BlockContext, EmptyState, Layer, Verdic
 from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.medical.care.surgery import rules as surgery
 from p2pmed.medical.care.surgery.checklist import SCOPE_OF_ROLE, TeamRole
-from p2pmed.medical.care.surgery.rules import SurgeryChecklist, SurgeryClose, lacking, signers_fault
+from p2pmed.medical.care.surgery.rules import (
+    SurgeryChecklist,
+    SurgeryClose,
+    missing_steps,
+    signers_fault,
+)
 from p2pmed.medical.care.surgery.theatre import (
     SURGERY_BODIES,
     OperationFindings,
@@ -173,7 +178,7 @@ def _signers(line: Line, view: Layer, network: bytes) -> tuple[Signer, ...]:
         fault = signers_fault(body, network)
         if fault is not None and line.status is VerdictStatus.APPLIED:
             raise CredentialError("a person's signature that does not hold, or was given twice")
-        if lacking(body) is not None and line.status is VerdictStatus.APPLIED:
+        if missing_steps(body) is not None and line.status is VerdictStatus.APPLIED:
             raise CredentialError("a checklist or close without an answer or signer that it needs")
         for signed in body.signers:
             unfit = qualification_fault(
@@ -306,7 +311,9 @@ def _status_by_file(line: Line, network: bytes) -> VerdictStatus:
     body = line.body
     if line.status is VerdictStatus.ELSEWHERE and isinstance(body, SurgeryChecklist | SurgeryClose):
         return (
-            VerdictStatus.REFUSED if lacking(body) or signers_fault(body, network) else line.status
+            VerdictStatus.REFUSED
+            if missing_steps(body) or signers_fault(body, network)
+            else line.status
         )
     return line.status
 

@@ -332,15 +332,15 @@ def stopped_by_the_first(node: Records, holder: bytes, scopes: Iterable[str]) ->
             needed.setdefault(person, set())
     found = []
     for who, wanted in needed.items():
-        lacking = wanted - given if who == holder else wanted
+        missing = wanted - given if who == holder else wanted
         device = member(state, seen_at.get(who, node.key))
-        if lacking or who != holder:
+        if missing or who != holder:
             found.append(
                 Unqualified(
                     holder=who,
                     name=staff.get(who) or (device.name if device and who in seen_at else ""),
                     place=device.place if device else "",
-                    scopes=tuple(sorted(lacking)),
+                    scopes=tuple(sorted(missing)),
                 )
             )
     return sorted(found, key=lambda each: (each.place, each.name, each.holder))

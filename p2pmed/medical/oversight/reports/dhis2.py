@@ -99,9 +99,9 @@ def value_set(ids: Ids, period: str, place: str, cells: Cells) -> tuple[Json, li
     """What is sent for a place, and sentences about numbers that are not in it."""
     values: dict[tuple[str, str], int] = {}
     unknown = [name for name in ids.cells if cells.get(name) is None]
-    lacking = {ids.cells[each] for each in unknown}
+    missing = {ids.cells[each] for each in unknown}
     for name, key in ids.cells.items():
-        if key not in lacking:
+        if key not in missing:
             values[key] = values.get(key, 0) + (cells[name] or 0)
     split = {name.partition(":")[0] for name in cells if ":" in name}
     left = [

@@ -24,7 +24,7 @@ MEASURES_HEAD: Final = (
 )
 
 
-def lacks(gaps: ResultJson) -> list[str]:
+def uncounted_lines(gaps: ResultJson) -> list[str]:
     """What was not counted."""
     sentences = {
         "unread": say_check(
@@ -95,7 +95,11 @@ def coded(answer: ResultJson) -> list[str]:
 
 def cautions(answer: ResultJson) -> list[str]:
     """What to know before a report is believed or signed."""
-    lines = lacks(answer["not_counted"]) + _silent_lines(answer) + gap_lines(answer.get("gaps", ()))
+    lines = (
+        uncounted_lines(answer["not_counted"])
+        + _silent_lines(answer)
+        + gap_lines(answer.get("gaps", ()))
+    )
     for each in answer.get("not_deducted", ()):
         name = say_as("medicine", each["name"]) if each["name"] else say("other medicines")
         lines.append(
@@ -230,7 +234,7 @@ def register(answer: ResultJson) -> list[str]:
         (str(e["number"]), *(e[n] for n in names), say("proposed") if e.get("is_proposed") else "")
         for e in lines
     ]
-    return [*columns(rows, empty=say("No visits.")), *lacks(answer["not_counted"])]
+    return [*columns(rows, empty=say("No visits.")), *uncounted_lines(answer["not_counted"])]
 
 
 def signed(answer: ResultJson) -> list[str]:
@@ -239,7 +243,7 @@ def signed(answer: ResultJson) -> list[str]:
     alone = say("no county is known here: print the report, or save it as a file")
     lines = [title] if answer.get("has_county", True) else [title, alone]
     lines += gap_lines(answer.get("gaps", ()))
-    return [*lines, *lacks(answer["not_counted"]), *verdict_lines(answer)]
+    return [*lines, *uncounted_lines(answer["not_counted"]), *verdict_lines(answer)]
 
 
 def saved(answer: ResultJson) -> list[str]:

@@ -63,7 +63,7 @@ def add_reports(site: Site) -> None:
             return await _file(site, request, found, "register")
         count = None if "all" in query else LINES_AT_ONCE
         lines = [(each, site.handles.handle(each.patient)) for each in found.lines[:count]]
-        notes = formatters.lacks(plain(found.not_counted))
+        notes = formatters.uncounted_lines(plain(found.not_counted))
         shown = {"register": found, "lines": lines, "row": row, "notes": notes}
         shown["part"] = formatters.part_words(part)
         shown["blanks"] = country_of(site.node.desk).papers.register_blanks

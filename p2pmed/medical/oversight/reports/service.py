@@ -670,7 +670,7 @@ def _must_be_ready(report: Report, seen: str) -> None:
     if not report.is_over:
         raise Conflict(say("This period is not over."))
     if report.not_counted.unread:
-        raise Invalid(formatters.lacks(plain(report.not_counted))[0])
+        raise Invalid(formatters.uncounted_lines(plain(report.not_counted))[0])
     if report.signed and not report.needs_revision:
         raise Conflict(say("this report is signed, and nothing has changed"))
     if seen and seen != tally.mark(report):

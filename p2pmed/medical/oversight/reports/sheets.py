@@ -40,7 +40,11 @@ def table_of(answer: Report | Register | Totals) -> Cells:
     reported = plain(answer)
     if isinstance(answer, Register):
         lines = [[_cell(line[name]) for name in _REGISTER] for line in reported["lines"]]
-        return [_REGISTER, *lines, *([note] for note in formatters.lacks(reported["not_counted"]))]
+        return [
+            _REGISTER,
+            *lines,
+            *([note] for note in formatters.uncounted_lines(reported["not_counted"])),
+        ]
     places = [e for e in answer.places if e.cells] if isinstance(answer, Totals) else []
     head = ["period", "cell", "label", "total", *(each.place for each in places)]
     lines = [
@@ -75,7 +79,7 @@ def translated(answer: Report | Register | Totals, language: ClinicLanguage) -> 
     """The same table with the words of its page, for people who read no English."""
     if isinstance(answer, Register):
         head, lines = [*_REGISTER_HEAD], [*_visits(answer, language)]
-        notes = formatters.lacks(plain(answer.not_counted))
+        notes = formatters.uncounted_lines(plain(answer.not_counted))
     else:
         places = [e for e in answer.places if e.cells] if isinstance(answer, Totals) else []
         head = [say("Period"), say("What is counted"), say("Part"), say("Total")]

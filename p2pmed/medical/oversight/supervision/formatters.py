@@ -77,16 +77,16 @@ def _counts(reader: ResultJson) -> str:
 
 
 def _seal_status(seal: ResultJson) -> Iterator[str]:
-    differs, lacking, late = (
+    differs, missing, late = (
         ", ".join(map(device_text, seal[e])) for e in ("differs", "lacking", "late")
     )
     if differs:
         yield say_check("CAREFUL: these logs differ from the seal: {0}", differs)
-    if lacking:
-        yield say("not checked: {0}", lacking)
+    if missing:
+        yield say("not checked: {0}", missing)
     if late:
         yield say("entries that came after the seal: {0}, from {1}", seal["late_entries"], late)
-    if not (differs or lacking):
+    if not (differs or missing):
         yield say("{0} entries agree with the seal", seal["entries"])
 
 

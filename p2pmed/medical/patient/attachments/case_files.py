@@ -80,7 +80,7 @@ async def write_attached(
     Raises ``ConfigError`` if the folder is not there, or a file of that name is.
     """
     await asyncio.to_thread(_write_all, folder, files)
-    lacking = []
+    missing = []
     for number, each in enumerate(files, 1):
         for long in attached_in(each.content) if each.type == FHIR_TYPE else ():
             name = long.title or "file"
@@ -89,8 +89,8 @@ async def write_attached(
             except Invalid, Conflict:  # the folder is at fault, not the attachment
                 raise
             except REQUEST_ERRORS:
-                lacking.append(name)
-    return lacking
+                missing.append(name)
+    return missing
 
 
 def _safe(number: int, name: str) -> str:

@@ -567,11 +567,11 @@ class Attachments:
     def status(self) -> AttachmentStatus:
         """Show disk space, copies and transfers of attachments."""
         engine, now = self._engine, self._node.desk.clock.now()
-        lacking = unreachable = single = 0
+        missing = unreachable = single = 0
         is_apart = self._is_without_line()
         for file, wish in islice(engine.wanted.pairs(), COUNTED_MAX):
             holders = len(engine.neighbours.holders(file, now)) + (file in engine.held)
-            lacking += 0 < holders < wish.copies
+            missing += 0 < holders < wish.copies
             unreachable += not holders
             # A drive tells a village only who holds the files that it has attached itself.
             is_unknown = is_apart and engine.copies.routes.sites.is_foreign(self._node.key, wish)
@@ -581,7 +581,7 @@ class Attachments:
             "held_bytes": engine.used,
             "room_bytes": engine.room,
             "known": len(engine.wanted),
-            "fewer_copies_than_wanted": lacking,
+            "fewer_copies_than_wanted": missing,
             "held_by_nobody_known": unreachable,
             "only_copy_here": single,
             "held_for_updates": self._node.desk.files_of_updates(),

@@ -310,11 +310,11 @@ async def fetch_layout(
     waiting = sorted(usable, key=lambda file: file not in held)
     here, error = 0, None
     while here < layout.needed and waiting:
-        lacking = layout.needed - here
+        missing = layout.needed - here
         near = [file for file in waiting if file in held or sources(file)]
-        batch = near[: min(AT_ONCE, lacking)] or waiting
+        batch = near[: min(AT_ONCE, missing)] or waiting
         waiting = [file for file in waiting if file not in batch]
-        errors = await _until(lacking, [fetch(file) for file in batch])
+        errors = await _until(missing, [fetch(file) for file in batch])
         here += errors.count(None)
         error = next((each for each in errors if each is not None), error)
     if here >= layout.needed:

@@ -258,7 +258,7 @@ class Closing:
             named = await self._exposed_heirs(each, only) | named
             for record, (item, secret) in named.items():
                 newest = later_versions(self._node.state(), record)[-1]  # it may be a copy
-                why_not = self._why_not(newest) or self._lacks_key(each, secret)
+                why_not = self._why_not(newest) or self._is_missing_key(each, secret)
                 closed = close and not why_not
                 if closed and not self.is_closed(newest, each):
                     await self.close(each, newest, category=secret)
@@ -550,7 +550,7 @@ class Closing:
                 found[entry.id] = category
         return found
 
-    def _lacks_key(self, patient: bytes, category: Category) -> str:
+    def _is_missing_key(self, patient: bytes, category: Category) -> str:
         held = any(open_category_keys(self._node, patient, category))
         return "" if held else "this computer has no access to that part of the patient's record"
 
@@ -764,7 +764,7 @@ class Closing:
     async def _split(self, patient: bytes, entry: SplitEntry) -> Remedy | None:
         """Restrict an entry's telling words, and leave the rest open; ``None`` if it was done."""
         item, usual = entry.item, self._category(entry.item.id, patient)
-        if usual is None or self._lacks_key(item.patient, entry.category):
+        if usual is None or self._is_missing_key(item.patient, entry.category):
             return Remedy.CARD
         written = RecordBatch(self._node, item.patient)
         for raw in entry.parts:
@@ -802,7 +802,7 @@ class Closing:
                 kind=each.item.kind,
                 category=each.category,
                 closed=close and not await self._split(patient, each),
-                why_not=self._lacks_key(patient, each.category),
+                why_not=self._is_missing_key(patient, each.category),
             )
             for each in await self._revealing_entries(patient, restricted_visits(entries, own))
             if each.item.id not in listed

@@ -71,11 +71,11 @@ def _scope(categories: Sequence[str] | None) -> str:
         return say("sealed")
     from p2pmed.medical.record.keys.keyring import Category
 
-    lacking = [each.value for each in Category if each.value not in categories]
-    if len(lacking) >= len(categories):
+    missing = [each.value for each in Category if each.value not in categories]
+    if len(missing) >= len(categories):
         return join_sentences(", ", map(say_code, categories))
     return say("everything") + (
-        say(" but {0}", join_sentences(", ", map(say_code, lacking))) if lacking else ""
+        say(" but {0}", join_sentences(", ", map(say_code, missing))) if missing else ""
     )
 
 

@@ -83,10 +83,10 @@ class SecretSharing:
         secrets = fresh_secrets(node, patient)
         wanted = self._readers(patient, exposed_keys(node.desk)) if secrets else []
         for each in secrets:
-            lacking = [e for e in wanted if box_id(e) not in (*each.wraps, *each.body.barred)]
-            if lacking and (secret := node.opener.fresh_keys.open(patient, each)):
+            missing = [e for e in wanted if box_id(e) not in (*each.wraps, *each.body.barred)]
+            if missing and (secret := node.opener.fresh_keys.open(patient, each)):
                 body = replace(each.body, is_new=False)
-                drafts += self._drafts(KeyRing(patient, [secret]), body, lacking)
+                drafts += self._drafts(KeyRing(patient, [secret]), body, missing)
         return drafts
 
     def _drafts(self, ring: KeyRing, body: AccessSecret, keys: Sequence[bytes]) -> list[Draft]:

@@ -31,7 +31,7 @@ from p2pmed.medical.record.consent import (
     AccessRotate,
     grant_row,
     rotation_due,
-    successor_lacks_keys,
+    successor_is_missing_keys,
 )
 from p2pmed.medical.record.declines import DECLINE
 from p2pmed.medical.record.facilities import (
@@ -108,14 +108,14 @@ class KeyRotator:
         kinds = (*REVOCATIONS, *_GRANTS) if self._lost or self._leavers else REVOCATIONS
         if gone := dict.fromkeys(e.envelope.subject for e in entries if e.kind in kinds):
             self.upkeep.stir()
-        if any(map(self._may_lack_secret, entries)):
+        if any(map(self._may_miss_secret, entries)):
             self.upkeep.stir()
         if b"" in gone:  # a province's notice does not say whose card it is
             self._left = None
         elif self._left is not None:
             self._left.update(gone)
 
-    def _may_lack_secret(self, entry: Entry) -> bool:
+    def _may_miss_secret(self, entry: Entry) -> bool:
         """Whether an entry brings a reader to a patient who has secrets."""
         is_new = entry.kind in _NEW_READERS
         return is_new and bool(secret_entries(self._node.desk.so_far, entry.envelope.subject))
@@ -146,7 +146,9 @@ class KeyRotator:
         state, now, lost = self._node.state(), self._node.desk.now_ms(), exposed.lost
         if for_leavers and exposed.has_newest_keys(patient, only_left=True):
             return True
-        return rotation_due(state, patient, lost) or successor_lacks_keys(state, patient, lost, now)
+        return rotation_due(state, patient, lost) or successor_is_missing_keys(
+            state, patient, lost, now
+        )
 
     def _is_ours(self, patient: bytes) -> bool:
         state = self._node.state()

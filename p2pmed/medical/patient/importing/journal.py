@@ -321,18 +321,18 @@ class ImportJournal:
         """A record of ``patient`` names ``thing``, a record in the directory."""
         return PREFIX + b"m" + patient + record, thing
 
-    def lacks_thing(self, patient: bytes, record: bytes, name: str) -> Row:
+    def is_missing_thing(self, patient: bytes, record: bytes, name: str) -> Row:
         """A record of ``patient`` names a thing that may still come."""
-        return self._lacking(name) + patient + record, b""
+        return self._missing_key(name) + patient + record, b""
 
     def thing_came(self, name: str, thing: bytes) -> Iterator[Row]:
         """What lacked the thing of this name, which means one everywhere, now names it."""
-        row = self._lacking(name)
-        for lacking, _ in self._under(row):
-            yield self.names_thing(lacking[:PERSON_BYTES], lacking[PERSON_BYTES:], thing)
-            yield row + lacking, None
+        row = self._missing_key(name)
+        for missing, _ in self._under(row):
+            yield self.names_thing(missing[:PERSON_BYTES], missing[PERSON_BYTES:], thing)
+            yield row + missing, None
 
-    def _lacking(self, name: str) -> bytes:
+    def _missing_key(self, name: str) -> bytes:
         return self._hash(b"t", name.encode())[: len(PREFIX) + 1 + SHORT]
 
     def sent_row(self, patient: bytes, *what: bytes) -> bytes:

@@ -64,7 +64,7 @@ class Things:
                     thing = self._met.get((folder, led), b"") or self._known(led)
                     if not thing and is_everywhere(led):
                         patient = plan.subjects[index]
-                        found.append(self._journal.lacks_thing(patient, plan.ids[index], led))
+                        found.append(self._journal.is_missing_thing(patient, plan.ids[index], led))
                 else:
                     thing = b"" if plan.subjects[led] == plan.subjects[index] else plan.ids[led]
                 if thing:

@@ -20,18 +20,18 @@ def add_roster(site: Site) -> None:
     async def saved(request: web.Request) -> web.StreamResponse:
         if (ending := request.match_info["ending"]) not in TYPES:
             raise web.HTTPNotFound
-        table, lacking = await site.node.roster.table()
+        table, missing = await site.node.roster.table()
         note = [
             "total",
             say_check(
-                "CAREFUL: records that cannot be opened here, and are not counted: {0}", lacking
+                "CAREFUL: records that cannot be opened here, and are not counted: {0}", missing
             ),
         ]
         if site.file_language(request):
             language = site.words(request)
             total = said if fits(TOTAL, said := language.gettext("Total")) else "total"
             table, note = _translated(table, language), [total, language.amount(note[1])]
-        lines = [*table, note] if lacking else table
+        lines = [*table, note] if missing else table
         return await download(lines, site.file_language(request), "patients", ending)
 
     site.lead("/roster", "/tables/roster.add")

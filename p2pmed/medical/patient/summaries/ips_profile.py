@@ -86,7 +86,7 @@ def profile_faults(raw: bytes) -> list[str]:
 def _faults(document: dict[str, Any]) -> Iterator[str]:
     if document.get("type") != "document":
         yield "type: not document"
-    yield from _lacking(document, BUNDLE, "")
+    yield from _missing_members(document, BUNDLE, "")
     entries: dict[str, dict[str, Any]] = {}
     listed = [each for each in _list(document.get("entry")) if isinstance(each, dict)]
     for number, entry in enumerate(listed):
@@ -130,14 +130,14 @@ def _reached(head: dict[str, Any], entries: dict[str, dict[str, Any]]) -> set[in
 
 
 def _of_composition(head: dict[str, Any], entries: dict[str, dict[str, Any]]) -> Iterator[str]:
-    yield from _lacking(head, COMPOSITION, "Composition.")
+    yield from _missing_members(head, COMPOSITION, "Composition.")
     if SUMMARY not in codes_of(head.get("type")):
         yield f"Composition.type: not {SUMMARY}"
     patient = _resolved(_inside(head, "subject.reference"), entries)
     if patient is None or patient.get("resourceType") != "Patient":
         yield "Composition.subject: no Patient of this document"
     else:
-        yield from _lacking(patient, PATIENT, "Patient.")
+        yield from _missing_members(patient, PATIENT, "Patient.")
         for number, name in enumerate(_list(patient.get("name"))):
             if not {"family", "given", "text", "_family", "_given", "_text"}.intersection(name):
                 yield f"Patient.name[{number}]: without family, given or text"
@@ -147,7 +147,7 @@ def _of_composition(head: dict[str, Any], entries: dict[str, dict[str, Any]]) ->
         if not isinstance(section, dict):
             yield f"{where}: not an object"
             continue
-        yield from _lacking(section, ("title", "code", "text"), where + ".")
+        yield from _missing_members(section, ("title", "code", "text"), where + ".")
         codes += (found := codes_of(section.get("code")))
         yield from _of_section(section, found, where, entries)
     for wanted in SECTIONS:
@@ -182,7 +182,9 @@ def _of_entry(
     resource = entry.get("resource")
     if not isinstance(resource, dict):
         return
-    yield from _lacking(resource, DEMANDS.get(str(resource.get("resourceType")), ()), where + ".")
+    yield from _missing_members(
+        resource, DEMANDS.get(str(resource.get("resourceType")), ()), where + "."
+    )
     if resource.get("resourceType") == "Flag" and status_of(resource) != "active":
         yield f"{where}.status: not active"
     for name in references_in(resource):
@@ -190,7 +192,9 @@ def _of_entry(
             yield f"{where}: a reference that leads nowhere"
 
 
-def _lacking(members: dict[str, Any], demands: tuple[str, ...], where: str) -> Iterator[str]:
+def _missing_members(
+    members: dict[str, Any], demands: tuple[str, ...], where: str
+) -> Iterator[str]:
     for demand in demands:
         if demand.endswith("[x]"):
             there = any(name.lstrip("_").startswith(demand[:-3]) for name in members)

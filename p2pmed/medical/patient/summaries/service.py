@@ -202,11 +202,11 @@ class Summaries:
             who=who,
             codes=self._node.hooks.resolver(),
             catalogue=await self._node.codes.current(),
-            has_gap=await self._may_lack_entries(patient),
+            has_gap=await self._may_miss_entries(patient),
         )
         return await in_thread(work) if is_long else work()
 
-    async def _may_lack_entries(self, patient: bytes) -> bool:
+    async def _may_miss_entries(self, patient: bytes) -> bool:
         """Whether entries may be lost, or stand in an earlier record that nobody has linked."""
         return self._has_open_gap(patient) or bool(await earlier_namesakes(self._node, patient))
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, TypeAlias
 
 from p2pmed.functions.columns import columns
-from p2pmed.medical.oversight.reports.formatters import lacks
+from p2pmed.medical.oversight.reports.formatters import uncounted_lines
 from p2pmed.sentences import say, say_check, say_code, say_instead
 
 ResultJson: TypeAlias = Mapping[str, Any]
@@ -14,7 +14,7 @@ ResultJson: TypeAlias = Mapping[str, Any]
 
 def cautions(answer: ResultJson) -> list[str]:
     """What to know before the absence of a signal is believed."""
-    lines = lacks(answer["not_counted"])
+    lines = uncounted_lines(answer["not_counted"])
     lines += [
         say_check(
             "CAREFUL: not judged, earlier weeks are unknown: {0}, {1}", e["label"], e["village"]
@@ -79,7 +79,7 @@ def course(answer: ResultJson) -> list[str]:
     rows += [[each["village"], *map(number, each["weeks"])] for each in villages]
     bars = [[e["day"], number(e), "#" * min(e["cases"] or 0, 60)] for e in answer["curve"]]
     tables = *columns(rows, empty=""), "", *columns(bars, empty="")
-    return [answer["label"], *tables, *lacks(answer["not_counted"])]
+    return [answer["label"], *tables, *uncounted_lines(answer["not_counted"])]
 
 
 def gaps(answer: ResultJson) -> list[str]:
@@ -87,7 +87,7 @@ def gaps(answer: ResultJson) -> list[str]:
     secret = say_check(
         "CAREFUL: not counted, cases in closed parts of records: {0}", answer["secret"]
     )
-    return [*lacks(answer["not_counted"]), *([secret] if answer["secret"] else [])]
+    return [*uncounted_lines(answer["not_counted"]), *([secret] if answer["secret"] else [])]
 
 
 def line_list(answer: ResultJson) -> list[str]:

@@ -217,7 +217,7 @@ class Outbreaks:
         is_own = reports.treats and self._node.desk.reads_records()
         own = self._own(rows, weeks, patience_s, every_gap=every_gap) if is_own else None
         counts, gaps = await own if own else (Counts(), NotCounted())
-        mark, lacking = self._mark(), Counter(asdict(gaps))
+        mark, missing = self._mark(), Counter(asdict(gaps))
         for each in (each for each in sorted(reports.places()) if not (is_own and each == place)):
             counts.places.setdefault(each, set()).add(each)
             newest: dict[str, int] = {}
@@ -230,9 +230,9 @@ class Outbreaks:
                     )
                     gap = zip(("closed", "undated", "phones"), sums.not_counted, strict=True)
                     newest = dict(gap) | sums.noted
-            lacking.update(newest)
+            missing.update(newest)
             await yield_to_loop()
-        return counts, NotCounted(**lacking)
+        return counts, NotCounted(**missing)
 
     def _mark(self) -> str:
         return thresholds.mark_of(self.table().thresholds)

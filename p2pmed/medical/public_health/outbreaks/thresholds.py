@@ -65,7 +65,11 @@ def with_notified(
     rows, notified = list(table), [each for each in catalogue.rows.values() if each.notify]
     for illness in notified:
         is_classed = any(illness.id in each for each in classes)
-        if row := _by_law(illness, rows, classes) if is_classed else _lacking(illness, rows):
+        if (
+            row := _by_law(illness, rows, classes)
+            if is_classed
+            else _missing_threshold(illness, rows)
+        ):
             rows.append(row)
     for test in (each for each in catalogue.of("test") if each.about):
         wider = (catalogue.by_code(each.partition("-")[0]) for each in test.about)
@@ -79,7 +83,7 @@ def with_notified(
     return tuple(rows)
 
 
-def _lacking(illness: ConceptRow, rows: Sequence[Threshold]) -> Threshold | None:
+def _missing_threshold(illness: ConceptRow, rows: Sequence[Threshold]) -> Threshold | None:
     row, is_watched = one_case_of(illness), any(_watches(each, illness) for each in rows)
     return row if row and row.illness not in illnesses_of(rows) and not is_watched else None
 

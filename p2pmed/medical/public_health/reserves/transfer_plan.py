@@ -75,8 +75,8 @@ def transfers(
         for taker in short:
             to = taker.place
             for giver in sorted(spare, key=lambda at: (-_shared(at, to), -spare[at], at)):
-                lack = ceil(Fraction(taker.wanted(days) - has[to], step)) * step
-                if (quantity := min(lack, spare[giver])) > 0:
+                missing = ceil(Fraction(taker.wanted(days) - has[to], step)) * step
+                if (quantity := min(missing, spare[giver])) > 0:
                     spare[giver] -= quantity
                     has[to] += quantity
                     given[giver, to] = given.get((giver, to), 0) + quantity

@@ -7,7 +7,7 @@ from typing import Any, TypeAlias
 
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
-from p2pmed.medical.oversight.reports.formatters import lacks
+from p2pmed.medical.oversight.reports.formatters import uncounted_lines
 from p2pmed.sentences import say, say_check
 
 ResultJson: TypeAlias = Mapping[str, Any]
@@ -55,4 +55,4 @@ def question_receipt(answer: ResultJson) -> list[str]:
 
 def given(answer: ResultJson) -> list[str]:
     """The receipt, and what was not counted."""
-    return [*verdict_lines(answer), *lacks(answer["not_counted"])]
+    return [*verdict_lines(answer), *uncounted_lines(answer["not_counted"])]

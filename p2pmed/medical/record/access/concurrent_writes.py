@@ -19,7 +19,7 @@ from p2pmed.mesh.membership import member
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
 
-_LACKED: Final = b"lacked."
+_MISSED_PREFIX: Final = b"lacked."
 LOOK_BACK: Final = 32
 """With more own entries since a colleague's, one of them is taken to be of a compared type."""
 
@@ -71,7 +71,7 @@ def _has_written_since(node: Records, entry: Entry) -> bool:
     return logs.next_seq(own) > LOOK_BACK
 
 
-def first_lacked(desk: Desk, later: Entry, log: LogKey) -> int | None:
+def first_missing(desk: Desk, later: Entry, log: LogKey) -> int | None:
     """The position from which the writer of ``later`` lacked a log, if it has said so."""
     rows = SHARED_ROWS.first(desk.disk, 1, _prefix(later.log_key, log), later.seq.to_bytes(8))
     return int.from_bytes(rows[0][1]) if rows else None
@@ -80,15 +80,15 @@ def first_lacked(desk: Desk, later: Entry, log: LogKey) -> int | None:
 def times_apart(node: Records, since_ms: int) -> Iterator[TimeApart]:
     """Yield each stretch in which two computers wrote apart."""
     logs = node.desk.logs
-    for key, first in SHARED_ROWS.rows(node.desk.disk, _LACKED):
+    for key, first in SHARED_ROWS.rows(node.desk.disk, _MISSED_PREFIX):
         last = logs.entry(LogKey.from_bytes(key[:48]), int.from_bytes(key[96:]) - 1)
         if last is None or last.envelope.wall < since_ms:
             continue
-        if lacked := logs.entry(LogKey.from_bytes(key[48:96]), int.from_bytes(first)):
+        if missed := logs.entry(LogKey.from_bytes(key[48:96]), int.from_bytes(first)):
             yield TimeApart(
-                lacked.envelope.hlc >> 16, last.envelope.hlc >> 16, last.log_key, last.seq
+                missed.envelope.hlc >> 16, last.envelope.hlc >> 16, last.log_key, last.seq
             )
 
 
 def _prefix(own: LogKey, other: LogKey) -> bytes:
-    return _LACKED + own.to_bytes() + other.to_bytes()
+    return _MISSED_PREFIX + own.to_bytes() + other.to_bytes()

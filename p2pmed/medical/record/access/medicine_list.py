@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
 def is_list_closed(node: RecordAccess, patient: bytes) -> bool:
     """Whether a person's medicines may stand under a key that this reader lacks."""
-    return any(_lacks_key(node, each) for each in _registrations(node, patient))
+    return any(_is_missing_key(node, each) for each in _registrations(node, patient))
 
 
 def is_list_awaited(node: RecordAccess, patient: bytes) -> bool:
@@ -67,7 +67,7 @@ def _registrations(node: RecordAccess, patient: bytes) -> Iterator[bytes]:
     return (each for each in linked_pseudonyms(state, patient) if not is_erased(state, each))
 
 
-def _lacks_key(node: RecordAccess, patient: bytes) -> bool:
+def _is_missing_key(node: RecordAccess, patient: bytes) -> bool:
     state, opener = node.state(), node.opener
     held = {key.epoch for key in open_category_keys(node, patient, Category.MEDICATION)}
     others = (name for name, row in EPOCH_KEYS.scan(state, patient) if row.epoch not in held)

@@ -100,7 +100,7 @@ class RestrictedDiagnoses:
 
         The running call gets a warning if this device may not know all of them.
         """
-        if (call := running_call()) and await self._lacks_own_record(self._rings(patient)):
+        if (call := running_call()) and await self._is_missing_own_record(self._rings(patient)):
             call.notes["restriction_unchecked"] = True
         return await self.with_others(patient)
 
@@ -166,13 +166,13 @@ class RestrictedDiagnoses:
         )
         return RestrictedWords.joined((*found, elsewhere))
 
-    async def _lacks_own_record(self, rings: Mapping[bytes, KeyRing]) -> bool:
+    async def _is_missing_own_record(self, rings: Mapping[bytes, KeyRing]) -> bool:
         """Whether this facility wrote an entry about a patient that this device cannot decrypt.
 
         The timeline shows that, so the answer is ``False`` for a role that may not see it.
         """
         node, desk = self._node, self._node.desk
-        for name, ring, search in self._searched(rings, _lacks_any):
+        for name, ring, search in self._searched(rings, _is_missing_any):
             with partly():
                 await self._catch_up(name, ring, search)
                 shut = (e for key, e in search.by_key.items() if ring.category_of(key) is None)
@@ -284,7 +284,7 @@ def _opens_any(ring: KeyRing) -> bool:
     return not SENSITIVE.isdisjoint(ring.categories)
 
 
-def _lacks_any(ring: KeyRing) -> bool:
+def _is_missing_any(ring: KeyRing) -> bool:
     return not ring.open_categories.issuperset(SENSITIVE)
 
 

@@ -64,10 +64,10 @@ from p2pmed.world import Space, rows_under
 if TYPE_CHECKING:
     from p2pmed.medical.access_context import Viewed
 
-LACKING: Final = """CREATE TABLE IF NOT EXISTS lacking (place BLOB, view TEXT, patient BLOB,
+CREATE_MISSING: Final = """CREATE TABLE IF NOT EXISTS lacking (place BLOB, view TEXT, patient BLOB,
     PRIMARY KEY (place, view, patient)) WITHOUT ROWID"""
 """Patients who were read while the entry at ``place`` was out of reach. 0.3.0 has no such table."""
-ADDED_LATER: Final = (LACKING, *chart_sources.SCHEMA)
+ADDED_LATER: Final = (CREATE_MISSING, *chart_sources.SCHEMA)
 SCHEMA: Final = (
     *ADDED_LATER,
     """CREATE TABLE registration (patient BLOB PRIMARY KEY, person BLOB, ours INT,

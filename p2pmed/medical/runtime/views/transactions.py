@@ -64,8 +64,8 @@ class TransactionView:
                 store.sql.execute("INSERT OR REPLACE INTO followed VALUES (?, ?, ?, ?)", row)
                 return True
         early = store.sql.execute("SELECT key, lacks FROM early WHERE view = ?", (self._view.name,))
-        for key, lacks in early.fetchall():
-            if desk.logs.has(lacks):
+        for key, missing in early.fetchall():
+            if desk.logs.has(missing):
                 store.sql.execute(
                     "DELETE FROM early WHERE view = ? AND key = ?", (self._view.name, key)
                 )
@@ -120,7 +120,7 @@ class TransactionView:
             return
         if was_begun:
             store.sql.execute("DELETE FROM early WHERE view = ? AND key = ?", (view.name, entry.id))
-        for lacks in [ref for ref in entry.envelope.refs if not desk.logs.has(ref)][:1]:
+        for missing in [ref for ref in entry.envelope.refs if not desk.logs.has(ref)][:1]:
             store.sql.execute(
-                "INSERT OR IGNORE INTO early VALUES (?, ?, ?)", (view.name, entry.id, lacks)
+                "INSERT OR IGNORE INTO early VALUES (?, ?, ?)", (view.name, entry.id, missing)
             )

@@ -429,7 +429,7 @@ class Batch:
         is_first = self._follower.register(patient, plan.ours, *plan.permission)
         for view, (rows, closed) in mapped.items():
             mine = view.name, patient
-            self._note_lacking(plan, view)
+            self._note_missing(plan, view)
             if is_first:
                 pass
             elif b"" in plan.queued[view] and not view.fill:
@@ -453,7 +453,7 @@ class Batch:
             entry = self._node.find(first_version(self._node.state(), entry.id)) or entry
         return entry.envelope.hlc >> 16
 
-    def _note_lacking(self, plan: _Plan, view: View) -> None:
+    def _note_missing(self, plan: _Plan, view: View) -> None:
         """Remember that a patient's rows were made without an entry that is out of reach."""
         if place := plan.lacking or (self._reach and self._reach.place):
             is_whole = view.categories == () and not view.ours_only  # no registration goes

@@ -442,12 +442,14 @@ class Drugs:
         """Show where a pack came from and where it went."""
         with self._desk.asking.reading(traced_thing(self._desk, gtin, serial, lot)) as as_of:
             found = self._traced(gtin, serial, lot, backwards=backwards)
-        lacks_steps = False
+        is_missing_steps = False
         if isinstance(found, PackTrace) and as_of.source == OWN.source:
             row = UNITS.get(self._desk.state(), unit_key(found.gtin, found.serial))
-            lacks_steps = bool(dispensed_elsewhere(self._desk, found.gtin, found.serial, row))
-            lacks_steps |= bool(dispensed_by_lost_device(self._desk, found.gtin, found.serial))
-        return replace(found, record_incomplete=lacks_steps or not as_of.is_current, as_of=as_of)
+            is_missing_steps = bool(dispensed_elsewhere(self._desk, found.gtin, found.serial, row))
+            is_missing_steps |= bool(dispensed_by_lost_device(self._desk, found.gtin, found.serial))
+        return replace(
+            found, record_incomplete=is_missing_steps or not as_of.is_current, as_of=as_of
+        )
 
     def _traced(self, gtin: str, serial: str, lot: str, *, backwards: bool) -> PackTrace | LotTrace:
         state = self._desk.state()

@@ -125,10 +125,10 @@ def picks(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["lots"]
     ]
-    lacking = (
+    missing = (
         [say("{0} missing", _units(answer["short"], answer["unit"]))] if answer["short"] else []
     )
-    return [*columns(rows, empty=say("none of it may be given")), *lacking]
+    return [*columns(rows, empty=say("none of it may be given")), *missing]
 
 
 def handed_over(answer: Mapping[str, Any]) -> list[str]:

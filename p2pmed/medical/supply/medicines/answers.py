@@ -190,8 +190,8 @@ class StarterSet(Value, kw_only=True):
     @property
     def missing(self) -> tuple[StarterPart, ...]:
         """Parts that are neither published nor adopted; no overseer publishes illnesses."""
-        lacking = tuple(each.part for each in self.parts if not (each.published or each.adopted))
-        return () if lacking == (StarterPart.ILLNESSES,) else lacking
+        absent = tuple(each.part for each in self.parts if not (each.published or each.adopted))
+        return () if absent == (StarterPart.ILLNESSES,) else absent
 
     @property
     def unconfirmed(self) -> tuple[StarterPart, ...]:

@@ -610,13 +610,13 @@ def _dosed(
     order: MedicineOrder, given: Amount, word: str, *, needs_unit: bool = False
 ) -> MedicineOrder:
     """With one dose, in the unit that ``word`` names. A number in a known unit is only copied."""
-    unit, lacks_unit = dose_unit(word, order.product), needs_unit and not word
+    unit, is_missing_unit = dose_unit(word, order.product), needs_unit and not word
     if not isinstance(given, str | None):
         number = fraction(exact_number("dose", given))
-        return _copied(order, number, word, is_unsure=lacks_unit or not number)
+        return _copied(order, number, word, is_unsure=is_missing_unit or not number)
     words = (given or "").strip()
     if _is_bare(words):
-        words += UNSAID if lacks_unit else f" {word}" * (not unit)
+        words += UNSAID if is_missing_unit else f" {word}" * (not unit)
     words = words.strip()
     read = _as_read(order, *_dose(words, unit, order.product), words)
     return (

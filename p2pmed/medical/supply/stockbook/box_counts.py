@@ -93,15 +93,15 @@ class PackLoss:
     async def book(self, *, were_here: bool = False) -> None:
         """Count the lots again. Packs that ``were_here`` until now explain no earlier hand-over."""
         for lot, units in self._lots.items():
-            lacking = lot.unpacked - lot.quantity
+            missing = lot.unpacked - lot.quantity
             others = lot.unpacked + lot.boxed - units
             # The rest of an opened box lies loose, so it stays when the empty box is missed.
-            found = max(0, lacking - others) if were_here else min(lot.unpacked, units)
+            found = max(0, missing - others) if were_here else min(lot.unpacked, units)
             if found:
                 await self._loose.book(item=lot.item)
-                await self._desk.submit(self._count(lot, found, lacking - found))
+                await self._desk.submit(self._count(lot, found, missing - found))
 
-    def _count(self, lot: LotOnShelf, found: int, lacking: int) -> StockCount:
+    def _count(self, lot: LotOnShelf, found: int, missing: int) -> StockCount:
         moves = moves_of(
             self._desk.state(),
             item=lot.item,
@@ -111,6 +111,6 @@ class PackLoss:
             target=lot.end,
             reason=MovementReason.COUNT,
         )
-        day, counted = self._desk.days.this_day(), (Counted(lot.item, lot.lot, max(0, -lacking)),)
+        day, counted = self._desk.days.this_day(), (Counted(lot.item, lot.lot, max(0, -missing)),)
         count = StockCount(day, lot.end, counted, moves)
-        return timed(self._desk, count, in_packs={(lot.item, lot.lot): max(0, lacking)})
+        return timed(self._desk, count, in_packs={(lot.item, lot.lot): max(0, missing)})

@@ -78,13 +78,13 @@ def _opened_first(box: Box) -> tuple[bool, bool, int, str]:
     return not box.units, box.is_barred, box.units, box.serial
 
 
-def to_open(contents: Iterable[int], lacking: int) -> int:
+def to_open(contents: Iterable[int], missing: int) -> int:
     """How many boxes with these contents it takes to make up for so many units."""
     count = 0
     for units in contents:
-        if lacking <= 0 or not units:
+        if missing <= 0 or not units:
             break
-        count, lacking = count + 1, lacking - units
+        count, missing = count + 1, missing - units
     return count
 
 

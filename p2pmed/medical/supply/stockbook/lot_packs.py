@@ -99,8 +99,8 @@ def with_senders_packs(
     place, own = place or store_place(desk), item.units[1:]
     senders = {each for lot in lots for each, _ in _arrivals(desk, item.item, lot, place)} - {place}
     theirs = {e.one: e for each in sorted(senders) for e in own_packs(desk, item, each)}
-    lacking = [pack for name, pack in theirs.items() if all(e.one != name for e in own)]
-    return with_packs(item, lacking)
+    missing = [pack for name, pack in theirs.items() if all(e.one != name for e in own)]
+    return with_packs(item, missing)
 
 
 def packs_on_shelves(desk: Desk) -> LotPacks:

@@ -175,12 +175,12 @@ class Waste:
         """Receive bags; the second signature must be another person's."""
         desk, row = self._desk, self._given(hand_over)
         rows = [(bag, found) for bag in row.give.bags if (found := BAGS.get(desk.state(), bag))]
-        lacking = {self._one(each, rows) for each in missing}
+        absent = {self._one(each, rows) for each in missing}
         grams = {}
         for each in weighed:
             name, _, typed = each.partition("=")
             grams[self._one(name, rows)] = read_weight(typed)
-        came = [bag for bag in row.give.bags if bag not in lacking]
+        came = [bag for bag in row.give.bags if bag not in absent]
         if not came:
             raise Invalid.of("missing", "all packs are marked as missing")
         body = validated_body(
@@ -201,7 +201,7 @@ class Waste:
             bags=len(came),
             weight=kilograms(body.grams or sum(grams.get(bag) or sealed[bag] for bag in came)),
             to=say("taken from {0}", row.place),
-            left=tuple(seal.seal.number for bag, seal in rows if bag in lacking),
+            left=tuple(seal.seal.number for bag, seal in rows if bag in absent),
             missing=tuple(open_still),
         )
 

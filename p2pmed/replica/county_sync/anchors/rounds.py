@@ -50,7 +50,7 @@ from p2pmed.mesh.county import (
 from p2pmed.mesh.late_machine import LateMachine
 from p2pmed.mesh.ledger_merge import IMPORT
 from p2pmed.mesh.machine import MedicalMachine, kind_under
-from p2pmed.mesh.outcomes import RESUME, is_spend, lacked_type, outcome_of, waits_for_witness
+from p2pmed.mesh.outcomes import RESUME, is_spend, missing_type, outcome_of, waits_for_witness
 from p2pmed.mesh.own_types import is_own_type
 from p2pmed.mesh.postponed_steps import is_postponed
 from p2pmed.mesh.reclaims import RECLAIM
@@ -332,8 +332,8 @@ class AnchorRounds(Component):
         home = self._home()
         if home is not None and body.start < anchored_height(home.chain.state, body.ledger):
             return True
-        lacks_blocks = self._writes and self._chains.height(body.ledger) < body.height
-        if lacks_blocks and len(self._wanted) < UNREADY_MAX:
+        is_missing_blocks = self._writes and self._chains.height(body.ledger) < body.height
+        if is_missing_blocks and len(self._wanted) < UNREADY_MAX:
             self._wanted[entry.id] = entry
         held, names = 0, False
         for block in self.village_blocks.blocks(body.ledger, body.start, body.height):
@@ -355,12 +355,12 @@ class AnchorRounds(Component):
 
     def _has_named(self, entry: Entry) -> bool:
         """Whether the entries and blocks that it names are here; if not, they are wanted."""
-        lacks = next(self._lacking(entry), None) is not None
-        if lacks and len(self._wanted) < UNREADY_MAX:
+        missing = next(self._missing(entry), None) is not None
+        if missing and len(self._wanted) < UNREADY_MAX:
             self._wanted[entry.id] = entry
-        return not lacks
+        return not missing
 
-    def _lacking(self, entry: Entry) -> Iterator[tuple[LogKey, int] | tuple[bytes, int]]:
+    def _missing(self, entry: Entry) -> Iterator[tuple[LogKey, int] | tuple[bytes, int]]:
         home = self._home()
         if home is not None:
             yield from self.home_machine.lacking(entry, home.chain.state, home.ledger)
@@ -374,7 +374,7 @@ class AnchorRounds(Component):
         for entry in wanted.values():
             if isinstance(anchor := self.registry.body(entry), Anchor):
                 self._request_blocks(effects, entry.author, anchor.ledger, anchor.height)
-            for where, at in self._lacking(entry):
+            for where, at in self._missing(entry):
                 if isinstance(where, LogKey):
                     log_key = {"author": where.author, "incarnation": where.incarnation}
                     self.fetch_back(effects, [LogRange(**log_key, start=at, end=at + 1)])
@@ -394,7 +394,7 @@ class AnchorRounds(Component):
             return self._owed.lacks()
         return self.village_blocks.lacks(ledger, entry)
 
-    def lacks_verdict(self, entry: Entry) -> bool:
+    def is_missing_verdict(self, entry: Entry) -> bool:
         """Whether a county would execute an application's entry before its village's block came."""
         if not self._writes or (home := self._home()) is None:
             return False
@@ -483,7 +483,7 @@ class AnchorRounds(Component):
             first = self.village_blocks.first_verdict(home.ledger, entry.id)
             if first == Rejection.CARRIED and waits_for_witness(state, entry.id):
                 return False
-            if lacked_type(entry, first):
+            if missing_type(entry, first):
                 return self._is_local(entry) or self.was_anchored_before_resuming(
                     home.ledger, entry
                 )

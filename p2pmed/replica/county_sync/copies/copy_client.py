@@ -205,11 +205,11 @@ class CopyClient(Component):
         """Ask for what a listing still lacks; or take it, and ask for the next."""
         source, keeper = self._sources[peer], self._copy_keeper
         assert source.listing is not None
-        lacking = [each.id for each in source.listing.entries if keeper.lacks(each.id)]
-        if lacking and has_progressed:
+        missing = [each.id for each in source.listing.entries if keeper.lacks(each.id)]
+        if missing and has_progressed:
             source.due = Instant(effects.now + REQUEST_MS)
-            effects.send(peer, CopyRequest(tuple(lacking)), control=False)
-        elif not (lacking or self._awaits_revoked_log(effects, peer)) and self.take(
+            effects.send(peer, CopyRequest(tuple(missing)), control=False)
+        elif not (missing or self._awaits_revoked_log(effects, peer)) and self.take(
             effects, source.listing, is_county=source.is_county
         ):
             self._send_request(effects, peer)

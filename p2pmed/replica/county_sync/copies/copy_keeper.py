@@ -98,7 +98,7 @@ class CopyKeeper(Component):
         self.wants = Wants(disk)
         self.arrived: dict[bytes, Entry] = {}
         """By id: entries whose signatures hold, and that no complete take has named yet."""
-        self._lacking: dict[bytes, bytes] = {}
+        self._missing: dict[bytes, bytes] = {}
         """By id: who wrote the take that waits for it."""
         self._requested: bytes | None = None
         self._passed_over: dict[bytes, None] = {}
@@ -140,13 +140,13 @@ class CopyKeeper(Component):
 
     def advance(self, effects: StepEffects) -> None:
         """Store the copies of each take that is complete, and ask for what the next ones lack."""
-        self._lacking = {}
+        self._missing = {}
         if self._anchoring.home_machine.is_countys:
             self._due, self._logs.copies.are_coming = None, False
             return
         is_done = [self._advance(effects, log) for log in self._backlog.author_logs()]
         self._logs.copies.are_coming = bool(self._backlog.author_logs())
-        self._lacking |= dict.fromkeys(self._logs.copies.missing, b"")
+        self._missing |= dict.fromkeys(self._logs.copies.missing, b"")
         if not all(is_done):
             self._due = effects.now
         elif self._requested is None:
@@ -171,8 +171,8 @@ class CopyKeeper(Component):
         if (entry := self._logs.entry(log_key, seq)) is None:
             return not self._gaps.awaits(log_key, seq)
         ids = dict.fromkeys(each.id for each in named_by(entry))
-        if lacking := [name for name in ids if self.lacks(name)]:
-            self._lacking |= dict.fromkeys(lacking, log_key.author)
+        if missing := [name for name in ids if self.lacks(name)]:
+            self._missing |= dict.fromkeys(missing, log_key.author)
             return False
         came = filter(None, (self.arrived.pop(name, None) for name in ids))
         self._store(effects, [e for e in came if self._logs.find_intact(e.id) is None], entry)
@@ -205,15 +205,15 @@ class CopyKeeper(Component):
         self.advance(effects)
         for raw in raws:
             entry = open_entry(raw, network=self._network)
-            if entry.id in self._lacking:
+            if entry.id in self._missing:
                 self.accept(effects, entry)
-                del self._lacking[entry.id]
+                del self._missing[entry.id]
             while self._due == effects.now or (entry.id in self.arrived and self._has_whole_take()):
                 self._due = None
                 self.advance(effects)
 
     def _has_whole_take(self) -> bool:
-        authors = set(self._lacking.values())
+        authors = set(self._missing.values())
         return any(log.key.author not in authors for log in self._backlog.author_logs())
 
     def accept(self, effects: StepEffects, entry: Entry) -> None:
@@ -244,7 +244,7 @@ class CopyKeeper(Component):
 
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """It may have what the others lack."""
-        if self._lacking and self._requested is None:
+        if self._missing and self._requested is None:
             self._due = effects.now
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
@@ -254,15 +254,15 @@ class CopyKeeper(Component):
             self._requested, self._due = None, effects.now
 
     def _send_request(self, effects: StepEffects) -> None:
-        authors = set(self._lacking.values())
-        if not self._lacking and not self._logs.copies.are_coming:
+        authors = set(self._missing.values())
+        if not self._missing and not self._logs.copies.are_coming:
             self._due, self._passed_over = None, {}
             return
         able = (e for e in self._links if e not in self._passed_over)
         peers = sorted(able, key=lambda each: (each not in authors, self._gossip.is_far(each)))
-        if peers and self._lacking:
+        if peers and self._missing:
             self._requested, self._due = peers[0], Instant(effects.now + ANSWER_MS)
-            effects.send(peers[0], CopyRequest(tuple(self._lacking)[:TAKEN_MAX]), control=False)
+            effects.send(peers[0], CopyRequest(tuple(self._missing)[:TAKEN_MAX]), control=False)
         else:
             self._due = Instant(effects.now + self._pause_ms)
             self._pause_ms = min(2 * self._pause_ms, AGAIN_MS_MAX)
@@ -273,7 +273,7 @@ class CopyKeeper(Component):
         try:
             for raw in message.entries:
                 entry = open_entry(raw, network=self._network)
-                if entry.id in listed or entry.id in self._lacking:
+                if entry.id in listed or entry.id in self._missing:
                     self.accept(effects, entry)
                     count += 1
         except DecodeError as error:

@@ -376,7 +376,7 @@ class Answering:
             self._ledgers.identity.chain,
             signed_answers.sign(self._ledgers.identity, signed_answers.DOMAIN, statement),
             b"" if statement.content == question.known else content,
-            tuple(_lacking(lookup, question.has)),
+            tuple(_missing(lookup, question.has)),
         )
 
     # --- the last news from each place ------------------------------------------------------
@@ -440,7 +440,7 @@ class Answering:
         return 0
 
 
-def _lacking(lookup: CountyLookup, has: bytes) -> Iterator[bytes]:
+def _missing(lookup: CountyLookup, has: bytes) -> Iterator[bytes]:
     """The transactions that the asker does not hold, the short ones first, as many as fit."""
     size, room = signed_answers.SHORT_ID_BYTES, signed_answers.ENTRIES_BYTES_MAX
     held = {has[at : at + size] for at in range(0, len(has), size)}

@@ -186,11 +186,11 @@ class KeptAnswers:
             kept.statement, kept.content = found.statement, _content(found.content)
         entries = rows_under(self._disk, Space.LOCAL, _ENTRY + slot)
         kept.held = {key[:32]: key[32:] for key, _ in entries}
-        kept.lacking = self._count_lacking(kept)
+        kept.lacking = self._count_missing(kept)
         kept.written = [name for name, _ in rows_under(self._disk, Space.LOCAL, _WRITTEN + slot)]
         self.kept[slot] = kept
 
-    def _count_lacking(self, kept: Kept) -> int:
+    def _count_missing(self, kept: Kept) -> int:
         named = (each.id for each in kept.content.entries if each.id not in kept.held)
         return sum(not self._logs.has(name) for name in named)
 
@@ -326,7 +326,7 @@ class KeptAnswers:
             self._index()
             self.blank(each.id for each in content.entries if each.is_erased)
             self._logs.note_changed()
-        kept.lacking = self._count_lacking(kept)
+        kept.lacking = self._count_missing(kept)
         return True
 
     def _store(self, kept: Kept, entry: Entry) -> None:

@@ -15,7 +15,7 @@ from p2pmed.medical.care.forms import expressions
 from p2pmed.medical.care.forms.answer_parser import Clock, options_of, shown
 from p2pmed.medical.care.forms.filled_form import Filled, Offer, fill
 from p2pmed.medical.care.forms.questionnaire import read_form
-from p2pmed.medical.care.forms.support import check_form, lacking
+from p2pmed.medical.care.forms.support import check_form, unsupported_features
 from p2pmed.values import replace
 
 CLOCK = Clock(date(2026, 7, 1), Calendar.GREGORIAN, "+06:30", "09:15:00")
@@ -181,7 +181,7 @@ def test_a_question_whose_condition_is_unknown_is_asked(condition: dict[str, Any
     assert kept(done) == {"arm": "105"}
     assert [each.partition(":")[0] for each in done.notes()] == ["months", "arm", "r"]
     assert not filled(items).faults()
-    assert any(each.startswith("arm: asked whether") for each in lacking(done.form))
+    assert any(each.startswith("arm: asked whether") for each in unsupported_features(done.form))
     young = filled(items, months=3, arm=105)
     assert kept(young) == {"months": "3", "r": "infant"}
     assert young.notes() == [

@@ -15,7 +15,7 @@ from p2pmed.functions.calendars import Calendar
 from p2pmed.medical.care.forms.answer_parser import Clock, options_of, read_answer
 from p2pmed.medical.care.forms.filled_form import CALCULATED, PARTLY, Filled, Offer, fill
 from p2pmed.medical.care.forms.questionnaire import Questionnaire, read_form
-from p2pmed.medical.care.forms.support import check_form, lacking
+from p2pmed.medical.care.forms.support import check_form, unsupported_features
 from p2pmed.medical.care.terminology.work_loader import open_package
 
 CLOCK = Clock(date(2026, 7, 1), Calendar.GREGORIAN, "+06:30")
@@ -201,7 +201,7 @@ def test_variables_are_worked_out_first(expression: str, value: str | None) -> N
     )
     result = kept(answered(found, a=3, b=4)).get("s")
     assert result == ([value] if value else None)
-    assert bool(list(lacking(found))) is (value is None)
+    assert bool(list(unsupported_features(found))) is (value is None)
 
 
 def test_what_turns_in_a_circle_is_refused() -> None:
@@ -261,7 +261,7 @@ def test_what_would_change_the_meaning_is_refused(item: dict[str, Any], says: st
 )
 def test_what_does_not_work_here_is_named(item: dict[str, Any], says: str) -> None:
     """With its item, when the form is loaded."""
-    (lack,) = lacking(form({"linkId": "photo", **item}))
+    (lack,) = unsupported_features(form({"linkId": "photo", **item}))
     assert lack.startswith("photo: ")
     assert says in lack
 
@@ -271,7 +271,7 @@ def test_our_own_forms_work_whole(path: Path) -> None:
     """Nothing of them is unsupported."""
     found = read_form(path.read_bytes(), path.name)
     check_form(found)
-    assert list(lacking(found)) == []
+    assert list(unsupported_features(found)) == []
 
 
 def test_the_due_date_is_280_days_after_the_last_period() -> None:
@@ -294,7 +294,7 @@ def test_the_specification_s_examples_are_forms() -> None:
         found = read_form(path.read_bytes(), path.name)
         if found.url:
             check_form(found)
-            assert {each.partition(" ")[2] for each in lacking(found)} <= {
+            assert {each.partition(" ")[2] for each in unsupported_features(found)} <= {
                 "it offers no answer to choose",
                 "additional-information has no effect",
             }

@@ -126,7 +126,7 @@ def test_no_drug_is_missed_for_somebody_erased(disk: MemoryDisk, journal: Import
     """With the device's key, names of drugs could be tried."""
     ours, other = b"a" * 16, b"b" * 16
     for patient in (ours, other):
-        disk.stage(Space.LOCAL, *journal.lacks_thing(patient, patient * 2, "urn:uuid:drug"))
+        disk.stage(Space.LOCAL, *journal.is_missing_thing(patient, patient * 2, "urn:uuid:drug"))
     forget_people(disk, ours)
     came = [row for row in journal.thing_came("urn:uuid:drug", b"c" * 32) if row[1]]
     assert came == [journal.names_thing(other, other * 2, b"c" * 32)]

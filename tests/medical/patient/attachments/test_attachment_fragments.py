@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import pytest
 
 from p2pmed import extras
-from p2pmed.app.drives.bundle_export import export_bundle, lacking_files
+from p2pmed.app.drives.bundle_export import export_bundle, missing_files
 from p2pmed.app.drives.bundle_import import import_bundle
 from p2pmed.errors import ConfigError, InvalidTransaction, LocalProtocolError, Unavailable
 from p2pmed.medical.patient.attachments.streams import fetch_layout, fitting
@@ -152,7 +152,7 @@ async def test_fragments_travel_by_stick(tmp_path: Path) -> None:
         here = await network.open(network.home("clinic"))
         there = await network.open(network.home("hospital"), connect=False)
         attached = await here.attachments.add(once(CONTENT), spread=(2, 3))
-        told = await export_bundle(here, tmp_path / "stick", files=lacking_files(here))
+        told = await export_bundle(here, tmp_path / "stick", files=missing_files(here))
         assert told["attachments"] == 3
         assert (await import_bundle(there, tmp_path / "stick"))["attachments_new"] == 3
         assert await read(there, attached.link) == CONTENT

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from p2pmed.app.drives.bundle_export import export_bundle, lacking_files
+from p2pmed.app.drives.bundle_export import export_bundle, missing_files
 from p2pmed.app.drives.bundle_import import import_bundle
 from p2pmed.app.drives.contents import read_known
 from p2pmed.errors import (
@@ -159,7 +159,7 @@ async def test_attachments_travel_by_stick(tmp_path: Path) -> None:
         attached = await here.attachments.add(_once(content))
         plain = await export_bundle(here, tmp_path / "plain")
         assert plain["attachments"] == 0
-        told = await export_bundle(here, tmp_path / "all", files=lacking_files(here))
+        told = await export_bundle(here, tmp_path / "all", files=missing_files(here))
         assert told["attachments"] == 1
         raw = (tmp_path / "all").read_bytes()
         (tmp_path / "torn").write_bytes(raw[: len(raw) * 2 // 3])
@@ -171,7 +171,7 @@ async def test_attachments_travel_by_stick(tmp_path: Path) -> None:
             assert await reader.read() == content
         known = await asyncio.to_thread(read_known, tmp_path / "all", here.network)
         again = await export_bundle(
-            here, tmp_path / "rest", known=known, files=lacking_files(here, known)
+            here, tmp_path / "rest", known=known, files=missing_files(here, known)
         )
         assert again["attachments"] == 0
 
@@ -218,5 +218,5 @@ async def test_a_rotten_copy_is_not_taken_from_a_bundle(opened_at, tmp_path, mon
     for number, raw in enumerate((rotten, fitting_tail, sound)):
         path.write_bytes(raw)
         bundle = tmp_path / f"{number}.bundle"
-        assert (await export_bundle(here, bundle, files=lacking_files(here)))["attachments"] == 1
+        assert (await export_bundle(here, bundle, files=missing_files(here)))["attachments"] == 1
         assert (await import_bundle(there, bundle))["attachments_new"] == (raw is sound)

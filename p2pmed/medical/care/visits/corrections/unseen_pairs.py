@@ -12,7 +12,7 @@ from itertools import combinations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.record.access.concurrent_writes import first_lacked
+from p2pmed.medical.record.access.concurrent_writes import first_missing
 from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.record.links import links_of
 from p2pmed.medical.record.records import first_version
@@ -59,12 +59,12 @@ def unseen_pairs(
 
     Their first versions are compared, unless ``as_named``.
     """
-    found, lacked = list[UnseenPair](), cache(partial(first_lacked, node.desk))
+    found, missed = list[UnseenPair](), cache(partial(first_missing, node.desk))
     for earlier, later in combinations(sorted(_timed(node, records, as_named=as_named)), 2):
         if earlier.entry.author == later.entry.author:
             continue
         first, late_ms = (
-            lacked(later.entry, earlier.entry.log_key),
+            missed(later.entry, earlier.entry.log_key),
             earlier.came_ms - later.knew_until_ms,
         )
         if (first is not None and earlier.entry.seq >= first) or _was_closed(earlier, later):

@@ -53,7 +53,7 @@ class RestrictedKeys:
             return False
         rows = PATIENTS.scan(state := self._node.state())
         own = (patient for patient, row in rows if acts_as(state, self._node.key, row.author))
-        if any(self._lacking(each, stamp[1]) for each in islice(own, SAMPLE)):
+        if any(self._missing_categories(each, stamp[1]) for each in islice(own, SAMPLE)):
             return True
         self._none_at = stamp
         return False
@@ -109,14 +109,14 @@ class RestrictedKeys:
         self, categories: Sequence[Category]
     ) -> AsyncIterator[tuple[bytes, set[Category]]]:
         async for patient in self._node.desk.paced(list(self._registered_here()), 16):
-            if lacking := self._lacking(patient, categories):
-                yield patient, lacking
+            if missing := self._missing_categories(patient, categories):
+                yield patient, missing
 
     def _registered_here(self) -> Iterator[bytes]:
         is_ours = cache(clinic_of(self._node.desk).had)
         return (key for key, row in PATIENTS.scan(self._node.state()) if is_ours(row.author))
 
-    def _lacking(self, patient: bytes, categories: Sequence[Category]) -> set[Category]:
+    def _missing_categories(self, patient: bytes, categories: Sequence[Category]) -> set[Category]:
         """Those of ``categories`` that this device has, and its facility lacks."""
         opener, state = self._node.opener, self._node.state()
         if is_erased(state, patient):

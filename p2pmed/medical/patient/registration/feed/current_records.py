@@ -59,7 +59,7 @@ class CurrentRecords:
             return None
         wanted = (each for each in items if each.kind in self._types and each.resource)
         records = [await self._merged(e) for e in wanted if chart.GONE.isdisjoint(e.marks)]
-        is_partial = self._lacks(patient, items)  # before the next reading resets the count
+        is_partial = self._is_incomplete(patient, items)  # before the next reading resets the count
         opened = await self._open(patient, items, records)
         return PatientChanged(
             patient=patient,
@@ -119,7 +119,7 @@ class CurrentRecords:
             for each in items
         )
 
-    def _lacks(self, patient: bytes, items: Iterable[TimelineItem]) -> bool:
+    def _is_incomplete(self, patient: bytes, items: Iterable[TimelineItem]) -> bool:
         state = self._node.state()
         names = [
             patient,

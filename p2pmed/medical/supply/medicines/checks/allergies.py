@@ -113,10 +113,12 @@ def _questions(
     order: CheckedOrder, known: PatientFacts, resolver: MedicineResolver, uncompared: list[str]
 ) -> Iterable[SafetyFinding]:
     """Ask about the allergies that were not compared, unless the medicine cannot hold them."""
-    return () if _lacks_allergens(order, known, resolver) else _to_ask(uncompared)
+    return () if _is_missing_allergens(order, known, resolver) else _to_ask(uncompared)
 
 
-def _lacks_allergens(order: CheckedOrder, known: PatientFacts, resolver: MedicineResolver) -> bool:
+def _is_missing_allergens(
+    order: CheckedOrder, known: PatientFacts, resolver: MedicineResolver
+) -> bool:
     """Whether a patent medicine that ships meets only allergies to antibiotics: it holds none.
 
     Its herbs were not compared, so the check stays unknown. Some hold opium or salicylates.
@@ -243,8 +245,8 @@ def _atc_groups(substances: Iterable[Substance], book: RuleBook, length: int) ->
 def _unclassified(own: Sequence[Substance], to: Sequence[Substance], book: RuleBook) -> str:
     """Why the classification does not set a medicine apart from an allergen; empty if it does."""
     both = [e for e in (*own, *to) if e.code not in starter.antigens()] if to else []
-    if lacking := [each for each in both if not book.atc_of(each.code)]:
-        return say("no classification is known for {0}", codes_text(lacking))
+    if missing := [each for each in both if not book.atc_of(each.code)]:
+        return say("no classification is known for {0}", codes_text(missing))
     near = _atc_groups(own, book, PHARMACOLOGICAL) & _atc_groups(to, book, PHARMACOLOGICAL)
     if near:
         return say("both are in the ATC group {0}", min(near))

@@ -269,7 +269,7 @@ def check_results(rules: Rules, known: PatientFacts) -> Look:
     """The newest result of each test that a rule names. An adult's limit holds for a child too."""
     rows = [e for e in rules.of(RuleKind.RESULT) if known.age.may_be(0, e.months_to or None)]
     rows = [e for e in rows if not e.months_to or known.age.may_be(e.months_from)]
-    found, facts, lacking, gaps = list[SafetyFinding](), [], [], list[str]()
+    found, facts, missing, gaps = list[SafetyFinding](), [], [], list[str]()
     for rule, test in ((each, name) for each in rows for name in each.others):
         row = starter_catalogue().rows.get(test) or known.catalogue.rows.get(test)
         name, unit = (say_as("name", row.name()), unit_of(row)) if row else (test, "")
@@ -280,7 +280,7 @@ def check_results(rules: Rules, known: PatientFacts) -> Look:
         found += (
             [_speaks_against(facts[-1], rule)] if result and _is_beyond(result.value, rule) else []
         )
-        lacking += [] if result and result.clears else [name]
+        missing += [] if result and result.clears else [name]
         found += _uncoded(test, known)
         gaps += _unread(test, known)
         if result and any(_is_beyond(each, rule) for each in result.undated):
@@ -290,8 +290,8 @@ def check_results(rules: Rules, known: PatientFacts) -> Look:
             gaps.append(say("{0}: {1}", name, say("in which unit? {0}", ", ".join([unit, *units]))))
     gaps += [uncoded_words(known)] if any(test == UNNAMED for test, _ in known.uncoded) else []
     shown = gaps * bool(rows)
-    if lacking:
-        fact = say("no recent {0}", join_parts(", ", dict.fromkeys(lacking)))
+    if missing:
+        fact = say("no recent {0}", join_parts(", ", dict.fromkeys(missing)))
         return Look(found, gaps, fact, to_check=shown)
     limits = (
         f"{sign} {n / 1_000:g}" for e in rows for sign, n in (("≥", e.under), ("≤", e.over)) if n
