@@ -190,10 +190,10 @@ def check_store(patient: Patient) -> Iterator[Line]:
     stored, gone, missed = marks_in(home)
     lost = sum(file in stored and file not in there for file in before)
     parts = (home / FOLDER).glob(f"{NAMED}{PART}")
-    rotten = sum(bytes.fromhex(part.stem) in there for part in parts)
+    corrupt = sum(bytes.fromhex(part.stem) in there for part in parts)
     all_lost = lost + sum(file not in there and file not in gone for file in missed)
-    if all_lost or rotten:
-        says = f"it has lost {all_lost} attachments and damaged {rotten}"
+    if all_lost or corrupt:
+        says = f"it has lost {all_lost} attachments and damaged {corrupt}"
         do = "look at its disks and expiry rules; the seat asks other nodes for them"
         yield Line("store", FAIL, says, f"{do}. To give them up, delete stored/*.lost")
     if pieces := servers.lost_history(store, home):

@@ -276,12 +276,12 @@ class HistoryKeeper:
             self._pause_s = ROUND_S / self._pieces if self._pieces else LOOK_S
             self._read_to, self._pieces = b"", 0
         else:
-            fault = await self._mend(key := found[0])
+            fault = await self._repair_piece(key := found[0])
             self._faults.pop(key, None)
             self._faults |= {key: fault} if fault else {}
             self._read_to, self._pieces = key, self._pieces + 1
         for key, fault in list(self._faults.items())[:1]:
-            if await self._mend(key):
+            if await self._repair_piece(key):
                 raise fault
             del self._faults[key]
         return max(min(self._pause_s, ROUND_S), (time.monotonic() - began) * READ_REST)
@@ -289,11 +289,11 @@ class HistoryKeeper:
     async def find_lost(self) -> float:
         """Make all pieces again that the store no longer lists, without waiting for their turn."""
         for key in await in_thread(lost_history, self._copies.store, self._node.sessions.folder):
-            if fault := await self._mend(key):
+            if fault := await self._repair_piece(key):
                 self._faults[key] = fault
         return ROUND_S
 
-    async def _mend(self, key: bytes) -> Exception | None:
+    async def _repair_piece(self, key: bytes) -> Exception | None:
         """Make a piece again if the store has lost it; what is still wrong then."""
         piece, names = decode_piece(self._near.get(Space.HISTORY, key) or b"")
         runs = {name: run_at(self._near, name) for name in names}

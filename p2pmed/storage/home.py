@@ -321,7 +321,7 @@ async def _open_database(home: Path) -> AsyncIterator[SqliteDisk]:
     database = home / DATABASE
     async with AsyncExitStack() as stack:
         try:
-            opening = open_disk(database, create=True, mending=_is_checked(home))
+            opening = open_disk(database, create=True, repairing=_is_checked(home))
             disk = await stack.enter_async_context(opening)
         except DamagedPages as error:
             from p2pmed.storage.rescue import rescue, take_place

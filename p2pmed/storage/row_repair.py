@@ -70,7 +70,7 @@ def damaged_rows(connection: sqlite3.Connection) -> list[Row]:
     return list(islice(found, ROWS_MAX))
 
 
-def mend(connection: sqlite3.Connection) -> int:
+def repair_rows(connection: sqlite3.Connection) -> int:
     """Correct what can be corrected, in one transaction; how many rows stay damaged.
 
     Raises ``DamagedPages``, which ``rescue.py`` sees to.

@@ -156,7 +156,7 @@ def checksum(space: int, key: bytes, value: bytes) -> int:
     return crc32(value, crc32(key, space))
 
 
-def rotten_rows(connection: sqlite3.Connection) -> int:
+def corrupt_rows(connection: sqlite3.Connection) -> int:
     """How many rows of a database of version 1, such as a backup, do not match their checksum."""
     rows = connection.execute(
         "SELECT space, CAST(key AS BLOB), CAST(value AS BLOB), sum FROM kv UNION ALL"

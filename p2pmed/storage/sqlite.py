@@ -53,7 +53,7 @@ from p2pmed.storage.journal import Journal, JournalLimits, Piece
 from p2pmed.storage.memory import Row, StagedMap
 from p2pmed.storage.pace import Pace
 from p2pmed.storage.reader import Reader
-from p2pmed.storage.row_repair import mend
+from p2pmed.storage.row_repair import repair_rows
 from p2pmed.storage.schema import BUSY_MS, may_be_disk_full, prepare, refuse_damage, storage_error
 from p2pmed.system.files import FILE_MODE
 from p2pmed.world import Space
@@ -522,14 +522,14 @@ async def open_disk(
     path: Path,
     *,
     create: bool,
-    mending: bool = False,
+    repairing: bool = False,
     checkpoint_pages: int = CHECKPOINT_PAGES,
     limits: JournalLimits = LIMITS,
 ) -> AsyncIterator[SqliteDisk]:
     """Open the database at ``path``; ``create`` makes it if it is not there.
 
     On open: exclusive lock, settings read back, ``quick_check`` (up to ``CHECK_BYTES_MAX``),
-    migration, with ``mending`` a check of every row (``row_repair.py``), checkpoint.
+    migration, with ``repairing`` a check of every row (``row_repair.py``), checkpoint.
     On close: the running commit ends, checkpoint, both connections
     closed, even on errors. What was staged and not committed is gone.
 
@@ -540,7 +540,7 @@ async def open_disk(
     with exclusive(path.with_name(path.name + ".lock"), "database"):
         _ensure_file(path, create=create)
         try:
-            await _to_the_end(_connect(path, checkpoint_pages, limits, opened, mending=mending))
+            await _to_the_end(_connect(path, checkpoint_pages, limits, opened, repairing=repairing))
             yield opened[-1]
         finally:
             for disk in opened:
@@ -563,7 +563,7 @@ async def _connect(
     limits: JournalLimits,
     opened: list[SqliteDisk],
     *,
-    mending: bool,
+    repairing: bool,
 ) -> None:
     """Open both connections; the disk is in ``opened`` if and only if it must be closed."""
 
@@ -573,7 +573,7 @@ async def _connect(
         nonlocal damaged
         small = path.stat().st_size <= CHECK_BYTES_MAX
         prepare(connection, checkpoint_pages=checkpoint_pages, check=small)
-        damaged = mend(connection) if mending else 0
+        damaged = repair_rows(connection) if repairing else 0
 
     async def attempt(*, keep_ballast: bool) -> None:
         writer, raw = await open_writer(path)

@@ -75,14 +75,14 @@ def _decode_body(body: bytes, number: int) -> Batch:
 class _Checked:
     """Committed rows, of which some may be rotten: reading one of those fails."""
 
-    def __init__(self, on_rotten: Callable[[], None]) -> None:
+    def __init__(self, on_corrupt: Callable[[], None]) -> None:
         self.rows = MemoryBase()
         self.rotten: set[tuple[Space, bytes]] = set()
-        self._on_rotten = on_rotten
+        self._on_corrupt = on_corrupt
 
     def get(self, space: Space, key: bytes) -> bytes | None:
         if (space, key) in self.rotten:
-            self._on_rotten()
+            self._on_corrupt()
             raise CorruptRow(space.name, key)
         return self.rows.get(space, key)
 
@@ -113,7 +113,7 @@ class SimDisk:
         """What the last ``crash`` did to writes that were not flushed; empty: there were none."""
         self.read_failed = False
         """Whether a rotten row was read since the last ``crash`` or ``mend``."""
-        self._base = _Checked(self._on_rotten)
+        self._base = _Checked(self._on_corrupt)
         self._staged = StagedMap(self._base)
         self._unsynced: deque[tuple[Batch, bytes]] = deque()
         self._broken: StorageError | None = None
@@ -272,7 +272,7 @@ class SimDisk:
         """Let a bit of a durable row flip: reading it fails until it is written again."""
         self._base.rotten.add((space, key))
 
-    def rot_any(self, dice: Random) -> bool:
+    def corrupt_any(self, dice: Random) -> bool:
         """Let a bit of some durable row flip; whether there was one."""
         space = dice.choice((Space.CONSENSUS, Space.STATE, Space.BLOCK, Space.LANE, Space.META))
         rows = self._base.rows.scan(space, b"", b"\xff" * 128, limit=1 << 40)
@@ -283,18 +283,18 @@ class SimDisk:
     @contextmanager
     def sound(self) -> Iterator[None]:
         """Meanwhile every row can be read: for checks, which are none of the node's reading."""
-        rotten, self._base.rotten = self._base.rotten, set()
+        corrupt, self._base.rotten = self._base.rotten, set()
         try:
             yield
         finally:
-            self._base.rotten = rotten
+            self._base.rotten = corrupt
 
     def mend(self) -> None:
         """Every row can be read again: it was the cable."""
         self._base.rotten.clear()
         self.read_failed = False
 
-    def _on_rotten(self) -> None:
+    def _on_corrupt(self) -> None:
         self.read_failed = True
 
     def _break(self, error: StorageError) -> StorageError:

@@ -342,7 +342,7 @@ class Mischief:
         node = self.one()
         self.simulation.struck("read corruption")
         for _ in range(self.dice.randint(1, 8)):
-            node.disk.rot_any(self.dice)
+            node.disk.corrupt_any(self.dice)
         self.simulation.crash(node)
         self.start_after(node, self.dice.randint(1, 1_000))
 

@@ -52,7 +52,7 @@ ROBBED_SHARE: Final = 0.3
 BALLOT_MS: Final = 1_500
 COUNT_MS: Final = (1_000, 6_000)
 """From the first ballot until they are counted: sometimes too soon."""
-MEND_MS: Final = (1_000, 12_000)
+REPAIR_MS: Final = (1_000, 12_000)
 VALIDATORS_MIN: Final = 3
 QUIET_SHARE: Final = 0.35
 """Of the seeds, those in which people change nothing."""
@@ -305,7 +305,7 @@ def membership_change(mischief: Mischief) -> None:
     simulation.struck("membership change")
     away = dice.sample(mischief.nodes, dice.randint(1, len(mischief.nodes) // 2))
     simulation.cut(away, [node for node in mischief.nodes if node not in away])
-    mischief.later(dice.randint(*MEND_MS), simulation.mend)
+    mischief.later(dice.randint(*REPAIR_MS), simulation.mend)
     CHANGES[dice.choice(tuple(CHANGES))](mischief)
 
 

@@ -113,7 +113,7 @@ class LoneDevices(Simulation):
 
     def __init__(self, seed: int) -> None:
         super().__init__(seed, extra_kinds=CARE, medicine=False)
-        self._rotten: list[SimDisk] = []
+        self._corrupt_disks: list[SimDisk] = []
         self.unsafe: set[bytes] = set()
         self._signed: dict[tuple[bytes, int], bytes] = {}
 
@@ -126,7 +126,7 @@ class LoneDevices(Simulation):
         """Damage a row on a stopped device."""
         self.struck("rotten row")
         node.disk.rot(space, key)
-        self._rotten.append(node.disk)
+        self._corrupt_disks.append(node.disk)
 
     def _honest(self, node: SimNode) -> bool:
         return False
@@ -161,8 +161,8 @@ class LoneDevices(Simulation):
 
     def switch_on(self, node: SimNode) -> Replica | None:
         """Start a device as the real shell does, and let it settle; ``None`` if it failed."""
-        if not node.up and (node.disk in self._rotten or damage_on(node.disk, 0).rows):
-            self._rotten = [each for each in self._rotten if each is not node.disk]
+        if not node.up and (node.disk in self._corrupt_disks or damage_on(node.disk, 0).rows):
+            self._corrupt_disks = [each for each in self._corrupt_disks if each is not node.disk]
             for _ in repair_all(node.disk, node.identity.network, node.clock.wall_ms()):
                 node.disk.commit()
         muted = node.disk.get(Space.META, MUTED) is not None

@@ -18,7 +18,7 @@ from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.record.erasure_rules import ShredReason
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import open_node
-from p2pmed.storage.row_repair import mend
+from p2pmed.storage.row_repair import repair_rows
 from p2pmed.storage.schema import table_of
 from p2pmed.testing.homes import PASSPHRASE, local_network, until
 from p2pmed.world import Space
@@ -86,7 +86,7 @@ def test_a_flipped_bit_in_any_key_of_the_file_is_corrected(home: Path, tmp_path:
             copy[at + tried % len(key)] ^= 1 << tried % 8
             (tmp_path / "node.db").write_bytes(copy)
             with opened(tmp_path) as db:
-                assert mend(db) == 0
+                assert repair_rows(db) == 0
                 assert db.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
             assert rows(tmp_path) == whole
             tried += 1
@@ -107,7 +107,7 @@ def test_spaces_first_bytes_and_counted_keys_are_corrected(home: Path) -> None:
     spoil(home, Space.ENTRY, "key", 3)
     assert damage(status_at_rest(home)["findings"]) == ["damaged_rows"]
     with opened(home) as db:
-        assert mend(db) == 0
+        assert repair_rows(db) == 0
     assert rows(home) == whole
 
 

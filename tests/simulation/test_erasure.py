@@ -264,8 +264,8 @@ def test_the_parts_of_a_long_record_come_back_after_a_refused_erasure(monkeypatc
         hasty.replica.logs.blank(entry)
     body = RecordShred(reason=ShredReason.COURT_ORDER, records=(), words=(), proof=b"")
     simulation.submit(nodes[0], Draft(body=body, subject=patient))
-    mending, third = hasty.replica.erasures.key_backfill, hasty.replica.logs.find(record[2])
-    assert simulation.run_until(lambda: mending.lacks(third), 20_000)
+    repairing, third = hasty.replica.erasures.key_backfill, hasty.replica.logs.find(record[2])
+    assert simulation.run_until(lambda: repairing.lacks(third), 20_000)
     if cut:
         simulation.crash(hasty)
         simulation.start(hasty)

@@ -11,13 +11,13 @@ import pytest
 from p2pmed.storage import row_repair
 from p2pmed.storage.home import DATABASE, create_home, damaged_at_rest, open_home
 from p2pmed.storage.rescue import UNKNOWN_KEY, rescue, take_place
-from p2pmed.storage.row_repair import damaged_rows, mend
+from p2pmed.storage.row_repair import damaged_rows, repair_rows
 from p2pmed.storage.schema import (
     PAGE_BYTES,
     checksum,
+    corrupt_rows,
     deletion_sum,
     migrate,
-    rotten_rows,
 )
 from p2pmed.world import Space
 
@@ -73,14 +73,14 @@ def test_one_small_change_is_corrected_but_not_in_an_entrys_value(database, tabl
     damage(database, table, change, value)
     assert [each.table for each in damaged_rows(database)] == [table]
     damaged, stays = rows(database), table == "bulk" and column in ("value", "sum")
-    assert (mend(database), rows(database)) == ((1, damaged) if stays else (0, before))
+    assert (repair_rows(database), rows(database)) == ((1, damaged) if stays else (0, before))
     assert database.execute("SELECT 1 FROM sqlite_schema WHERE name = 'damaged'").fetchall() == []
 
 
 def test_an_entry_with_a_lost_key_goes_back_between_its_neighbours(database):
     before = rows(database)
     damage(database, "bulk", "key = ?", b"nonsense")
-    assert (mend(database), rows(database)) == (0, before)
+    assert (repair_rows(database), rows(database)) == (0, before)
 
 
 def test_other_damage_stays_beside_what_is_corrected(database):
@@ -89,13 +89,13 @@ def test_other_damage_stays_beside_what_is_corrected(database):
     before = rows(database)
     damage(database, "settled", "value = ?", b"valud")
     database.execute("UPDATE fresh SET key = ? WHERE key = ?", (b"deletes", b"deleted"))
-    assert (mend(database), rows(database)) == (2, before)
+    assert (repair_rows(database), rows(database)) == (2, before)
 
 
 def test_a_row_that_was_written_again_meanwhile_is_the_newer_one(database):
     damage(database, "settled", "key = ?", b"settled\x5a\2")
     put(database, "runs", LOCAL, b"settled\0\2", b"newer")
-    assert mend(database) == 0
+    assert repair_rows(database) == 0
     found = [row[2] for some in rows(database).values() for row in some if row[1] == b"settled\0\2"]
     assert found == [b"newer"]
 
@@ -104,7 +104,7 @@ def test_of_two_corrections_the_one_like_its_neighbours_is_taken(database):
     """To the checksum, a change of the space and one of the key's first byte are the same."""
     before, mask = rows(database), LOCAL ^ Space.META
     damage(database, "fresh", "key = ?", bytes([ord("f") ^ mask]) + b"resh\0\2")
-    assert (mend(database), rows(database)) == (0, before)
+    assert (repair_rows(database), rows(database)) == (0, before)
     assert (row_repair._alike(b"abc", b"abd"), row_repair._alike(b"abc", b"xbc")) == (2, 0)
 
 
@@ -121,7 +121,7 @@ def tear(path, table):
 def test_a_torn_page_is_not_for_mending(database, tmp_path):
     tear(tmp_path / DATABASE, "runs")
     with connect(tmp_path / DATABASE) as connection, pytest.raises(sqlite3.DatabaseError):
-        mend(connection)
+        repair_rows(connection)
 
 
 def test_a_rescue_keeps_every_sound_row_of_many_pages_and_the_journals_order(database, tmp_path):
@@ -212,4 +212,4 @@ def test_rotten_rows_of_a_backup_are_counted():
         migrate(connection, target=1)
         put(connection, "bulk", ENTRY, b"key", b"value")
         connection.execute("INSERT INTO kv VALUES (1, x'01', x'02', 3)")
-        assert rotten_rows(connection) == 1
+        assert corrupt_rows(connection) == 1

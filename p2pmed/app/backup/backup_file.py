@@ -98,10 +98,10 @@ from p2pmed.storage.row_repair import MARK
 from p2pmed.storage.schema import (
     APPLICATION_ID,
     SCHEMA_VERSION,
+    corrupt_rows,
     may_be_disk_full,
     migrate,
     read_only_uri,
-    rotten_rows,
     storage_error,
 )
 from p2pmed.system.files import (
@@ -238,7 +238,7 @@ def is_whole(file: Path) -> bool:
     try:
         _check_backup(file)
         with closing(open_backup(file)) as backup:
-            return not (rotten_rows(backup) or _awaited(backup))
+            return not (corrupt_rows(backup) or _awaited(backup))
     except (*INPUT_ERRORS, sqlite3.Error, StorageError):
         return False
 
@@ -328,7 +328,7 @@ def _copy(
         add(target)
         target.execute("COMMIT")
         _refuse_damaged(target)
-        return rotten_rows(target), _awaited(target)
+        return corrupt_rows(target), _awaited(target)
 
 
 def _awaited(backup: sqlite3.Connection) -> int:
@@ -395,7 +395,7 @@ def restore_home(
         with _sqlite("reading the backup"):
             files = _check_backup(source)
             with closing(open_backup(source)) as backup:
-                damaged, copies = rotten_rows(backup), 2 if _has_attachments(backup) else 1
+                damaged, copies = corrupt_rows(backup), 2 if _has_attachments(backup) else 1
     except StorageError as error:
         if isinstance(error.__cause__, sqlite3.DatabaseError):  # not the disk of this home
             error.hint = _COPY_AGAIN

@@ -108,16 +108,16 @@ def _blamed(
     table: MappedSheet, row: Row, read: Callable[[Row], object], why: str, binding: Collection[str]
 ) -> list[int]:
     """The cells without which the line is read; failing that, is refused for another reason."""
-    mended, changed = [], []
+    repaired, changed = [], []
     for at in table.columns(*(name for name in table.fields.fields if name not in binding)):
         if not is_optional(table, row, at):
             continue
         cell, row.cells[at] = row.cells[at], ""
         try:
             read(row)
-            mended.append(at)
+            repaired.append(at)
         except REQUEST_ERRORS as error:
             changed += [at] * (error.sentence != why)
         finally:
             row.cells[at] = cell
-    return mended or changed
+    return repaired or changed

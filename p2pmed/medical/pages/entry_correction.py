@@ -31,7 +31,7 @@ REASONS: Final = ("wrong-patient", "written-twice", "never-happened", "typing-er
 """Why something should not have been written; the template has the words."""
 
 
-def may_mend(node: Node, person: OpenedPatient, item: TimelineItem) -> bool:
+def may_correct(node: Node, person: OpenedPatient, item: TimelineItem) -> bool:
     """Whether ``item`` stands, and all its versions were written here."""
     is_own = item.kind != "Patient" and node.visits._is_own(person.opened, item)
     return is_own and may_write(node, "record.retract")

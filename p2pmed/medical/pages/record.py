@@ -35,7 +35,7 @@ from p2pmed.medical.pages.entry_correction import (
     REASONS,
     answer_objections,
     correct,
-    may_mend,
+    may_correct,
     numbers_of,
     objections_to,
     receipts_of,
@@ -88,7 +88,12 @@ def add_record(site: Site) -> None:
     treat = partial(site.add, changes=partial(card_shown, site), does="patient.treat")
     treat("/p/{handle}", shown, readers="patient.timeline", otherwise=front_desk)
     treat("/p/{handle}/treat", partial(ask_for_card, site))
-    site.add("/p/{handle}/e/{entry}", entry, changes=partial(_mended, site), does="patient.retract")
+    site.add(
+        "/p/{handle}/e/{entry}",
+        entry,
+        changes=partial(_correct_entry, site),
+        does="patient.retract",
+    )
     site.add("/p/{handle}/e/{entry}/{number:[0-9]+}", partial(_file, site), readers="patient.show")
 
 
@@ -211,7 +216,7 @@ async def _found(site: Site, request: web.Request) -> tuple[OpenedPatient, Timel
     raise web.HTTPNotFound
 
 
-async def _mended(site: Site, request: web.Request) -> web.StreamResponse:
+async def _correct_entry(site: Site, request: web.Request) -> web.StreamResponse:
     """Correct the entry, or take it back; a number that looks wrong is asked about."""
     found = person, item = await _found(site, request)
     form = {name: str(value) for name, value in (await request.post()).items()}
@@ -222,7 +227,7 @@ async def _mended(site: Site, request: web.Request) -> web.StreamResponse:
         if form.get("act") == "delete":
             await _delete_files(site, person, item, form)
             raise web.HTTPSeeOther(request.path)
-        if not may_mend(site.node, person, item):
+        if not may_correct(site.node, person, item):
             raise Conflict("this entry cannot be changed here", hint="ask the person who wrote it")
         if "error" in (form.get("entered"), form.get("act")):
             await take_back(site.node, item, form.get("reason", ""))
@@ -311,7 +316,7 @@ async def _entry(
         pictures=files,
         deletable=_deletable(site, person, item),
         xrays=await xrays_of(site.node, files),
-        may_mend=may_mend(site.node, person, item),
+        may_correct=may_correct(site.node, person, item),
         has_sheet=bool(named_visit(site, person, site.handles.handle(item.id))),
         parts=story(site.node, person, site.node.visits._whole(person.opened, item).going),
         left=story(site.node, person, left),

@@ -90,7 +90,7 @@ END: Final = b"\xff" * 257
 def drop_own_rows(disk: Disk, now_ms: int) -> Iterator[None]:
     """Delete damaged rows that nothing makes again. The node goes on as after a restore."""
     for space in (Space.LOCAL, Space.PEER, Space.FORK, Space.PART, Space.ORDER, Space.HISTORY):
-        damaged = [key for key, rotten in keys_in(disk, space) if rotten]
+        damaged = [key for key, corrupt in keys_in(disk, space) if corrupt]
         for key in damaged:
             disk.stage(space, key, None)
         reported = [key for key in damaged if space is Space.LOCAL and not key.startswith(NOTE)]
@@ -109,8 +109,8 @@ def repair(disk: Disk) -> Iterator[None]:
     strays = [
         (space, key)
         for space in (*DERIVED, Space.CONSENSUS, Space.META, Space.LEDGER, Space.BLOCK)
-        for key, rotten in keys_in(disk, space)
-        if rotten and ledgers.get(key[:32], True)
+        for key, corrupt in keys_in(disk, space)
+        if corrupt and ledgers.get(key[:32], True)
     ]
     suspect = {space for space, key in strays if not key.startswith(NAME)}
     home = sound_row(disk, Space.META, HOME) or _last_lived_in(disk, ledgers)
@@ -122,13 +122,13 @@ def repair(disk: Disk) -> Iterator[None]:
             disk.stage(space, key, None)
     yield
     home = disk.get(Space.META, HOME)
-    for ledger in (each for each, rotten in ledgers.items() if not rotten):
+    for ledger in (each for each, corrupt in ledgers.items() if not corrupt):
         yield from _repair_blocks(disk, ledger, home)
         yield from _index_blocks(
             disk, ledger, always=not suspect.isdisjoint((Space.TIP, Space.META))
         )
     for space in Space:
-        for key in [key for key, rotten in keys_in(disk, space) if rotten]:
+        for key in [key for key, corrupt in keys_in(disk, space) if corrupt]:
             note_damage(disk, space, key, b"" if space in SIGNED else TRIED)
     yield
 
@@ -178,10 +178,10 @@ def _repair_blocks(disk: Disk, ledger: bytes, home: bytes | None) -> Iterator[No
         yield
     for key in _holes(disk, ledger):
         note_damage(disk, Space.BLOCK, key)
-    for key in [key for key, rotten in keys_in(disk, Space.BLOCK, ledger) if rotten]:
+    for key in [key for key, corrupt in keys_in(disk, Space.BLOCK, ledger) if corrupt]:
         disk.stage(Space.BLOCK, key, None)
     for space in (Space.STATE, Space.VERDICT, Space.CONSENSUS) if ledger != home else ():
-        for key in [key for key, rotten in keys_in(disk, space, ledger) if rotten]:
+        for key in [key for key, corrupt in keys_in(disk, space, ledger) if corrupt]:
             inherited = sound_row(disk, space, home + key[32:]) if home else None
             disk.stage(space, key, inherited if space is Space.VERDICT else None)
             disk.stage(Space.META, STATE_SUM + ledger, None)
@@ -243,8 +243,8 @@ def _repair_home(disk: Disk, home: bytes, suspect: set[Space]) -> Generator[None
             yield from _forget(disk, space, ledger)
     goal = home
     for ledger in torn:
-        rotten = (key for key, bad in keys_in(disk, Space.BLOCK, ledger) if bad)
-        if holes := [*rotten, *_holes(disk, ledger), *_given_up(disk, Space.BLOCK, ledger)]:
+        corrupt = (key for key, bad in keys_in(disk, Space.BLOCK, ledger) if bad)
+        if holes := [*corrupt, *_holes(disk, ledger), *_given_up(disk, Space.BLOCK, ledger)]:
             _cut_blocks(disk, min(holes))
             yield
         if _is_lone(disk, home) and carried_height(disk, ledger) < line.get(ledger, 0):
@@ -287,7 +287,7 @@ def _is_lone(disk: Disk, ledger: bytes) -> bool:
 def _is_torn(disk: Disk, ledger: bytes) -> bool:
     """Whether the state cannot be read as a whole, or a power cut ended an earlier repair of it."""
     genesis, total = _genesis(disk, ledger), sound_row(disk, Space.META, STATE_SUM + ledger)
-    rows = [rotten for space in DERIVED for _, rotten in keys_in(disk, space, ledger)]
+    rows = [corrupt for space in DERIVED for _, corrupt in keys_in(disk, space, ledger)]
     if genesis is None or any(rows):
         return True
     if total is None:
@@ -299,17 +299,17 @@ def keys_in(disk: Disk, space: Space, prefix: bytes = b"") -> Iterator[tuple[byt
     """Every key under ``prefix``, and whether its row is rotten."""
     start, end, limit = prefix, prefix + END, BLOCKS if space is Space.BLOCK else PAGE
     while True:
-        rotten = b""
+        corrupt = b""
         try:
             rows = disk.scan(space, start, end, limit=limit)
         except CorruptRow as found:
-            rotten = found.key
-            rows = disk.scan(space, start, rotten, limit=limit)
+            corrupt = found.key
+            rows = disk.scan(space, start, corrupt, limit=limit)
         for key, _ in rows:
             yield key, False
-        if rotten:
-            yield rotten, True
-            start = rotten + b"\x00"
+        if corrupt:
+            yield corrupt, True
+            start = corrupt + b"\x00"
         elif len(rows) < limit:
             return
         else:

@@ -115,7 +115,7 @@ class Inner:
             stopped.result()
 
     @property
-    def met_rot(self) -> bool:
+    def met_corruption(self) -> bool:
         """Whether a row was found rotten that is made again when the home opens."""
         stopped = self.shell.stopped
         failed = stopped.done() and not stopped.cancelled() and stopped.exception()

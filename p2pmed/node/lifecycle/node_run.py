@@ -109,7 +109,7 @@ async def _outlasting(task: Task) -> None:
 
 def shut(node: Node) -> None:
     """Lock a node that has stopped, and fail whatever still waits for it."""
-    if node.inner.met_rot:
+    if node.inner.met_corruption:
         (node.sessions.folder / MARK).touch()
     node.sessions.lock("the node is closed")
     for application in node.applications:

@@ -185,44 +185,44 @@ class Scrubbing(Component):
             effects.when_durable(snapshots.backfill.fill)
         return len(raw)
 
-    def quarantine(self, effects: StepEffects, rotten: CorruptRow) -> bool:
+    def quarantine(self, effects: StepEffects, corrupt: CorruptRow) -> bool:
         """Ask for a rotten entry again; ``False`` if it is a row that nothing goes on without."""
-        if rotten.space != Space.ENTRY.name:
-            return self._set_aside(effects, rotten)
-        number, seq = int.from_bytes(rotten.key[:4], "big"), int.from_bytes(rotten.key[4:], "big")
+        if corrupt.space != Space.ENTRY.name:
+            return self._set_aside(effects, corrupt)
+        number, seq = int.from_bytes(corrupt.key[:4], "big"), int.from_bytes(corrupt.key[4:], "big")
         author_log = next((each for each in self._logs if each.number == number), None)
         if (
             author_log is None or seq >= author_log.next_seq
         ):  # its key is rotten; its place is found empty
-            self._disk.stage(Space.ENTRY, rotten.key, None)
+            self._disk.stage(Space.ENTRY, corrupt.key, None)
             effects.staged = True
             return True
-        effects.staged |= note_damage(self._disk, Space.ENTRY, rotten.key)
+        effects.staged |= note_damage(self._disk, Space.ENTRY, corrupt.key)
         name = self._name(author_log, seq)
         if name is None:
             self._left = True
             return True
         self.found += 1
         effects.notify(events.Alarm("rotten_entry", (name,), "it is fetched from a peer"))
-        self._disk.stage(Space.ENTRY, rotten.key, make_stub(name, Why.AWAITED))
+        self._disk.stage(Space.ENTRY, corrupt.key, make_stub(name, Why.AWAITED))
         self._snapshots.gaps.open_hole(author_log.key, seq, seq + 1)
         effects.staged = True
         effects.when_durable(self._snapshots.backfill.fill)
         return True
 
-    def _set_aside(self, effects: StepEffects, rotten: CorruptRow) -> bool:
+    def _set_aside(self, effects: StepEffects, corrupt: CorruptRow) -> bool:
         """A row that is no entry: tell of it, and ask for it if it is a block."""
         then = "it is made again when the node starts next"
-        is_block = rotten.space == Space.BLOCK.name
+        is_block = corrupt.space == Space.BLOCK.name
         if is_block and len(self._awaited) >= AWAITED_MAX:
             return True
         if is_block:
             then = "it is fetched from a peer"
-            self._awaited[rotten.key] = None
+            self._awaited[corrupt.key] = None
             for peer in self._links:
-                self._send_request(effects, peer, rotten.key)
-        effects.staged |= note_damage(self._disk, Space[rotten.space], rotten.key)
-        effects.notify(events.Alarm("rotten_row", (), f"{rotten.space}: {then}"))
+                self._send_request(effects, peer, corrupt.key)
+        effects.staged |= note_damage(self._disk, Space[corrupt.space], corrupt.key)
+        effects.notify(events.Alarm("rotten_row", (), f"{corrupt.space}: {then}"))
         return is_block  # whoever needs an old block has other peers
 
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:

@@ -629,13 +629,13 @@ class Intake:
         await self._node.desk.flush()
         return Answered(taken=taken, waiting=self.count())
 
-    async def _retry_refused(self, mended: Message) -> int:
+    async def _retry_refused(self, repaired: Message) -> int:
         """Try again what a source had refused for the same reason as a message that is readable."""
         taken, filing = 0, self._filing()
         waiting = sorted(self._store.waiting(), key=lambda each: each[1].came_ms)
         async for name, header in self._node.desk.paced(waiting, 16):
             each = self._store.opened(self._store.held(name) or b"") if header.is_refused else None
-            is_alike = each and (each.source, each.why) == (mended.source, mended.why)
+            is_alike = each and (each.source, each.why) == (repaired.source, repaired.why)
             if each and is_alike and not each.lines and await self._is_readable(each, header):
                 async with self._importing:  # one with lines is cut off: a person must judge it
                     taken += await self._file(each, filing)

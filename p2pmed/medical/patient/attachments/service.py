@@ -518,17 +518,17 @@ class Attachments:
             return self._shelf.read(link.file, start, length)
         return read_chunk(self._shelf, link.layout, index)[:length]
 
-    async def found_rotten(self, link: Link) -> bool:
+    async def found_corrupt(self, link: Link) -> bool:
         """Check the copies of an attachment that does not open, and give up rotten ones."""
         size, held = link.layout.size, self._engine.held
-        rotten = [
+        corrupt = [
             file
             for file in link.layout.files
             if file in held
             and not await in_thread(self._shelf.check, file, size, 0, chunk_count(size))
         ]
-        self._node.desk.announce_files(events.Moved(tuple(rotten)))
-        return bool(rotten)
+        self._node.desk.announce_files(events.Moved(tuple(corrupt)))
+        return bool(corrupt)
 
     def prefer(self, link: Link, index: int) -> None:
         """Download an attachment from chunk ``index`` onwards first, for a waiting reader."""

@@ -98,7 +98,7 @@ class AttachmentReader:
             except DecodeError:
                 if over:
                     self._fetching.result()
-                    if await self._home.found_rotten(self._link):
+                    if await self._home.found_corrupt(self._link):
                         raise Unavailable(
                             "the copy of this attachment here is damaged",
                             hint="it is fetched again from another computer: try again in a minute",

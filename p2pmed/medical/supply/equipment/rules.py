@@ -281,7 +281,7 @@ class _Recall(Wire):
     reason: Line
 
 
-class _Mended(Wire):
+class _RepairRow(Wire):
     by: Bytes32
 
 
@@ -291,7 +291,7 @@ _EVENTS: Final = Table("device_event", EventRow, b"kf")
 """Key: GTIN 00 serial 00 hybrid clock (8) + id of the entry (32) + number (1)."""
 _RECALLS: Final = Table("device_recall", _Recall, b"kx")
 """Key: GTIN 00 lot 00 + the recall (32)."""
-_MENDED: Final = Table("device_mended", _Mended, b"ky")
+_REPAIRS: Final = Table("device_mended", _RepairRow, b"ky")
 """Key: GTIN 00 serial 00 + the recall for which it was repaired (32)."""
 _transaction: Final = Family(since=5)
 
@@ -327,7 +327,7 @@ def recalls_of(state: Readable, device: DeviceRegister) -> dict[bytes, str]:
     return {
         recall: why
         for recall, why in recalls
-        if _MENDED.get(state, key_of(device.udi), b"\0", recall) is None
+        if _REPAIRS.get(state, key_of(device.udi), b"\0", recall) is None
     }
 
 
@@ -427,7 +427,7 @@ def _release(act: Act[DeviceRelease], view: View) -> None:
     if body.checked:
         _note(act, view, 1, event=Event.CHECKED, day=body.day)
     for recall in body.recalls:
-        _MENDED.put(view, _Mended(by=act.entry.author), key_of(body.udi), b"\0", recall)
+        _REPAIRS.put(view, _RepairRow(by=act.entry.author), key_of(body.udi), b"\0", recall)
 
 
 def _check_recall(act: Act[DeviceRecall], view: View) -> Checked:
