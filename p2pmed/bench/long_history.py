@@ -92,7 +92,7 @@ class Author:
         return self._own.sign(drafts, ledger=b"", wall_ms=time.time_ns() // 1_000_000)
 
 
-async def life_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchResult]:
+async def history_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchResult]:
     """``size.life`` transactions in one home."""
     village = Village(machine.folder / "life")
     patients = max(1, size.life // AUTHORS // RECORDS_A_PATIENT)

@@ -37,7 +37,7 @@ from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.node.home.config import Config
 from p2pmed.values import replace
 
-LONG_LIFE: Final = 500
+LONG_HISTORY: Final = 500
 """Records of the patient whose timeline is asked for."""
 AT_ONCE: Final = 64
 LOOKUPS: Final = 60
@@ -129,20 +129,20 @@ async def _time_queries(
         ),
         *await _timed(
             node,
-            f"timeline of {LONG_LIFE} records",
+            f"timeline of {LONG_HISTORY} records",
             [lambda: node.patients.timeline(patient) for _ in range(10)],
-            limit=floor.body_ms * LONG_LIFE + floor.unwrap_ms,
+            limit=floor.body_ms * LONG_HISTORY + floor.unwrap_ms,
             goal=100,
         ),
     ]
-    results += await _chart_and_gate(node, patient, floor.body_ms * LONG_LIFE + floor.unwrap_ms)
+    results += await _chart_and_gate(node, patient, floor.body_ms * LONG_HISTORY + floor.unwrap_ms)
     summary = getattr(node, "summaries", None)
     if summary is not None:
         results += await _timed(
             node,
-            f"summary of {LONG_LIFE} records",
+            f"summary of {LONG_HISTORY} records",
             [lambda: summary.assemble(patient) for _ in range(5)],
-            limit=floor.body_ms * LONG_LIFE + floor.unwrap_ms,
+            limit=floor.body_ms * LONG_HISTORY + floor.unwrap_ms,
             goal=300,
         )
     return results
@@ -154,8 +154,10 @@ async def _chart_and_gate(node: Node, patient: bytes, least: float) -> list[Benc
     order = MedicationOrder(medicine="Amoxicillin 250 mg", dose=2, times=3, days=5)
     check = partial(node.medicines.judge, patient, [order])
     read = [partial(node.timelines.by_date, patient)] * 10
-    timeline = await _timed(node, f"timeline of {LONG_LIFE} records, in words", read, limit=least)
-    gate = await _timed(node, f"chart and gate, {LONG_LIFE} records", [check] * 10, limit=least)
+    timeline = await _timed(
+        node, f"timeline of {LONG_HISTORY} records, in words", read, limit=least
+    )
+    gate = await _timed(node, f"chart and gate, {LONG_HISTORY} records", [check] * 10, limit=least)
     goals = (f"<= {each.value:.0f} ms (the timeline in words)" for each in timeline)
     return [*timeline, *(replace(e, goal=goal) for e, goal in zip(gate, goals, strict=True))]
 
@@ -213,8 +215,8 @@ def _config() -> Config:
 
 
 async def _live(node: Node, patient: bytes) -> None:
-    for at in range(0, LONG_LIFE, AT_ONCE):
-        some = [_visit(number) for number in range(at, min(at + AT_ONCE, LONG_LIFE))]
+    for at in range(0, LONG_HISTORY, AT_ONCE):
+        some = [_visit(number) for number in range(at, min(at + AT_ONCE, LONG_HISTORY))]
         await asyncio.gather(*(node.patients.add(raw, patient=patient) for raw in some))
     await node.search._index()
 

@@ -110,7 +110,7 @@ async def machine_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchRes
     return results
 
 
-async def machine_life_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchResult]:
+async def machine_history_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchResult]:
     """With constant rows: what a node costs after 200,000 commands, beside after 2,000."""
     young, old = [await _aged(machine.folder / f"aged-{n}", n) for n in size.commands]
     return [

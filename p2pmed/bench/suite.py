@@ -15,7 +15,7 @@ from p2pmed.bench.consensus import consensus_bench
 from p2pmed.bench.county import county_bench
 from p2pmed.bench.fraud import fraud_bench
 from p2pmed.bench.hl7 import hl7_bench
-from p2pmed.bench.long_history import life_bench
+from p2pmed.bench.long_history import history_bench
 from p2pmed.bench.machine import BenchMachine
 from p2pmed.bench.meshes import gossip_bench, idle_bench
 from p2pmed.bench.primitives import codec_bench, crypto_bench, disk_bench
@@ -24,7 +24,7 @@ from p2pmed.bench.results import BenchResult, Conditions, load_average
 from p2pmed.bench.single import bundle_bench, catch_up_bench, import_bench, open_bench, submit_bench
 from p2pmed.bench.size import FULL, QUICK, SuiteSize
 from p2pmed.bench.start_cost import start_bench
-from p2pmed.bench.state_machine import machine_bench, machine_life_bench
+from p2pmed.bench.state_machine import machine_bench, machine_history_bench
 from p2pmed.bench.supply import supply_bench
 from p2pmed.bench.sync import sync_bench
 from p2pmed.bench.writes import sd_card_bench, written_bench
@@ -42,7 +42,7 @@ BENCHES: Final[Mapping[str, Bench]] = {
     "submit": submit_bench,
     "consensus": consensus_bench,
     "machine": machine_bench,
-    "machine-life": machine_life_bench,
+    "machine-life": machine_history_bench,
     "gossip": gossip_bench,
     "catch-up": catch_up_bench,
     "bundle": bundle_bench,
@@ -55,7 +55,7 @@ BENCHES: Final[Mapping[str, Bench]] = {
     "fraud": fraud_bench,
     "hl7": hl7_bench,
     "claims": claims_bench,
-    "life": life_bench,
+    "life": history_bench,
     "county": county_bench,
     "sync": sync_bench,
     "written": written_bench,

@@ -26,7 +26,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, TypeAlias
 
-from p2pmed.discovery.sightings import LIFE_MS, Seen, Sightings
+from p2pmed.discovery.sightings import LIFETIME_MS, Seen, Sightings
 from p2pmed.engine import DeadlineReached, Instant, Rng
 from p2pmed.limits import START_BYTES
 from p2pmed.values import Value
@@ -49,7 +49,7 @@ ANSWER_MS_MAX: Final = 200
 REST_MS: Final = 1_000
 """Between two beacons of this node, whatever happens."""
 
-assert REST_MS < PACE_MS < PACE_MS_MAX < LIFE_MS
+assert REST_MS < PACE_MS < PACE_MS_MAX < LIFETIME_MS
 
 
 def write_beacon(tag: str, start: bytes, port: int) -> bytes:

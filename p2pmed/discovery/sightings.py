@@ -12,7 +12,7 @@ from typing import Final
 
 from p2pmed.engine import Instant
 
-LIFE_MS: Final = 90_000
+LIFETIME_MS: Final = 90_000
 """A process that was not heard for so long is new when it is heard again."""
 HINT_REST_MS: Final = 5_000
 """A known process is a hint again after this."""
@@ -21,7 +21,7 @@ NEW_PER_S: Final = 32
 NEW_BURST_MAX: Final = 256
 """Unknown processes taken in: a village whose power comes back is 50 at once."""
 
-assert HINT_REST_MS < LIFE_MS
+assert HINT_REST_MS < LIFETIME_MS
 
 
 class Seen(Enum):
@@ -48,7 +48,7 @@ class Sightings:
     def see(self, process: bytes, now: Instant) -> Seen:
         """``process`` announced itself."""
         known = self._known.pop(process, None)
-        if known is not None and now - known[0] < LIFE_MS:
+        if known is not None and now - known[0] < LIFETIME_MS:
             is_rested = now - known[1] >= HINT_REST_MS
             self._known[process] = (now, now if is_rested else known[1])
             return Seen.AGAIN if is_rested else Seen.NOTHING

@@ -521,10 +521,10 @@ class Simulation:
         if deadline is None or (node.wake_at is not None and node.wake_at <= deadline):
             return
         node.wake_at = deadline
-        life = node.life
+        run = node.life
 
         def wake() -> None:
-            if node.life != life or node.replica is None or node.wake_at != deadline:
+            if node.life != run or node.replica is None or node.wake_at != deadline:
                 return
             node.wake_at = None
             due = node.replica.deadline
@@ -540,9 +540,9 @@ class Simulation:
     # --- effects ----------------------------------------------------------------------------
 
     def _perform(self, node: SimNode, effects: Sequence[NodeEffect]) -> None:
-        life = node.life
+        run = node.life
         for effect in effects:
-            if node.life != life:
+            if node.life != run:
                 return  # a full disk or an own error ended it half-way, as a process ends
             match effect:
                 case events.SendFrame(peer, message, control, idle):
@@ -571,10 +571,10 @@ class Simulation:
 
     def _file(self, node: SimNode, work: Work) -> None:
         """Work with files takes a moment, and may fail as theirs does."""
-        life = node.life
+        run = node.life
 
         def do() -> None:
-            if node.life != life or node.files is None:
+            if node.life != run or node.files is None:
                 return
             try:
                 result = work.do(node.files)
@@ -606,10 +606,10 @@ class Simulation:
         self.network.send(node.number, other.number, message, control=control)
 
     def _later(self, node: SimNode, delay_ms: int, event: NodeEvent) -> None:
-        life = node.life
+        run = node.life
 
         def deliver() -> None:
-            if node.life == life:
+            if node.life == run:
                 self._step(node, event)
 
         self.agenda.at(delay_ms, deliver)
@@ -631,11 +631,11 @@ class Simulation:
             self.crash(node)
             return
         node.flushing = True
-        life = node.life
+        run = node.life
         votes = Space.CONSENSUS in batch.rows
 
         def finish() -> None:
-            if node.life != life:
+            if node.life != run:
                 return
             if node.dies == "in flush" or (node.dies == "in vote" and votes):
                 self.crash(node)
@@ -651,11 +651,11 @@ class Simulation:
                 self._check_bodies(node, batch.rows[Space.CONSENSUS])
             for token in tokens:
                 self._step(node, Persisted(token))
-            if node.dies == "after vote" and votes and node.life == life:
+            if node.dies == "after vote" and votes and node.life == run:
                 self.crash(node)
                 return
             more = node.waiting or node.disk.dirty
-            if more and node.life == life and not node.flushing:
+            if more and node.life == run and not node.flushing:
                 self._begin_flush(node)
 
         self.agenda.at(self._fate.randint(*node.flush_ms), finish)
@@ -940,10 +940,10 @@ class Simulation:
         at a county of everybody, for there it waits.
         """
         homes = [n for n in self.nodes if n.home is not None and n.home.ledger == ledger]
-        lives = {node.key for node in homes}
+        runs = {node.key for node in homes}
         county = any(n.replica and ledger in n.replica.anchoring.watches for n in homes)
         for entry in self.truths.too_early(ledger):
-            if (county or entry.author in lives) and entry.author not in self.suspects:
+            if (county or entry.author in runs) and entry.author not in self.suspects:
                 text = f"{entry.kind} {entry.id.hex()[:12]} before what it refers to"
                 self.violated("nothing is judged too early", text)
 

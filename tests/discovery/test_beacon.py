@@ -29,7 +29,7 @@ from p2pmed.discovery.records import network_tag
 from p2pmed.discovery.sightings import (
     HINT_REST_MS,
     KNOWN_MAX,
-    LIFE_MS,
+    LIFETIME_MS,
     NEW_BURST_MAX,
     NEW_PER_S,
 )
@@ -144,7 +144,7 @@ def test_a_known_process_is_a_hint_again_after_a_rest() -> None:
     node.run(HINT_REST_MS)
     assert len(node.hear(b"a" * 8)) == 1
     assert node.sent == []
-    node.run(HINT_REST_MS + LIFE_MS)
+    node.run(HINT_REST_MS + LIFETIME_MS)
     node.sent.clear()
     assert len(node.hear(b"a" * 8)) == 1
     node.run(node.now + 200)

@@ -13,7 +13,7 @@ from p2pmed.aio.clock import SystemClock
 from p2pmed.engine import DeadlineReached, Instant
 from p2pmed.ledger.intake import Intake
 from p2pmed.medical import Recall
-from p2pmed.node.lifecycle.restarts import Lives
+from p2pmed.node.lifecycle.restarts import RestartableCore
 from p2pmed.node.node import Node
 from p2pmed.replica.events import Frame
 from p2pmed.replica.network.dispatch import Dispatcher
@@ -204,7 +204,7 @@ def test_last_words_that_fail_are_logged_without_a_word_of_theirs(
         def undo(self) -> None: ...
 
     broken: Any = Broken()
-    lives = Lives(broken, disk=Still(), clock=SystemClock(), renew=lambda former: former)  # type: ignore[arg-type]
+    lives = RestartableCore(broken, disk=Still(), clock=SystemClock(), renew=lambda former: former)  # type: ignore[arg-type]
     assert lives._final_effects(broken, Instant(0)) == []
     assert "KeyError at _final_effects" in caplog.text
     assert "Wang" not in caplog.text
@@ -221,7 +221,7 @@ def test_a_message_that_leaves_nothing_to_do_is_told() -> None:
         def mark(self) -> None: ...
 
     vain: list[bytes] = []
-    lives = Lives(
+    lives = RestartableCore(
         Terse(),  # type: ignore[arg-type]
         disk=Still(),  # type: ignore[arg-type]
         clock=SystemClock(),

@@ -8,7 +8,7 @@ from p2pmed.consensus.interface import ValidatorAlive
 from p2pmed.engine import Instant
 from p2pmed.gossip.messages import Have, Pong
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.membership.validators import LIVES_MS
+from p2pmed.replica.membership.validators import ALIVE_MS
 from p2pmed.testing.village import Village
 
 
@@ -30,10 +30,10 @@ def test_an_engine_is_told_of_every_answer_and_of_other_words_now_and_then(
         told.append(turn.now)
 
     monkeypatch.setattr(node.home, "run", run)
-    start = village.simulation.now + LIVES_MS
-    for after in range(LIVES_MS + 1):
+    start = village.simulation.now + ALIVE_MS
+    for after in range(ALIVE_MS + 1):
         validators.lives(StepEffects(Instant(start + after)), peer, Have(()))
-    assert told == [start, start + LIVES_MS]
+    assert told == [start, start + ALIVE_MS]
     for after in range(3):
-        validators.lives(StepEffects(Instant(start + LIVES_MS + after)), peer, Pong(1))
+        validators.lives(StepEffects(Instant(start + ALIVE_MS + after)), peer, Pong(1))
     assert len(told) == 5

@@ -221,7 +221,7 @@ class Shredding(Erasures):
         patient = entry.envelope.subject
         if patient in self._erased or patient not in self._confirmations:
             return patient in self._erased
-        ids = covered_ids(shreds(self._state(), patient).values(), self._life(patient))
+        ids = covered_ids(shreds(self._state(), patient).values(), self._patient_entries(patient))
         return ids is None or entry.id in ids
 
     def lacks_key(self, entry: Entry) -> bool:
@@ -291,7 +291,7 @@ class Shredding(Erasures):
     def _want_again(self, effects: StepEffects, patient: bytes) -> None:
         """Ask the peers for a patient's keys that no erasure in force covers."""
         self._look(effects, [patient])
-        ids = covered_ids(shreds(self._state(), patient).values(), self._life(patient))
+        ids = covered_ids(shreds(self._state(), patient).values(), self._patient_entries(patient))
         is_leavers = patient in self._by_leavers()
         for entry in self._subjects.about(patient):
             if entry.is_blank and ids is not None and entry.id not in ids:
@@ -382,7 +382,7 @@ class Shredding(Erasures):
         state = self._state()
         if is_erased(state, patient):
             self._erased[patient] = None
-        bodies = self._life(patient)
+        bodies = self._patient_entries(patient)
         ids = covered_ids(rows.values(), bodies)
         gone = {entry.id: entry for entry, _ in bodies if ids is None or entry.id in ids}
         keyed = [(entry, body) for entry, body in bodies if entry.id in gone and entry.loose]
@@ -475,7 +475,7 @@ class Shredding(Erasures):
         mark = hash_bytes(erasure_mark(self._disk).to_bytes(7) + cause)[:7]
         self._disk.stage(Space.LOCAL, MARK, mark)
 
-    def _life(self, patient: bytes) -> list[tuple[Entry, Wire | None]]:
+    def _patient_entries(self, patient: bytes) -> list[tuple[Entry, Wire | None]]:
         """Everything about a patient but the parts in logs, with its body, causes first."""
         here = [*self._subjects.about(patient), *self._logs.beside(patient)]
         here.sort(key=lambda entry: (entry.envelope.hlc, entry.id))

@@ -79,7 +79,7 @@ class Ended(Exception):
     error: Exception
 
 
-class Lives:
+class RestartableCore:
     """The core that the shell drives: the replica of today. ``renew`` makes the next one.
 
     ``vain(peer)`` is told of each message after which there was nothing to do.

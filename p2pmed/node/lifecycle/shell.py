@@ -39,7 +39,7 @@ from p2pmed.limits import FRAME_BYTES_MAX
 from p2pmed.node.home.addresses import Addresses
 from p2pmed.node.home.config import DEFAULT_PORT, Config
 from p2pmed.node.lifecycle.program_ages import ProgramAges
-from p2pmed.node.lifecycle.restarts import Ended, Lives, is_answer, requests
+from p2pmed.node.lifecycle.restarts import Ended, RestartableCore, is_answer, requests
 from p2pmed.replica import events
 from p2pmed.replica.attachments.events import Done, Files, Work
 from p2pmed.replica.county_sync.urgent_entries import Urgent
@@ -81,7 +81,9 @@ class Shell:
         renew: Callable[[Replica], Replica],
         on_renewed: Callable[[Replica, Collection[int]], None],
     ) -> None:
-        self.lives = Lives(replica, disk=disk, clock=world.clock, renew=renew, vain=self._on_vain)
+        self.lives = RestartableCore(
+            replica, disk=disk, clock=world.clock, renew=renew, vain=self._on_vain
+        )
         self.config = config
         self.port = 0
         self.stopped: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -375,12 +377,12 @@ class Shell:
             case Persist():
                 self._committer.request(effect.token, is_held=self._driver.is_stepping)
             case events.CheckSignatures(token, checks):
-                life, of = self.lives.number, self.replica.turn.cause
+                run, of = self.lives.number, self.replica.turn.cause
                 self._checks[of] += len(checks)
-                self._verifier.check(checks, lambda good: self._on_checked(life, token, good, of))
+                self._verifier.check(checks, lambda good: self._on_checked(run, token, good, of))
             case events.FileWork(work) if self._files is not None:
-                files, life = self._files, self.lives.number
-                self._filing.do(lambda: work.do(files), lambda got: self._filed(life, work, got))
+                files, run = self._files, self.lives.number
+                self._filing.do(lambda: work.do(files), lambda got: self._filed(run, work, got))
             case events.DialPeer(peer, address):
                 with contextlib.suppress(P2pmedError):  # closing, or no address: others are asked
                     self.finder.seek(address, peer, may_be_far=self.replica.pays_for(peer))
@@ -389,18 +391,16 @@ class Shell:
                 log.log(level, "link to %s dropped: %s", peer.hex()[:12], reason)
                 self.links.drop(peer, reason)
 
-    def _on_checked(
-        self, life: int, token: int, good: tuple[bool, ...], peer: bytes | None
-    ) -> None:
+    def _on_checked(self, run: int, token: int, good: tuple[bool, ...], peer: bytes | None) -> None:
         self._checks[peer] -= len(good)
         if not self._checks[peer]:
             del self._checks[peer]
-        if life == self.lives.number:
+        if run == self.lives.number:
             self._driver.put(events.SignaturesChecked(token, good))
         self.changes.announce()
 
-    def _filed(self, life: int, work: Work, result: Any) -> None:
-        if life == self.lives.number:
+    def _filed(self, run: int, work: Work, result: Any) -> None:
+        if run == self.lives.number:
             self._driver.put(events.AboutFiles(Done(work.token, result)))
 
     def _send(self, peer: bytes, message: bytes, control: bool, idle: bool) -> None:

@@ -39,7 +39,7 @@ SIGNED_MS: Final = 60_000
 assert SIGNED_MS > OFFER_MS
 WITHDREW_MS: Final = 1_000
 """After which a node that withdrew an offer is answered again: each costs two flushes here."""
-LIVES: Final = (
+EXISTING_LEDGER_HINT: Final = (
     "`p2pmed mesh join` asks for a seat in it, `mesh follow` takes another; if too few of its "
     "seats are lost permanently, `mesh found --successor-of` goes on from it"
 )
@@ -364,7 +364,7 @@ class Formation:
 
     def _on_propose(self, word: Propose, now: Instant) -> list[FormationEffect]:
         if self.founded and not word.successor:
-            raise Conflict("this node lives in a ledger already", hint=LIVES)
+            raise Conflict("this node lives in a ledger already", hint=EXISTING_LEDGER_HINT)
         if word.successor and self.survives is None:
             raise Conflict("this node lives in no ledger that one could follow")
         if self._offer is not None:
@@ -532,7 +532,7 @@ class Formation:
     def _on_accept(self, proposer: bytes, now: Instant) -> list[FormationEffect]:
         offered = self._offered.get(proposer)
         if self.founded and (offered is None or not self._may_sign(offered)):
-            raise Conflict("this node lives in a ledger already", hint=LIVES)
+            raise Conflict("this node lives in a ledger already", hint=EXISTING_LEDGER_HINT)
         if offered is None:
             raise NotFound("no such offer stands", hint="see `p2pmed mesh offers`")
         effects = self._agree(proposer, now)

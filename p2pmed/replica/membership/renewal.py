@@ -99,12 +99,12 @@ class CredentialRenewal(Component):
         if not effects.due(self.deadline):
             return
         self.deadline = Instant(effects.now + (LOOK_MS if self._issues else DAY_MS))
-        self._show_life(effects)
+        self._show_alive(effects)
         if self._issues:
             self.renew(effects, [key for key, _ in MEMBERS.scan(self._ledgers.overlay.state())])
         self._resume(effects)
 
-    def _show_life(self, effects: StepEffects) -> None:
+    def _show_alive(self, effects: StepEffects) -> None:
         """Give the next bundle something new, if a renewal is due and this device was silent."""
         home, now = self._ledgers.home, self._ledgers.time.wall_ms()
         state = home.chain.state if home else self._ledgers.overlay.state()

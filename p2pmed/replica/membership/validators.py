@@ -47,7 +47,7 @@ SEAL_MS: Final = 500
 CLOCK_MS: Final = 6 * 3_600_000
 """How often a seat of a Raft ledger looks whether the others know its clock."""
 assert 3 * CLOCK_MS < HLC_AHEAD_MS_MAX
-LIVES_MS: Final = 200
+ALIVE_MS: Final = 200
 """An engine is told so often that a seat lives: each word wakes it, and it thinks all through. What
 silence is measured in, pings and their answers, it is always told."""
 
@@ -123,7 +123,7 @@ class Validators(Component):
         if home is None or validator is None:
             return
         at = self._lived_at.get(validator)
-        if at is None or effects.now - at >= LIVES_MS or type(message) in (Ping, Pong):
+        if at is None or effects.now - at >= ALIVE_MS or type(message) in (Ping, Pong):
             self._lived_at[validator] = effects.now
             home.run(effects, ValidatorAlive(validator))
 

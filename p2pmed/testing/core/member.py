@@ -270,10 +270,10 @@ class Member:
             return
         world.note_step(self, event)
         self._status = None
-        life = self.life
+        run = self.life
         for effect in engine.step(event, self.clock.read(world.now)):
             self._perform(effect)
-            if life != self.life:
+            if run != self.life:
                 return
         world.oracle.on_step(self)
         self._schedule()
@@ -327,8 +327,8 @@ class Member:
         wait = self.world.dice.randint(*self.world.flush_of(self))
         self.world.after(wait, self._flushed, tokens, self.life)
 
-    def _flushed(self, tokens: list[int], life: int) -> None:
-        if life != self.life:
+    def _flushed(self, tokens: list[int], run: int) -> None:
+        if run != self.life:
             return
         self.disk.land()
         self.world.oracle.on_landed(self)
@@ -340,10 +340,10 @@ class Member:
         if self._tokens:
             self._flush()
 
-    def _fetch(self, validator_index: int | None, life: int) -> None:
+    def _fetch(self, validator_index: int | None, run: int) -> None:
         """Stands for ``replica/transfer/chains.py``: certified blocks above our own height, in
         order."""
-        if life != self.life or self.engine is None:
+        if run != self.life or self.engine is None:
             return
         self._fetching = False
         peers = [p for p in self.world.sources(self) if len(p.chain) > len(self.chain)]
@@ -355,7 +355,7 @@ class Member:
         while news and news[-1][1] is None:
             news.pop()
         for index, (block, certificate) in enumerate(news):
-            if life != self.life or block.header.height != len(self.chain) + 1:
+            if run != self.life or block.header.height != len(self.chain) + 1:
                 continue
             proof = next(c for _, c in news[index:] if c is not None)
             self.world.oracle.on_fetch(self, block)
@@ -375,8 +375,8 @@ class Member:
             self._wake_at = at
             world.after(wait, self._wake, at, self.life)
 
-    def _wake(self, at: int, life: int) -> None:
-        if life != self.life or self.engine is None or self._wake_at != at:
+    def _wake(self, at: int, run: int) -> None:
+        if run != self.life or self.engine is None or self._wake_at != at:
             return
         self._wake_at = None
         if self.world.now < self._paused_until:
@@ -387,8 +387,8 @@ class Member:
         else:
             self._schedule()
 
-    def _resume(self, life: int) -> None:
-        if life != self.life or self.world.now < self._paused_until:
+    def _resume(self, run: int) -> None:
+        if run != self.life or self.world.now < self._paused_until:
             return
         parked, self._parked = self._parked, []
         for event in parked:

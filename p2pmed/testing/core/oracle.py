@@ -108,9 +108,9 @@ class Oracle:
         # A floor that fell stays low for many steps: one look in eight is enough to see it.
         if self.world.steps & 7 or not member.honest or member.engine is None:
             return
-        life, before = self._floors.get(member.place, (0, 0))
+        run, before = self._floors.get(member.place, (0, 0))
         floor = int(member.status["floor"])
-        if life == member.life and floor < before:
+        if run == member.life and floor < before:
             raise Violation(f"monotone: the floor of seat {member.seat} fell")
         self._floors[member.place] = (member.life, floor)
 
@@ -261,7 +261,7 @@ class RaftOracle(Oracle):
         self._before: dict[tuple[int, int], int] = {}
         self._read: dict[bytes, Kept] = {}
         self._logs: dict[int, dict[int, Kept]] = {}
-        self._lives: dict[int, int] = {}
+        self._runs: dict[int, int] = {}
         self._marks: dict[int, tuple[int, int, int]] = {}
         """Place -> life, term and commit index."""
 
@@ -347,8 +347,8 @@ class RaftOracle(Oracle):
                 log[index] = self._entry(record.value)
 
     def _log(self, member: Member) -> dict[int, Kept]:
-        if self._lives.get(member.place) != member.life:
-            self._lives[member.place] = member.life
+        if self._runs.get(member.place) != member.life:
+            self._runs[member.place] = member.life
             log = self._logs[member.place] = {}
             self._apply(log, [Record(k, v) for k, v in member.disk.rows.items()])
         return self._logs[member.place]
@@ -380,8 +380,8 @@ class RaftOracle(Oracle):
         super().on_step(member)
         status = member.status
         term, commit = int(status["term"]), int(status["commit"])
-        life, last_term, last_commit = self._marks.get(member.place, (0, 0, 0))
-        if life != member.life:
+        run, last_term, last_commit = self._marks.get(member.place, (0, 0, 0))
+        if run != member.life:
             last_term = last_commit = 0
         log = self._log(member)
         if term < last_term or commit < last_commit:

@@ -158,7 +158,7 @@ TOGETHER: Final = 10
 """Each writer of a phase writes so many entries at once."""
 WRITE_MS: Final = 250
 
-LIFE_MS: Final = (60_000, 3_600_000)
+LIFETIME_MS: Final = (60_000, 3_600_000)
 AWAY_MS: Final = (1_000, 600_000)
 """With churn: how long a device is on, and off."""
 SLICE_MS: Final = 1_000
@@ -223,16 +223,16 @@ class Large:
     def churn(self, ms: int) -> None:
         """Every device goes off at times of its own, and comes back; always somebody writes."""
         world, tally = self.world, Tally()
-        rounds = {node.number: world.now + self._dice.randint(*LIFE_MS) for node in world.nodes}
+        rounds = {node.number: world.now + self._dice.randint(*LIFETIME_MS) for node in world.nodes}
         known: dict[int, list[LightNode]] = {}
         end = world.now + ms
         while world.now < end:
-            first, lives = len(world.written), self._lives()
+            first, runs = len(world.written), self._runs()
             world.write(self._dice.choice(world.living()))
             for _ in range(REACHED_MS[0] // SLICE_MS):
                 world.run_for(SLICE_MS)
                 self._come_and_go(rounds, known)
-            self._count(tally, first, lives)
+            self._count(tally, first, runs)
         for node in world.nodes:
             if node.engine is None:
                 world.start(node, known[node.number])
@@ -247,7 +247,7 @@ class Large:
                 continue
             if node.engine is None:
                 self.world.start(node, known[node.number])
-                rounds[node.number] = self.world.now + self._dice.randint(*LIFE_MS)
+                rounds[node.number] = self.world.now + self._dice.randint(*LIFETIME_MS)
             else:
                 known[node.number] = self._stop(node)
                 rounds[node.number] = self.world.now + self._dice.randint(*AWAY_MS)
@@ -265,7 +265,7 @@ class Large:
     def _broadcast(self, phase: str, limit_ms: int) -> None:
         """Some write, beginning at once; then see who has it, how soon and how often."""
         world, tally = self.world, Tally()
-        first, lives, begun = len(world.written), self._lives(), []
+        first, runs, begun = len(world.written), self._runs(), []
         for _ in range(WRITERS):
             begun += [world.now] * TOGETHER
             world.write(self._dice.choice(world.living()), TOGETHER)
@@ -273,19 +273,19 @@ class Large:
         end = world.now + limit_ms
         while world.now < end and not world.is_equal():
             world.run_for(LOOK_MS)
-        self._count(tally, first, lives)
+        self._count(tally, first, runs)
         self._tell(phase, tally)
         late = [at - since for at, since in zip(world.last_at[first:], begun, strict=True)]
         self.notes[f"{phase}: slowest, ms"] = max(late)
 
-    def _lives(self) -> dict[int, int]:
+    def _runs(self) -> dict[int, int]:
         """Who has power, and since which start."""
         return {node.number: node.life for node in self.world.living()}
 
-    def _count(self, tally: Tally, first: int, lives: Mapping[int, int]) -> None:
-        """Judge entries from number ``first`` on by those who had power since ``lives``."""
+    def _count(self, tally: Tally, first: int, runs: Mapping[int, int]) -> None:
+        """Judge entries from number ``first`` on by those who had power since ``runs``."""
         world = self.world
-        there = [number for number, life in lives.items() if world.nodes[number].life == life]
+        there = [number for number, run in runs.items() if world.nodes[number].life == run]
         for number in range(first, len(world.written)):
             hops = world.hops[number]
             tally.missed += sum(hops[node] == 0 for node in there)

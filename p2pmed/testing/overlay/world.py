@@ -259,9 +259,9 @@ class World:
         """Let virtual time pass."""
         end, heap = self.now + ms, self._heap
         while heap and heap[0][0] <= end:
-            self.now, _, number, life, event, channel = heapq.heappop(heap)
+            self.now, _, number, run, event, channel = heapq.heappop(heap)
             node = self.nodes[number]
-            if node.life == life:
+            if node.life == run:
                 self._happen(node, event, channel)
         self.now = end
 

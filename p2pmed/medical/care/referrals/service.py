@@ -948,12 +948,12 @@ class Referrals:
     async def _described(self, several: Sequence[Referral]) -> list[dict[str, Any]]:
         """Referrals, each with who comes as far as this device may read it."""
         node = self._node
-        lives = node.people.lives(each.patient for each in several)
-        with reads_to("list" if len(lives) > 1 else "show"):
-            async with node.reader.reading(entries_in(lives)):
+        histories = node.people.lives(each.patient for each in several)
+        with reads_to("list" if len(histories) > 1 else "show"):
+            async with node.reader.reading(entries_in(histories)):
                 known = {
-                    patient: await node.people.brief(life) or b"{}"
-                    for patient, life in lives.items()
+                    patient: await node.people.brief(history) or b"{}"
+                    for patient, history in histories.items()
                 }
         day, counts = today(node).isoformat(), await self._answer_counts(several)
         people = {patient: describe_person(raw, day) for patient, raw in known.items()}

@@ -188,9 +188,9 @@ class VaccineBook:
         await node.catch_up()
         for name in linked_pseudonyms(node.state(), patient):
             await node.desk.find_parts(name)
-        doses, life = await self._doses_of(patient), node.people.versions(patient)
-        async with node.reader.reading([*(entry for _, entry in life), *doses]):
-            raw = await node.people.brief(life)
+        doses, history = await self._doses_of(patient), node.people.versions(patient)
+        async with node.reader.reading([*(entry for _, entry in history), *doses]):
+            raw = await node.people.brief(history)
             if raw is None or is_directory(raw):
                 return None
             child = self._child(patient, raw, await self._read(doses)).seen_on(today(node))

@@ -94,7 +94,7 @@ PATIENT: Final = -1
 
 
 @dataclass(slots=True, repr=False)
-class _Life:
+class _PatientRecords:
     """What this device reads of one patient."""
 
     resources: dict[bytes, bytes] = field(default_factory=dict)
@@ -189,11 +189,11 @@ class Exporter:
         subject = directory_of(self._node)
         entries = await self._entries(subject) if subject else None
         async with self._node.reader.reading(entries or ()):
-            life = await self._read(subject, entries) if subject else None
-        if subject and life:
-            await self._name(subject, life.resources, life.skeletons)
+            history = await self._read(subject, entries) if subject else None
+        if subject and history:
+            await self._name(subject, history.resources, history.skeletons)
             self._directories[subject] = ReferenceTargets(self._named[subject])
-            self._shared_skeletons = life.skeletons
+            self._shared_skeletons = history.skeletons
         return list(linked_pseudonyms(self._node.state(), self._patient))
 
     def _report_progress(self, done: int, of: int, *, last: bool = False) -> None:
@@ -237,31 +237,33 @@ class Exporter:
         return self._node.patients.about(subject)
 
     async def _export(self, subject: bytes, entries: Sequence[Entry] | None) -> None:
-        life = await self._read(subject, entries)
-        if life is None:
+        history = await self._read(subject, entries)
+        if history is None:
             return
-        is_directory = directory().raw in life.resources.values()
+        is_directory = directory().raw in history.resources.values()
         self.patients += not is_directory
         placed: set[bytes] = set()
-        for record, file in life.files if self._patient is None else ():
-            placed |= await self._rebuild(life, record, file)
-        self._lent |= placed - life.resources.keys()
-        elsewhere, raw = placed | life.changed, directory().raw
+        for record, file in history.files if self._patient is None else ():
+            placed |= await self._rebuild(history, record, file)
+        self._lent |= placed - history.resources.keys()
+        elsewhere, raw = placed | history.changed, directory().raw
         self._loose[subject] = [
             record
-            for record, resource in life.resources.items()
+            for record, resource in history.resources.items()
             if record not in elsewhere and resource != raw
         ]
-        await self._note_names(subject, life, is_directory=is_directory)
+        await self._note_names(subject, history, is_directory=is_directory)
 
-    async def _note_names(self, subject: bytes, life: _Life, *, is_directory: bool) -> None:
+    async def _note_names(
+        self, subject: bytes, history: _PatientRecords, *, is_directory: bool
+    ) -> None:
         """Keep what a collection's references may need."""
         if self._loose[subject] or is_directory or self._apart_entries(subject):
-            await self._name(subject, life.resources, self._shared_skeletons | life.skeletons)
+            await self._name(subject, history.resources, self._shared_skeletons | history.skeletons)
         if is_directory:
             self._directories[subject] = ReferenceTargets(self._named[subject])
         versions = {version.id for version, _ in self._node.people.versions(subject)}
-        for skeleton in life.skeletons.values():
+        for skeleton in history.skeletons.values():
             with contextlib.suppress(InvalidTransaction):
                 urls = skeleton_urls(skeleton).items()
                 is_wanted = subject in self._named
@@ -416,25 +418,27 @@ class Exporter:
         self.unreadable["records"] += sum(entry.id not in opened for entry in entries)
         return {each.id: each.resource for each in without_withdrawn([*opened.values()])}
 
-    async def _read(self, subject: bytes, entries: Sequence[Entry] | None) -> _Life | None:
+    async def _read(
+        self, subject: bytes, entries: Sequence[Entry] | None
+    ) -> _PatientRecords | None:
         """Open what ``_entries`` has found, once that is audited."""
         if entries is None:
             if not is_erased(self._node.state(), subject):
                 await self._collect_referred(subject)
             return None
-        life, former = _Life(), self._node.people.former(subject) if entries else ()
+        history, former = _PatientRecords(), self._node.people.former(subject) if entries else ()
         async for entry, opened in self._opening(subject, entries):
             try:
                 if opened:
-                    life.add(entry.id, *opened[:2])
+                    history.add(entry.id, *opened[:2])
                 elif body := await self._node.reader.must_open(entry):  # raises if it is closed
-                    life.add(entry.id, body.type, body.resource)
+                    history.add(entry.id, body.type, body.resource)
             except (*REQUEST_ERRORS, DecodeError):
                 self.unreadable["records"] += 1
-        async for record in self._node.desk.paced(life.resources, RECORDS_A_SLICE):
+        async for record in self._node.desk.paced(history.resources, RECORDS_A_SLICE):
             if record in former or _is_changed(self._node.state(), record):
-                life.changed.add(record)
-        return life
+                history.changed.add(record)
+        return history
 
     async def _give_way(self) -> None:
         self._opened += 1
@@ -443,10 +447,10 @@ class Exporter:
 
     # --- writing ------------------------------------------------------------------------------
 
-    async def _rebuild(self, life: _Life, record: bytes, file: FileName) -> set[bytes]:
+    async def _rebuild(self, history: _PatientRecords, record: bytes, file: FileName) -> set[bytes]:
         """Write one document as it came in; the records in it, none if it cannot be."""
         name = safe_name(file.name, packed=file.packed, instead=record.hex()[:16])
-        skeleton = life.skeletons.get(file.skeleton)
+        skeleton = history.skeletons.get(file.skeleton)
         if skeleton is None:
             self._leave_out(name, "its skeleton cannot be opened with this device's keys")
             return set()
@@ -455,7 +459,7 @@ class Exporter:
         except InvalidTransaction:
             self._leave_out(name, "its skeleton is not one that this version reads")
             return set()
-        resources = [await self._resource(life, found) for found in ids]
+        resources = [await self._resource(history, found) for found in ids]
         closed = sum(resource is None for resource in resources)
         if closed:
             many = f"{closed} of its {counted_noun(len(ids), 'record')}"
@@ -465,12 +469,12 @@ class Exporter:
         contents = await self._node.desk.by_size(sum(map(len, raws)), join_bundle, skeleton, raws)
         await self._write(name, contents, packed=file.packed)
         self.resources += len(ids)
-        self.changed_since += len(life.changed.intersection(ids))
+        self.changed_since += len(history.changed.intersection(ids))
         return set(ids)
 
-    async def _resource(self, life: _Life, record: bytes) -> bytes | None:
+    async def _resource(self, history: _PatientRecords, record: bytes) -> bytes | None:
         """A resource by its transaction, this patient's or another's."""
-        return life.resources.get(record) or await self._open(record)
+        return history.resources.get(record) or await self._open(record)
 
     async def _open(self, record: bytes) -> bytes | None:
         opened = await self._node.patients._opened(self._node.find(record))

@@ -165,7 +165,7 @@ class Store:
             [row for row in rows if is_given(row.patient, row.type) and row.how is not How.DELETED]
         )
         patients = list(dict.fromkeys(row.patient for row in rows if row.patient))
-        lives = self._node.people.lives(row.patient for row in rows if row.type == PATIENT)
+        histories = self._node.people.lives(row.patient for row in rows if row.type == PATIENT)
         derived = await self._derived(rows)
         kept = (row for row in rows if row.version not in derived)
         entries = [entry for row in kept if (entry := self._node.find(row.record))]
@@ -182,7 +182,7 @@ class Store:
         opened = []
         with reads_to("list" if is_list else "show"):
             async with reader.reading(
-                [*entries_in(lives), *(e for e in entries if e.id not in apart)]
+                [*entries_in(histories), *(e for e in entries if e.id not in apart)]
             ):
                 for number, row in enumerate(rows, 1):
                     if number % ROWS_A_SLICE == 0:
@@ -191,7 +191,7 @@ class Store:
                     if row.version in derived:
                         raw = derived[row.version]
                     elif row.type == PATIENT:
-                        raw = await self._node.people.whole(lives[row.patient])
+                        raw = await self._node.people.whole(histories[row.patient])
                         raw = raw and with_numbers(self._node, row.patient, raw)
                     elif not row.patient:
                         known = self.index.known.get((row.type, row.id))
@@ -331,11 +331,14 @@ class Store:
 
     async def _persons(self, row: Row) -> list[Given]:
         """A Patient after its registration and after each correction, the newest first."""
-        life = self._node.people.versions(row.patient)
+        history = self._node.people.versions(row.patient)
         name, found = row.id, []
-        async with self._node.reader.reading(entry for _, entry in life):
-            for end, (each, entry) in enumerate(life, 1):
-                raw, updated = await self._node.people.whole(life[:end]), entry.envelope.hlc >> 16
+        async with self._node.reader.reading(entry for _, entry in history):
+            for end, (each, entry) in enumerate(history, 1):
+                raw, updated = (
+                    await self._node.people.whole(history[:end]),
+                    entry.envelope.hlc >> 16,
+                )
                 if raw is not None:
                     version = each.id.hex()
                     if version == row.version:

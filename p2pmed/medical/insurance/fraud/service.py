@@ -128,10 +128,10 @@ class Fraud:
             raise NotFound("no patient of this place is insured there")
         facts, phones, patients = [], {}, list(names)
         for at in range(0, len(patients), PEOPLE_AT_ONCE):
-            lives = node.people.lives(patients[at : at + PEOPLE_AT_ONCE])
+            histories = node.people.lives(patients[at : at + PEOPLE_AT_ONCE])
             with reads_to("select"):
-                deaths = await node.people.deaths(lives)
-                people = await node.people.listed(lives)
+                deaths = await node.people.deaths(histories)
+                people = await node.people.listed(histories)
             read = {names[e]: raw for e, raw in people.items() if raw}
             for patient, died in deaths.items():
                 if (day := day_of(died)) is not None:

@@ -379,10 +379,10 @@ async def _who(node: Records, person: bytes) -> Person:
     known = person_of(node, person)
     if known.name or not node.opener.lent_records.received(known.patient):
         return known
-    life = node.people.versions(known.patient)
+    history = node.people.versions(known.patient)
     with reads_to("select"):
-        async with node.reader.reading(entry for _, entry in life):
-            raw = await node.people.brief(life)
+        async with node.reader.reading(entry for _, entry in history):
+            raw = await node.people.brief(history)
     return person_in(known.patient, raw) if raw else known
 
 

@@ -387,8 +387,8 @@ class Erasure:
         going = {e.id for e in map(node.find, named) if e and not e.is_blank and people.is_about(e)}
         if all(each in chosen for each in going):
             return
-        life = people.versions(patient)
-        if not going <= {each.id for each, _ in life}:
+        history = people.versions(patient)
+        if not going <= {each.id for each, _ in history}:
             raise Denied(
                 "later corrections contain the same information, and this computer "
                 "cannot read them all",
@@ -397,9 +397,9 @@ class Erasure:
                     "what they changed"
                 ),
             )
-        undone = [(replace(v, retracted=v.retracted or v.id in chosen), e) for v, e in life]
-        staying = [(each, entry) for each, entry in life if each.id not in going]
-        async with node.reader.reading(entry for _, entry in life):
+        undone = [(replace(v, retracted=v.retracted or v.id in chosen), e) for v, e in history]
+        staying = [(each, entry) for each, entry in history if each.id not in going]
+        async with node.reader.reading(entry for _, entry in history):
             wanted, left = await people.whole(undone), await people.whole(staying)
         if wanted and left and canonical_json(wanted) != canonical_json(left):
             last = [each.id for each, _ in staying if not each.retracted][-1]

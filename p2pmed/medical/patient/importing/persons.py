@@ -319,11 +319,11 @@ class Persons:
 
     async def known(self, patient: bytes) -> Any:
         """Who ``patient`` is, as members; ``None`` if that is closed here."""
-        life = self._node.people.versions(patient)
-        entries = [entry for _, entry in life]
+        history = self._node.people.versions(patient)
+        entries = [entry for _, entry in history]
         with reads_to("select"):
             async with self._node.reader.reading(entries):
-                raw = await self._node.people.whole(life)
+                raw = await self._node.people.whole(history)
         return await in_thread_if_large(len(raw), json_of, raw) if raw else None
 
     async def _is_said(self, patient: bytes, raw: bytes) -> bool:
@@ -493,30 +493,30 @@ class Persons:
         waiting = [
             patient
             for patient in sorted(unseen)
-            if (life := self._node.people.versions(patient))
-            and self._journal.known_version(patient) != life[-1][1].id
+            if (history := self._node.people.versions(patient))
+            and self._journal.known_version(patient) != history[-1][1].id
         ]
         for at in range(0, len(waiting), SEEN_AT_ONCE):
             await self._see(waiting[at : at + SEEN_AT_ONCE])
         unseen.clear()
 
     async def _see(self, patients: list[bytes]) -> None:
-        lives = self._node.people.lives(patients)
+        histories = self._node.people.lives(patients)
         with reads_to("select"):
-            async with self._node.reader.reading(entries_in(lives)):
-                for patient, life in lives.items():
+            async with self._node.reader.reading(entries_in(histories)):
+                for patient, history in histories.items():
                     versions = [
-                        await self._node.people.brief([(Version(id=e.id), e)]) for _, e in life
+                        await self._node.people.brief([(Version(id=e.id), e)]) for _, e in history
                     ]
-                    raw = await self._node.people.brief(life)
-                    if raw is None or not life:
+                    raw = await self._node.people.brief(history)
+                    if raw is None or not history:
                         continue
                     before = {name for each in versions if each for name in names_in(json_of(each))}
                     now = names_in(json_of(raw))
                     wrong = [name for name in sorted(before) if name not in now]
                     self._stage(self._journal.no_longer_leads(wrong, patient))
                     self._stage(self._journal.added(self._journal.leads(now, patient)).items())
-                    self._stage([self._journal.is_known(patient, life[-1][1].id)])
+                    self._stage([self._journal.is_known(patient, history[-1][1].id)])
 
     def _stage(self, rows: Iterable[Row]) -> None:
         put_rows(self._node.desk.disk, rows)

@@ -77,11 +77,11 @@ class Referred:
             return
         self._people |= referred
         unread = [each for each, known in self._people.items() if not known and lent.received(each)]
-        lives = node.people.lives(unread)
+        histories = node.people.lives(unread)
         with reads_to("select"):
-            async with node.reader.reading(entries_in(lives)):
-                async for patient, life in node.desk.paced(lives.items(), 16):
-                    if raw := await node.people.brief(life):
+            async with node.reader.reading(entries_in(histories)):
+                async for patient, history in node.desk.paced(histories.items(), 16):
+                    if raw := await node.people.brief(history):
                         self._people[patient] = Compared(person_of_resource(raw))
                         remember(node, patient, raw)
                         for name in _letters(raw):

@@ -370,16 +370,16 @@ class Linking:
                 break
             if at % SLICE == SLICE - 1:
                 await yield_to_loop()
-            life = self._node.people.indexable(patient)
+            history = self._node.people.indexable(patient)
             with reads_to("select"):
-                async with reader.reading((entry for _, entry in life)):
-                    raw = await self._node.people.brief(life)
+                async with reader.reading((entry for _, entry in history)):
+                    raw = await self._node.people.brief(history)
             if raw is None:
                 continue
             encoding = encode_person(key, person_of_resource(raw))
             sealed = seal_encoding(key, encoding, patient, self._node.desk.entropy)
             body = MatchEntry(scope=scope, epoch=key.epoch, sealed=sealed)
-            refs = (*self._refs(patient), *sources_of(life))
+            refs = (*self._refs(patient), *sources_of(history))
             drafts.append(Draft(body=body, subject=patient, refs=refs))
         for at in range(0, len(drafts), SUBMIT_AT_ONCE):
             await self._node.submit_drafts(drafts[at : at + SUBMIT_AT_ONCE])

@@ -294,8 +294,8 @@ class Roster:
 
     async def _audit(self, patients: list[bytes]) -> None:
         for at in range(0, len(patients), AT_ONCE):
-            lives = self._node.people.lives(patients[at : at + AT_ONCE])
-            async with self._node.reader.reading(entries_in(lives)):
+            histories = self._node.people.lives(patients[at : at + AT_ONCE])
+            async with self._node.reader.reading(entries_in(histories)):
                 await yield_to_loop()
 
     async def _judged(

@@ -43,10 +43,10 @@ async def audited_details(
 ) -> dict[bytes, bytes]:
     """Audit a list in one entry; returns those of its ``copies`` and ``others`` that are open."""
     before = node.views.deletions() if copies else None
-    lives, found = node.people.lives(others), dict[bytes, bytes]()
-    async with node.reader.reading_copies(list(copies.values()), entries_in(lives)):
-        async for patient, life in node.desk.paced(lives.items(), SLICE):
-            if raw := await read(life):
+    histories, found = node.people.lives(others), dict[bytes, bytes]()
+    async with node.reader.reading_copies(list(copies.values()), entries_in(histories)):
+        async for patient, history in node.desk.paced(histories.items(), SLICE):
+            if raw := await read(history):
                 found[patient] = raw
     is_unchanged = copies and node.views.deletions() is before
     for patient, copy in copies.items():
@@ -67,9 +67,9 @@ async def compared_details(node: RecordAccess, patients: Sequence[bytes]) -> dic
     """The same for a comparison that shows none of them, and without what needs a passphrase."""
     copies = copies_of(node, await as_in_view(node, patients))
     found = {patient: copy.raw for patient, copy in copies.items()}
-    if lives := {each: node.people.indexable(each) for each in patients if each not in found}:
-        async with node.reader.reading(entries_in(lives)):
-            async for patient, life in node.desk.paced(lives.items(), SLICE):
-                if raw := await node.people.brief(life):
+    if histories := {each: node.people.indexable(each) for each in patients if each not in found}:
+        async with node.reader.reading(entries_in(histories)):
+            async for patient, history in node.desk.paced(histories.items(), SLICE):
+                if raw := await node.people.brief(history):
                     found[patient] = raw
     return found

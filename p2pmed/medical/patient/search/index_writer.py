@@ -114,15 +114,15 @@ class Indexing:
     async def _index(self, groups: Groups) -> None:
         """Write tokens for some people: their readings are told of together."""
         people = self._node.people
-        lives = {patient: people.indexable(patient) for _, patient in groups}
+        histories = {patient: people.indexable(patient) for _, patient in groups}
         drafts, done = list[Draft](), list[bytes]()
         with reads_to("select"):
-            async with self._node.reader.reading(entries_in(lives)):
+            async with self._node.reader.reading(entries_in(histories)):
                 async for place, patient in self._node.desk.paced(groups, SLICE):
-                    ring, life = self._keys.ring(IndexUse.SEARCH, place), lives[patient]
+                    ring, history = self._keys.ring(IndexUse.SEARCH, place), histories[patient]
                     assert ring is not None  # it was found for this place
-                    if known := await people.brief(life):
-                        drafts.append(self._draft(place, ring, patient, known, sources_of(life)))
+                    if known := await people.brief(history):
+                        drafts.append(self._draft(place, ring, patient, known, sources_of(history)))
                         done += groups[place, patient]
         self._closed += len(groups) - len(drafts)
         for at in range(0, len(drafts), SUBMIT_AT_ONCE):

@@ -65,12 +65,12 @@ async def namesakes(
     nearest = [*sharing_most(node.views, person)[:OPENED_MAX], *node.opener.beyond_views()]
     with reads_to("select"):
         nearest += await _by_tokens(node, raw) if unread else []
-    lives = node.people.lives(nearest)
+    histories = node.people.lives(nearest)
     found = []
     with reads_to("select"):
-        async with node.reader.reading(entries_in(lives)):
-            for patient, life in lives.items():
-                if not (known := await node.people.whole(life)):
+        async with node.reader.reading(entries_in(histories)):
+            for patient, history in histories.items():
+                if not (known := await node.people.whole(history)):
                     continue
                 other = await node.desk.by_size(len(known), person_of_resource, known)
                 score, why = likeness_of(person, other)

@@ -170,12 +170,12 @@ async def _by_name(node: _NamingContext, text: str) -> dict[bytes, _Named]:
 
 @reads_to("list")
 async def _fitting(node: Records, patients: Iterable[bytes], text: str) -> dict[bytes, _Named]:
-    lives = node.people.lives(patients)
+    histories = node.people.lives(patients)
     found: dict[bytes, _Named] = {}
-    async with node.reader.reading(entries_in(lives)):
-        for patient, life in lives.items():
+    async with node.reader.reading(entries_in(histories)):
+        for patient, history in histories.items():
             await yield_to_loop()  # votes must not wait for a name
-            raw = await node.people.whole(life)
+            raw = await node.people.whole(history)
             names: list[str] = await node.desk.by_size(len(raw or b""), list, names_in(raw))
             for name in names:
                 whole = _is_whole(name, text)

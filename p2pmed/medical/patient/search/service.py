@@ -222,12 +222,12 @@ class Search:
     ) -> tuple[list[FoundPatient], set[bytes]]:
         """Open ``patients``; returns those who fit, and those who are closed here."""
         found, closed = list[FoundPatient](), set[bytes]()
-        lives = self._node.people.lives(patients)
-        async with self._node.reader.reading(entries_in(lives)):
-            for number, (patient, life) in enumerate(lives.items()):
+        histories = self._node.people.lives(patients)
+        async with self._node.reader.reading(entries_in(histories)):
+            for number, (patient, history) in enumerate(histories.items()):
                 if number % SLICE == SLICE - 1:
                     await yield_to_loop()
-                raw = await self._node.people.whole(life)
+                raw = await self._node.people.whole(history)
                 if raw is None:
                     closed.add(patient)
                     continue

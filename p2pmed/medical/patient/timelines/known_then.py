@@ -49,9 +49,9 @@ class Then:
                 body = node.body(entry)
                 if isinstance(body, RecordAmend) and record_row(state, entry.id) is not None:
                     self._amended.setdefault(body.supersedes, []).append(entry.id)
-        life = [each.id for each, _ in node.people.versions(patient) if self._had(each.id)]
-        current = [each for each in life if each not in self._retracted]
-        self._people.update((each, each in current[:-1]) for each in life)
+        history = [each.id for each, _ in node.people.versions(patient) if self._had(each.id)]
+        current = [each for each in history if each not in self._retracted]
+        self._people.update((each, each in current[:-1]) for each in history)
         self._disputes.update(
             (name, row.answer) for name, row in disputes_of(state, patient).items()
         )

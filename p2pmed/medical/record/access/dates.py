@@ -38,9 +38,11 @@ async def check_dates(
 
 async def birth_date(node: RecordAccess, patient: bytes) -> str:
     """As FHIR writes it; empty if it is unknown, or closed to this device."""
-    life = node.people.versions(patient)
+    history = node.people.versions(patient)
     with reads_to("select"):
-        async with node.reader.reading(entry for _, entry in life):
+        async with node.reader.reading(entry for _, entry in history):
             return str(
-                parse_json(await node.people.brief(life) or b"{}", "Patient").get("birthDate", "")
+                parse_json(await node.people.brief(history) or b"{}", "Patient").get(
+                    "birthDate", ""
+                )
             )

@@ -71,10 +71,10 @@ class People:
 
     def indexable(self, patient: bytes) -> Life:
         """The ``versions`` that a shared index may tell of: none that needs a passphrase."""
-        life = self.versions(patient)
-        corrections = [entry for each, entry in life if each.supersedes]
+        history = self.versions(patient)
+        corrections = [entry for each, entry in history if each.supersedes]
         locked = corrections and lookups.behind_passphrase(self._node, patient, corrections)
-        return [(each, entry) for each, entry in life if entry not in locked]
+        return [(each, entry) for each, entry in history if entry not in locked]
 
     def has_closed_correction(self, patient: bytes) -> bool:
         """Whether the details that open here were corrected behind the patient's passphrase."""
@@ -126,25 +126,25 @@ class People:
 
     # --- what it says -------------------------------------------------------------------------
 
-    def read(self, life: Life) -> bytes | None:
+    def read(self, history: Life) -> bytes | None:
         """A patient's current details as a FHIR Patient; ``None`` if this device cannot decrypt
         them.
 
         Within ``node.reader.reading`` of its entries only.
         """
-        return put_together((each, self._opened(entry)) for each, entry in life)
+        return put_together((each, self._opened(entry)) for each, entry in history)
 
-    async def whole(self, life: Life) -> bytes | None:
+    async def whole(self, history: Life) -> bytes | None:
         """As ``read``, but long details are decrypted and parsed in a thread."""
-        return await self._made(life, put_together)
+        return await self._made(history, put_together)
 
-    async def brief(self, life: Life) -> bytes | None:
+    async def brief(self, history: Life) -> bytes | None:
         """As ``whole``, without long photographs: for lists and charts, never to be written."""
-        return await self._made(life, _briefly)
+        return await self._made(history, _briefly)
 
-    async def _made(self, life: Life, make: Callable[[Opened], bytes | None]) -> bytes | None:
-        async with self._node.opener.ahead(entry for _, entry in life):
-            opened = [(each, self._opened(entry)) for each, entry in life]
+    async def _made(self, history: Life, make: Callable[[Opened], bytes | None]) -> bytes | None:
+        async with self._node.opener.ahead(entry for _, entry in history):
+            opened = [(each, self._opened(entry)) for each, entry in history]
             size = sum(len(raw or b"") for _, raw in opened)
             made = await in_thread_if_large(size, make, opened)
             # The permission may have ended, or an erasure come, while the thread worked.
@@ -155,16 +155,16 @@ class People:
     @reads_to("show")
     async def known(self, patient: bytes) -> bytes | None:
         """Write the audit entry, then return the patient's details as ``read`` does."""
-        life = self.versions(patient)
-        async with self._node.reader.reading(entry for _, entry in life):
-            return await self.whole(life)
+        history = self.versions(patient)
+        async with self._node.reader.reading(entry for _, entry in history):
+            return await self.whole(history)
 
     @reads_to("show")
     async def details(self, patient: bytes) -> bytes | None:
         """Write the audit entry, then return the patient's details as ``brief`` does."""
-        life = self.versions(patient)
-        async with self._node.reader.reading(entry for _, entry in life):
-            return await self.brief(life)
+        history = self.versions(patient)
+        async with self._node.reader.reading(entry for _, entry in history):
+            return await self.brief(history)
 
     async def details_and_death(self, patient: bytes) -> tuple[bytes | None, str]:
         """Internal: read a patient's demographics and date of death, and log the access.
@@ -181,9 +181,9 @@ class People:
     @reads_to("list")
     async def listed(self, patients: Iterable[bytes]) -> dict[bytes, bytes | None]:
         """As ``details``, for the lines of a list: the audit entry names none of them."""
-        lives = self.lives(patients)
-        async with self._node.reader.reading(entries_in(lives)):
-            return {patient: await self.brief(life) for patient, life in lives.items()}
+        histories = self.lives(patients)
+        async with self._node.reader.reading(entries_in(histories)):
+            return {patient: await self.brief(history) for patient, history in histories.items()}
 
     async def must_live(self, patient: bytes) -> None:
         """Raises ``Conflict`` if the patient is recorded as dead."""
@@ -210,13 +210,15 @@ class People:
         linked = {
             each: dict.fromkeys((each, *linked_pseudonyms(node.state(), each))) for each in patients
         }
-        lives = self.lives(one for some in linked.values() for one in some)
+        histories = self.lives(one for some in linked.values() for one in some)
         reported = {}
-        for some in [lives] if unnamed else ({one: life} for one, life in lives.items()):
+        for some in (
+            [histories] if unnamed else ({one: history} for one, history in histories.items())
+        ):
             with reads_to("list" if unnamed else "show"):
                 async with node.reader.reading(entries_in(some)):
-                    for one, life in some.items():
-                        reported[one] = describe_person(await self.brief(life) or b"{}")["died"]
+                    for one, history in some.items():
+                        reported[one] = describe_person(await self.brief(history) or b"{}")["died"]
         found = ((each, max((reported[e] for e in some), key=len)) for each, some in linked.items())
         return {each: died for each, died in found if died}
 
@@ -286,10 +288,10 @@ class People:
         ``made`` holds search tokens or a duplicate-matching encoding. It also counts as current if
         its author could read more versions than this device.
         """
-        life = self.indexable(patient)
+        history = self.indexable(patient)
         refs = frozenset(made.envelope.refs if made else ())
-        retracted = any(each.retracted and each.id in refs for each, _ in life)
-        return refs.issuperset(sources_of(life)) and not retracted
+        retracted = any(each.retracted and each.id in refs for each, _ in history)
+        return refs.issuperset(sources_of(history)) and not retracted
 
 
 def _briefly(versions: Opened) -> bytes | None:
@@ -297,12 +299,12 @@ def _briefly(versions: Opened) -> bytes | None:
     return raw and without_files(raw)
 
 
-def entries_in(lives: Mapping[bytes, Life]) -> list[Entry]:
-    """All that is opened to read ``lives``: for ``node.reader.reading``."""
-    return [entry for life in lives.values() for _, entry in life]
+def entries_in(histories: Mapping[bytes, Life]) -> list[Entry]:
+    """All that is opened to read ``histories``: for ``node.reader.reading``."""
+    return [entry for history in histories.values() for _, entry in history]
 
 
-def sources_of(life: Life) -> tuple[bytes, ...]:
+def sources_of(history: Life) -> tuple[bytes, ...]:
     """The corrections that hold: what tokens and encodings of a patient name as sources."""
-    holding = [each.id for each, _ in life if each.supersedes and not each.retracted]
+    holding = [each.id for each, _ in history if each.supersedes and not each.retracted]
     return tuple(holding[-NAMED_MAX:])

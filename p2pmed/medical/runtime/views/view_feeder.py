@@ -362,7 +362,7 @@ class Batch:
     ) -> OpenedRecord:
         kind, raw = self._unless_leavers_task(entry, kind, raw)
         is_amendment = entry.kind == "record.amend"
-        life = plan.life if entry is plan.registration else ()
+        history = plan.life if entry is plan.registration else ()
         original = original_of(self._node, entry) if is_amendment else entry
         first = first_version(self._node.state(), entry.id) if is_amendment else entry.id
         begun = (is_amendment and self._node.find(first)) or original
@@ -381,9 +381,9 @@ class Batch:
             else 0,
             ours=is_ours(self._node, entry),
             taken_over=is_at(self._node.state(), entry.author, plan.left_by),
-            corrected_ms=max((each.envelope.hlc >> 16 for _, each in life), default=0),
-            earlier=tuple(earlier) if life else (),
-            source=plan.source if life else b"",
+            corrected_ms=max((each.envelope.hlc >> 16 for _, each in history), default=0),
+            earlier=tuple(earlier) if history else (),
+            source=plan.source if history else b"",
             original=original.id,
             writer=original.author + original.envelope.actor,
             first_writer=begun.author + begun.envelope.actor,

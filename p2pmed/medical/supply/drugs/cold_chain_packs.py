@@ -42,11 +42,11 @@ def kept_cold(desk: Desk, since_ms: int, until_ms: int, *, shipped: bool = False
 
     for pack, row in packs_passing(desk, sorted(shelf), since_ms):
         gtin, serial = pack.gtin, pack.serial
-        life = [step(each) for each in pedigree(state, gtin, serial)]
+        history = [step(each) for each in pedigree(state, gtin, serial)]
         if row.state is UnitState.HELD and row.holder in shelf:
-            life[-1] = Step(life[-1].at_ms, here=True, coming=False)
+            history[-1] = Step(history[-1].at_ms, here=True, coming=False)
         item, last = ColdItem(gtin=gtin, lot=row.lot, serial=serial), Step(until_ms, False, False)
-        for one, following in pairwise([*life, last]):
+        for one, following in pairwise([*history, last]):
             since, until = max(one.at_ms, since_ms), min(following.at_ms, until_ms)
             if (one.coming if shipped else one.here) and since <= until:
                 yield Stay(item=item, since=since, until=until)

@@ -111,8 +111,8 @@ class PackUndoing:
 
 def is_undone(node: Records, dispensed: Entry, gtin: str, serial: str) -> bool:
     """Whether the next step of a pack after ``dispensed`` says that it never left the counter."""
-    life = pedigree(node.state(), gtin, serial)
-    for step in life[life.index(dispensed.id) + 1 :][:1] if dispensed.id in life else ():
+    history = pedigree(node.state(), gtin, serial)
+    for step in history[history.index(dispensed.id) + 1 :][:1] if dispensed.id in history else ():
         entry = node.find(step) or node.desk.held_back.find(step)
         body = node.body(entry) if entry else None
         return isinstance(body, ReturnPack) and body.on_counter and body.part in (b"", dispensed.id)

@@ -303,8 +303,8 @@ def _note(node: Records, patient: bytes, entry: Entry, keys: list[CategoryKey]) 
 def taking_back(desk: NodeDesk, entry: Entry) -> Withdrawal | None:
     """The return which says that a pack or part never left the counter, if there is one."""
     body = desk.body(entry)
-    life = pedigree(desk.state(), getattr(body, "gtin", ""), getattr(body, "serial", ""))
-    later = map(desk.find, life[life.index(entry.id) + 1 :] if entry.id in life else ())
+    history = pedigree(desk.state(), getattr(body, "gtin", ""), getattr(body, "serial", ""))
+    later = map(desk.find, history[history.index(entry.id) + 1 :] if entry.id in history else ())
     waiting = (each for each in desk.held_back.entries() if entry.id in each.envelope.refs)
     parts = (entry.id,) if entry.kind == "drug.part" else (b"", entry.id)
     for each in filter(None, (*later, *waiting)):

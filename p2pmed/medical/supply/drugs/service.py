@@ -469,8 +469,8 @@ class Drugs:
             raise Invalid.of("serial", "which pack?", hint=hint)
         row = UNITS.get(state, unit_key(code.gtin, code.serial))
         expiry, recalled = lot_standing(state, code.gtin, row.lot if row else "")
-        life = pedigree(state, code.gtin, code.serial)
-        steps = [traced(self._desk, step, self._desk.held_back.find(step)) for step in life]
+        history = pedigree(state, code.gtin, code.serial)
+        steps = [traced(self._desk, step, self._desk.held_back.find(step)) for step in history]
         got = (each.patient for each in steps if isinstance(each, PatientStep))
         self._node.reader.reading_soon((who, Category.MEDICATION) for who in got if who)
         return PackTrace(

@@ -172,7 +172,7 @@ class Happened(Value, kw_only=True):
     note: str = ""
 
 
-class Life(Value, kw_only=True):
+class EquipmentLifecycle(Value, kw_only=True):
     """How a device stands after all events."""
 
     place: str = ""
@@ -198,58 +198,68 @@ _NEXT: Final = {
 OUT_OF_USE: Final = (EquipmentStatus.FAULTY, EquipmentStatus.IN_REPAIR, EquipmentStatus.RETIRED)
 
 
-def life_of(events: Iterable[Happened]) -> Life:
+def lifecycle_of(events: Iterable[Happened]) -> EquipmentLifecycle:
     """Events in the order in which they were written."""
-    life = Life()
+    lifecycle = EquipmentLifecycle()
     for number, each in enumerate(events):
         if number == 0:
-            life = replace(life, checked=each.day, since=each.day)
-        life = _after(life, each)
-    return life
+            lifecycle = replace(lifecycle, checked=each.day, since=each.day)
+        lifecycle = _after(lifecycle, each)
+    return lifecycle
 
 
-def _after(life: Life, happened: Happened) -> Life:
+def _after(lifecycle: EquipmentLifecycle, happened: Happened) -> EquipmentLifecycle:
     day, event = happened.day, happened.event
     if event is Event.TAKEN:
-        came = not life.place or life.awaited == happened.place
-        claimed = "" if came else life.claimed if life.place == happened.place else life.place
-        back = EquipmentStatus.IN_USE if life.standing is EquipmentStatus.SENT else life.standing
+        came = not lifecycle.place or lifecycle.awaited == happened.place
+        claimed = (
+            ""
+            if came
+            else lifecycle.claimed
+            if lifecycle.place == happened.place
+            else lifecycle.place
+        )
+        back = (
+            EquipmentStatus.IN_USE
+            if lifecycle.standing is EquipmentStatus.SENT
+            else lifecycle.standing
+        )
         return replace(
-            life,
+            lifecycle,
             place=happened.place,
             ward=happened.ward,
             standing=back,
             awaited="",
             claimed=claimed,
         )
-    if event is Event.SENT and happened.place != life.place:
-        gave = happened.place == life.claimed and happened.to == life.place
-        return replace(life, claimed="") if gave else life
+    if event is Event.SENT and happened.place != lifecycle.place:
+        gave = happened.place == lifecycle.claimed and happened.to == lifecycle.place
+        return replace(lifecycle, claimed="") if gave else lifecycle
     if event is Event.SENT:
-        status = life.standing if life.standing in OUT_OF_USE else EquipmentStatus.SENT
-        return replace(life, awaited=happened.to, standing=status)
+        status = lifecycle.standing if lifecycle.standing in OUT_OF_USE else EquipmentStatus.SENT
+        return replace(lifecycle, awaited=happened.to, standing=status)
     if event is Event.CHECKED:
-        return replace(life, checked=max(life.checked, day))
+        return replace(lifecycle, checked=max(lifecycle.checked, day))
     after = _NEXT[event]
-    if life.standing is EquipmentStatus.RETIRED and after in (
+    if lifecycle.standing is EquipmentStatus.RETIRED and after in (
         EquipmentStatus.FAULTY,
         EquipmentStatus.IN_REPAIR,
     ):
-        return life  # noted by somebody who had not heard of it
+        return lifecycle  # noted by somebody who had not heard of it
     # A device is out of use from the first fault on, also while somebody repairs it.
-    still = after is life.standing or {after, life.standing} == {
+    still = after is lifecycle.standing or {after, lifecycle.standing} == {
         EquipmentStatus.FAULTY,
         EquipmentStatus.IN_REPAIR,
     }
-    since = life.since if still else day
-    return replace(life, standing=after, since=since, note=happened.note or life.note)
+    since = lifecycle.since if still else day
+    return replace(lifecycle, standing=after, since=since, note=happened.note or lifecycle.note)
 
 
-def due_day(life: Life, months: int) -> int | None:
+def due_day(lifecycle: EquipmentLifecycle, months: int) -> int | None:
     """The day of the next check; ``None`` if there is none."""
-    if not months or life.standing is EquipmentStatus.RETIRED:
+    if not months or lifecycle.standing is EquipmentStatus.RETIRED:
         return None
-    last = EPOCH + timedelta(days=life.checked)
+    last = EPOCH + timedelta(days=lifecycle.checked)
     at = last.year * 12 + last.month - 1 + months
     year, month = at // 12, at % 12 + 1
     day = min(last.day, monthrange(year, month)[1])
@@ -311,9 +321,9 @@ def events_of(state: Readable, udi: Udi) -> list[EventRow]:
     return [row for _, row in _EVENTS.scan(state, key_of(udi), b"\0")]
 
 
-def life(state: Readable, udi: Udi) -> Life:
+def device_lifecycle(state: Readable, udi: Udi) -> EquipmentLifecycle:
     """How a device stands."""
-    return life_of(
+    return lifecycle_of(
         Happened(
             event=row.event, day=row.day, place=row.place, ward=row.ward, to=row.to, note=row.note
         )
@@ -360,12 +370,12 @@ def _note(act: Act[Any], view: View, number: int = 0, **fields: Any) -> None:
     _EVENTS.put(view, row, key, b"\0", clock, act.entry.id, bytes([number]))
 
 
-def _life(body: Any) -> list[bytes]:
+def _lifecycle_topics(body: Any) -> list[bytes]:
     """A device's life is a topic, so whoever is sent the device learns of its faults."""
     return [b"life of the device " + key_of(body.udi)]
 
 
-_OF_DEVICE: Final = Concerns(reach=EntryReach.INVOLVED, topics=_life)
+_OF_DEVICE: Final = Concerns(reach=EntryReach.INVOLVED, topics=_lifecycle_topics)
 
 
 @_transaction(
@@ -402,7 +412,7 @@ def _registered(body: Any, state: Readable) -> Iterator[bytes]:
     follows=_registered,
     ordered=False,
     roles=KEEPERS,
-    concerns=Concerns(reach=EntryReach.INVOLVED, to=_to, topics=_life),
+    concerns=Concerns(reach=EntryReach.INVOLVED, to=_to, topics=_lifecycle_topics),
 )
 def _event(act: Act[DeviceEvent], view: View) -> None:
     """Never refused: what happened to a device is worked out from all events."""

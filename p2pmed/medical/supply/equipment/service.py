@@ -34,15 +34,15 @@ from p2pmed.medical.supply.equipment.rules import (
     DeviceRegister,
     DeviceRelease,
     DeviceRow,
+    EquipmentLifecycle,
     EquipmentStatus,
     Event,
-    Life,
     Udi,
+    device_lifecycle,
     due_day,
     events_key,
     events_of,
     key_of,
-    life,
     recalled_devices,
     recalls_of,
 )
@@ -150,14 +150,14 @@ class Equipment:
     def recalled_in_use(self) -> list[str]:
         """List the names of this facility's recalled medical equipment that is still in use."""
         state, place = self._desk.state(), own_place(self._desk)
-        found = ((each.name, life(state, each.udi)) for each in recalled_devices(state))
+        found = ((each.name, device_lifecycle(state, each.udi)) for each in recalled_devices(state))
         return [name for name, at in found if at.place == place and at.standing not in OUT_OF_USE]
 
     @act(ANYBODY, example="HR7K2M", words=formatters.shown, good="usable", shows=_shown)
     def show(self, device: DeviceTyped) -> Shown:
         """Show a device: whether it may be used, and all that happened to it."""
         with self._desk.asking.reading(_thing(self._desk, device)) as as_of:
-            found = life_shown(self._desk, device)
+            found = lifecycle_shown(self._desk, device)
         return replace(found, record_incomplete=not as_of.is_current, as_of=as_of)
 
     @act(
@@ -326,10 +326,10 @@ def device_of(desk: Desk, udi: Udi) -> Device:
     """One that is registered."""
     row = DEVICES.get(desk.state(), key_of(udi))
     assert row is not None  # it was found
-    return _device(desk, row, life(desk.state(), udi))
+    return _device(desk, row, device_lifecycle(desk.state(), udi))
 
 
-def _device(desk: Desk, row: DeviceRow, at: Life) -> Device:
+def _device(desk: Desk, row: DeviceRow, at: EquipmentLifecycle) -> Device:
     state, today, said = desk.state(), desk.days.this_day(), row.device
     due = due_day(at, said.months or norm(state, f"device.months.{said.type}"))
     return Device(
@@ -350,7 +350,7 @@ def _device(desk: Desk, row: DeviceRow, at: Life) -> Device:
     )
 
 
-def _why_not(at: Life, due: int | None, today: int, recalled: str) -> str:
+def _why_not(at: EquipmentLifecycle, due: int | None, today: int, recalled: str) -> str:
     if at.standing in OUT_OF_USE:
         since = say("{0} since {1}", say(at.standing.value), day_text(at.since))
         return say("{0}: {1}", since, at.note) if at.note else since
@@ -359,7 +359,7 @@ def _why_not(at: Life, due: int | None, today: int, recalled: str) -> str:
     return say("its check was due on {0}", day_text(due)) if due is not None and due < today else ""
 
 
-def life_shown(desk: Desk, udi: Udi) -> Shown:
+def lifecycle_shown(desk: Desk, udi: Udi) -> Shown:
     """Its state and all that happened to it, the newest first."""
     device = device_of(desk, udi)
     steps = [
@@ -379,7 +379,7 @@ def devices_at(desk: Desk, place: str, *, below: bool) -> Devices:
     """Those that a place has or awaits; the longest out of use first, then the next checks."""
     state, today, found = desk.state(), desk.days.this_day(), []
     for _, row in DEVICES.scan(state):
-        at = life(state, row.device.udi)
+        at = device_lifecycle(state, row.device.udi)
         near = (at.place, at.awaited, at.claimed)
         if any(each == place or (below and each and place_covers(place, each)) for each in near):
             found.append(_device(desk, row, at))

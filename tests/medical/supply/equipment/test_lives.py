@@ -6,12 +6,12 @@ from datetime import date
 from typing import Any
 
 from p2pmed.medical.supply.equipment.rules import (
+    EquipmentLifecycle,
     EquipmentStatus,
     Event,
     Happened,
-    Life,
     due_day,
-    life_of,
+    lifecycle_of,
 )
 
 
@@ -19,8 +19,8 @@ def day(text: str) -> int:
     return (date.fromisoformat(text) - date(1970, 1, 1)).days
 
 
-def after(*events: tuple[Event, int, str], **more: Any) -> Life:
-    return life_of(
+def after(*events: tuple[Event, int, str], **more: Any) -> EquipmentLifecycle:
+    return lifecycle_of(
         Happened(event=event, day=at, place=place, **more) for event, at, place in events
     )
 
@@ -50,14 +50,14 @@ def test_a_move_is_signed_by_both_places() -> None:
     taken = Happened(event=Event.TAKEN, day=1, place="mu")
     sent = Happened(event=Event.SENT, day=2, place="mu", to="north")
     there = Happened(event=Event.TAKEN, day=3, place="north")
-    assert life_of([taken, sent]).standing is EquipmentStatus.SENT
-    moved = life_of([taken, sent, there])
+    assert lifecycle_of([taken, sent]).standing is EquipmentStatus.SENT
+    moved = lifecycle_of([taken, sent, there])
     assert (moved.place, moved.standing, moved.claimed) == ("north", EquipmentStatus.IN_USE, "")
-    claimed = life_of([taken, there])
+    claimed = lifecycle_of([taken, there])
     assert (claimed.place, claimed.claimed) == ("north", "mu")
-    assert life_of([taken, there, there]).claimed == "mu"
-    assert life_of([taken, there, sent]).claimed == ""
-    assert life_of([taken, there, taken]).claimed == "north"
+    assert lifecycle_of([taken, there, there]).claimed == "mu"
+    assert lifecycle_of([taken, there, sent]).claimed == ""
+    assert lifecycle_of([taken, there, taken]).claimed == "north"
 
 
 def test_a_broken_device_stays_broken_on_its_way() -> None:
@@ -68,7 +68,7 @@ def test_a_broken_device_stays_broken_on_its_way() -> None:
         Happened(event=Event.SENT, day=3, place="mu", to="north"),
         Happened(event=Event.TAKEN, day=4, place="north"),
     ]
-    found = life_of(steps)
+    found = lifecycle_of(steps)
     assert (found.standing, found.since, found.note) == (EquipmentStatus.FAULTY, 2, "does not cool")
 
 

@@ -299,14 +299,14 @@ class DayLists:
         held, unread = self._still_known(wanted, day, await self._rights_mark(day))
         await self.announce(record for each in held.values() for record in each.records)
         found = {patient: each.person for patient, each in held.items()}
-        if lives := node.people.lives(unread):
-            async with node.reader.reading(entries_in(lives)):
-                for patient, life in lives.items():
-                    if raw := await node.people.brief(life):
+        if histories := node.people.lives(unread):
+            async with node.reader.reading(entries_in(histories)):
+                for patient, history in histories.items():
+                    if raw := await node.people.brief(history):
                         found[patient] = _person(patient, raw, day.isoformat())
                         self._people[patient] = unread[patient](person=found[patient])
             reader = node.reader.viewer()
-            self._shown |= {(reader, entry.id): None for entry in entries_in(lives)}
+            self._shown |= {(reader, entry.id): None for entry in entries_in(histories)}
         return {patient: found[patient] for patient in wanted if patient in found}
 
     async def _rights_mark(self, day: date) -> object:
@@ -332,8 +332,11 @@ class DayLists:
         marks = self._marks(doubted, beyond, mark)
         with many_reads(node.desk.disk, len(doubted)):
             for patient in doubted:
-                life = node.people.versions(patient)
-                leave, records = (day, self._leave(patient, life)), tuple(e.id for _, e in life)
+                history = node.people.versions(patient)
+                leave, records = (
+                    (day, self._leave(patient, history)),
+                    tuple(e.id for _, e in history),
+                )
                 keep = partial(_Known, records=records, leave=leave, mark=marks.get(patient))
                 if (before := known[patient]) and before.leave == leave:
                     held[patient] = self._people[patient] = keep(person=before.person)
@@ -361,12 +364,12 @@ class DayLists:
             async with node.reader.reading(filter(None, (node.find(each) for _, each in new))):
                 self._shown.update(new)
 
-    def _leave(self, patient: bytes, life: Life) -> object:
+    def _leave(self, patient: bytes, history: Life) -> object:
         """By what a patient may be read now: grants, referrals and a card; and the corrections."""
         opener = self._node.opener
         grants = [grant.id for grant in opener.grants(patient)]
         lent = opener.lent_records.received(patient)
-        return grants, lent, opener.opens_more(patient), [version for version, _ in life]
+        return grants, lent, opener.opens_more(patient), [version for version, _ in history]
 
     def _today(self) -> date:
         return EPOCH + timedelta(days=self._node.desk.days.this_day())
