@@ -17,7 +17,7 @@ from pathlib import Path
 from p2pmed.cli.session import add_flag, home_of
 from p2pmed.errors import ConfigError
 from p2pmed.sentences import say
-from p2pmed.system.drives import STICKS
+from p2pmed.system.drives import DRIVE_FOLDERS
 
 
 def add_same_disk(parser: argparse.ArgumentParser, run: Callable[..., int]) -> None:
@@ -51,7 +51,7 @@ def _refuse_unasked(home: Path, path: Path, folder: Path) -> None:
     from p2pmed.system.drives import mount_of
 
     mount, real = mount_of(folder), folder.resolve()
-    for place in STICKS:
+    for place in DRIVE_FOLDERS:
         if real.is_relative_to(place) and not mount.is_relative_to(place):
             raise ConfigError(say("no stick or disk is mounted at {0}", path), hint=_look(path))
     if real == home.resolve().parent or (folder != path and path.suffix):
@@ -63,7 +63,7 @@ def _refuse_unasked(home: Path, path: Path, folder: Path) -> None:
 
 
 def _look(path: Path) -> str:
-    if any(path.absolute().is_relative_to(place) for place in STICKS):
+    if any(path.absolute().is_relative_to(place) for place in DRIVE_FOLDERS):
         return "plug the stick in, open it once, and see with `df -h` where it is"
     if not os.path.exists(path.absolute().anchor):
         return "plug the drive in, and look up its letter in Explorer"

@@ -185,7 +185,7 @@ def _take_whole(parsed: argparse.Namespace, home: Path, place: Installation, rep
     return _install(place, answer, parsed.stick)
 
 
-def _install(place: Installation, answer: Mapping[str, Any], stick: Path | None) -> str:
+def _install(place: Installation, answer: Mapping[str, Any], drive: Path | None) -> str:
     """Unpack and install what was fetched; its version."""
     from p2pmed.app.updates.release_archive import pack, read_packed, unpack
     from p2pmed.app.updates.service import PACKAGES
@@ -197,12 +197,12 @@ def _install(place: Installation, answer: Mapping[str, Any], stick: Path | None)
     packages = place.scratch()
     try:
         if not place.has(says.version):
-            stream: Iterator[bytes] = pack(stick / PACKAGES) if stick else read_packed(packed)
+            stream: Iterator[bytes] = pack(drive / PACKAGES) if drive else read_packed(packed)
             unpack(stream, says, packages)
             place.install(packages, says.version)
     finally:
         place.clean()
-        if not stick:
+        if not drive:
             packed.unlink(missing_ok=True)
     return says.version
 

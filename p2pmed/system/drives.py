@@ -23,7 +23,7 @@ if sys.platform == "win32":
 
 HOLDERS: Final = (Path("/media"), Path("/run/media"))
 """Sticks are mounted in these; they may be in memory themselves, and no place for a key."""
-STICKS: Final = (*HOLDERS, Path("/mnt"), Path("/Volumes"))
+DRIVE_FOLDERS: Final = (*HOLDERS, Path("/mnt"), Path("/Volumes"))
 """Where systems mount sticks and other disks (FHS 3.0, 3.11 and 3.12; udisks; macOS)."""
 MOUNTS: Final = Path("/proc/self/mountinfo")
 DEVICES: Final = Path("/sys/dev/block")
@@ -78,16 +78,16 @@ def disks_of(folder: Path, *, mounts: Path = MOUNTS, devices: Path = DEVICES) ->
         return frozenset()
 
 
-def sticks(*, mounts: Path = MOUNTS) -> list[Path]:
+def mounted_drives(*, mounts: Path = MOUNTS) -> list[Path]:
     """Where sticks and other disks are mounted now; a share that is gone would hold us up."""
     if sys.platform == "win32":
         return windows.drives()
     if mounts.exists():
         # Compared as texts: a node at rest asks often, and a machine may have a hundred mounts.
-        under = tuple(f"{each.as_posix()}/" for each in STICKS)
+        under = tuple(f"{each.as_posix()}/" for each in DRIVE_FOLDERS)
         found = (place for place, kind, _ in _table(mounts) if kind not in SHARES)
         return [Path(place) for place in found if f"{place}/".startswith(under)]
-    return [path for place in STICKS for path in place.glob("*") if os.path.ismount(path)]
+    return [path for place in DRIVE_FOLDERS for path in place.glob("*") if os.path.ismount(path)]
 
 
 def label(mount: PurePath) -> str:

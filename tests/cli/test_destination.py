@@ -17,7 +17,7 @@ def media(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """``/media`` of a laptop without a stick; a home lies elsewhere on its disk."""
     for folder in ("media", "people/clinic-a", "people/other"):
         (tmp_path / folder).mkdir(parents=True)
-    monkeypatch.setattr(module, "STICKS", (tmp_path / "media",))
+    monkeypatch.setattr(module, "DRIVE_FOLDERS", (tmp_path / "media",))
     monkeypatch.chdir(tmp_path / "people")
     return tmp_path / "media"
 

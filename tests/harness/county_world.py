@@ -174,7 +174,9 @@ class World:
         for module, pause in RARE_LOOKS:
             patch.setattr(module, pause, 30 * getattr(module, pause))
         patch.setitem(Sessions._watch.__kwdefaults__, "look_s", 30)
-        patch.setattr(drive_watch, "sticks", list)  # those of the machine that runs the test
+        patch.setattr(
+            drive_watch, "mounted_drives", list
+        )  # those of the machine that runs the test
 
     def __str__(self):
         return "; ".join(

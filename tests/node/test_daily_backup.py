@@ -179,8 +179,8 @@ async def test_a_drive_that_comes_later_gets_its_backup_unasked(home, stick, mon
     tomorrow, plugged, looks = rotation._now_ms() + 86_400_000, [], []
     monkeypatch.setattr(rotation, "_now_ms", lambda: tomorrow)
     monkeypatch.setattr(drive_watch, "LOOK_S", 0.01)
-    monkeypatch.setattr(daily_backup, "sticks", plugged.copy)
-    monkeypatch.setattr(drive_watch, "sticks", lambda: looks.append(0) or plugged.copy())
+    monkeypatch.setattr(daily_backup, "mounted_drives", plugged.copy)
+    monkeypatch.setattr(drive_watch, "mounted_drives", lambda: looks.append(0) or plugged.copy())
     async with open_node(home, passphrase=PASSPHRASE, config=CONFIG) as node:
         await until(lambda: len(looks) > 1, "looks without a drive", seconds=60)
         plugged.append(stick)
@@ -195,13 +195,13 @@ async def test_the_failure_of_a_drive_that_no_look_met_is_forgotten(home, stick,
         raise DiskFull("no room")
 
     monkeypatch.setattr(drive_watch, "LOOK_S", 0.01)
-    monkeypatch.setattr(drive_watch, "sticks", list)
+    monkeypatch.setattr(drive_watch, "mounted_drives", list)
     monkeypatch.setattr(daily_backup, "begin_daily", full)
     async with open_node(home, passphrase=PASSPHRASE, config=CONFIG) as node:
         with pytest.raises(DiskFull):
             await node.service("drives").add()
         assert [each.code for each in node.findings.now()] == ["backup_failed"]
-        monkeypatch.setattr(daily_backup, "sticks", list)
+        monkeypatch.setattr(daily_backup, "mounted_drives", list)
         await until(lambda: not node.findings.now(), "its end", seconds=60)
 
 
@@ -247,7 +247,7 @@ def test_no_renewal_is_promised_for_a_stick_that_is_not_looked_for(
     command = ["backup", "--home", str(home), "--force", "--daily", str(stick)]
     assert main(command) == 0
     assert "renewed each day" in capsys.readouterr().out
-    monkeypatch.setattr(daily_backup, "sticks", list)
+    monkeypatch.setattr(daily_backup, "mounted_drives", list)
     assert main(command) == 0
     assert "is not renewed" in capsys.readouterr().out
 

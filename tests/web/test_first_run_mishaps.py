@@ -34,7 +34,7 @@ def begun(home, kind="clinic", name="Mu clinic"):
 def stick(tmp_path, monkeypatch):
     """Every folder passes for a stick, and the system lists none."""
     monkeypatch.setattr(daily_backup, "mount_of", lambda folder: folder)
-    monkeypatch.setattr(drives, "sticks", list)
+    monkeypatch.setattr(drives, "mounted_drives", list)
     for module in (issuing_keys, daily_backup):
         monkeypatch.setattr(module, "share_a_disk", lambda folder, home: False)
     (tmp_path / "stick").mkdir()
@@ -84,7 +84,7 @@ def test_a_stick_that_fails_leaves_no_key_on_the_other(tmp_path, stick, monkeypa
 def test_the_key_is_noticed_under_another_name(county, tmp_path, monkeypatch):
     """A system may mount the same stick elsewhere after a restart."""
     assert county.step is Step.WORDS
-    monkeypatch.setattr(drives, "sticks", lambda: [tmp_path / "drawer"])
+    monkeypatch.setattr(drives, "mounted_drives", lambda: [tmp_path / "drawer"])
     assert county.step is Step.UNPLUG
 
 

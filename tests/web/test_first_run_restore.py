@@ -26,7 +26,7 @@ async def stick(tmp_path, monkeypatch):
     """Has four backups of a clinic whose computer is gone. A folder stands in for the drive."""
     for module in (issuing_keys, first_run):
         monkeypatch.setattr(module, "share_a_disk", lambda folder, home: False)
-    monkeypatch.setattr(first_run, "sticks", lambda: [tmp_path / "stick"])
+    monkeypatch.setattr(first_run, "mounted_drives", lambda: [tmp_path / "stick"])
     for name in ("stick", "key"):
         (tmp_path / name).mkdir()
     run = FirstRun(tmp_path / "old", HERE, cheap=True)
@@ -74,10 +74,10 @@ async def test_a_restored_computer_is_renewed_with_the_network_key(tmp_path, sti
     run.restore(stick / f"mu-daily-2027-n10{SUFFIX}", WORDS)
     old = issuing_keys.own_credential(run.home)
     async with open_node(run.home, passphrase=WORDS, network=False) as node:
-        monkeypatch.setattr(drives, "sticks", lambda: [stick])
+        monkeypatch.setattr(drives, "mounted_drives", lambda: [stick])
         with pytest.raises(ConfigError, match="no USB drive with the network's master key"):
             await node.laptops.renew("the clerk's own words")
-        monkeypatch.setattr(drives, "sticks", lambda: [stick, tmp_path / "key"])
+        monkeypatch.setattr(drives, "mounted_drives", lambda: [stick, tmp_path / "key"])
         await node.laptops.renew("the clerk's own words")
     new = issuing_keys.own_credential(run.home)
     assert new.not_after > old.not_after

@@ -44,7 +44,7 @@ from p2pmed.replica.maintenance.findings import failure
 from p2pmed.sentences import join_sentences, say
 from p2pmed.storage.files import open_passphrase
 from p2pmed.storage.home import HomeFile, read_home
-from p2pmed.system.drives import HOLDERS, is_called, label, mount_of, share_a_disk, sticks
+from p2pmed.system.drives import HOLDERS, is_called, label, mount_of, mounted_drives, share_a_disk
 from p2pmed.system.files import rename
 from p2pmed.system.local_time import utc_at
 from p2pmed.world import Space
@@ -173,7 +173,7 @@ def carriers(mounts: Sequence[Path]) -> list[Path]:
 
 def is_looked_for(file: Path) -> bool:
     """Whether a running node finds the drive of this daily file where it is mounted now."""
-    return file.parent in sticks()
+    return file.parent in mounted_drives()
 
 
 class Drives:
@@ -212,7 +212,7 @@ class Drives:
         report: Report = silent,
     ) -> DriveExchanged:
         """Exchange records by USB drive: import what it brings, and save what others need."""
-        if not drive and len(meant := await in_thread(lambda: carriers(sticks()))) == 1:
+        if not drive and len(meant := await in_thread(lambda: carriers(mounted_drives()))) == 1:
             drive = str(meant[0])
         mount = await in_thread(choose_drive, self._node.sessions.folder, drive)
         await in_thread(refuse_as_drive, self._node.sessions.folder, mount)
@@ -222,7 +222,7 @@ class Drives:
     async def look(self) -> None:
         """Internal: attend to each drive that is plugged in; one that fails holds up no other."""
         async with self._lock:
-            mounts = await in_thread(sticks)
+            mounts = await in_thread(mounted_drives)
             for gone in {*self._seen, *self._retry_at}.difference(mounts):
                 self._seen.pop(gone, None)
                 self._retry_at.pop(gone, None)
@@ -271,7 +271,9 @@ class Drives:
 
 def drives_for(home: Path) -> list[Path]:
     """The plugged-in drives that are on another disk than ``home``."""
-    found = (each for each in dict.fromkeys(sticks()) if each not in HOLDERS and each.is_dir())
+    found = (
+        each for each in dict.fromkeys(mounted_drives()) if each not in HOLDERS and each.is_dir()
+    )
     return [each for each in found if not share_a_disk(each, home)]
 
 

@@ -29,7 +29,7 @@ from p2pmed.node.joining.adoption import adopted_homes
 from p2pmed.storage.files import WRITABLE_FOLDERS, read_file
 from p2pmed.storage.home import HomeFile, read_home
 from p2pmed.system import autostart
-from p2pmed.system.drives import STICKS
+from p2pmed.system.drives import DRIVE_FOLDERS
 from p2pmed.system.files import FOLDER_MODE, is_root
 from p2pmed.system.firewall import open_firewall
 from p2pmed.system.launcher import command_in
@@ -227,7 +227,7 @@ def unit_text(
         "ProtectSystem=strict",
         f"ReadWritePaths={quoted}",
         "# Sticks, for the daily backup.",
-        f"ReadWritePaths={' '.join(f'-{place}' for place in STICKS)}",
+        f"ReadWritePaths={' '.join(f'-{place}' for place in DRIVE_FOLDERS)}",
         "# Gammu's spool, for text messages.",
         "ReadWritePaths=-/var/spool/gammu",
         *(f"ReadWritePaths={_quoted('-' + each)}" for each in _watched_folders(home)),

@@ -43,7 +43,7 @@ from p2pmed.node.home.staff_files import ENVELOPE
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.node.roles import has_no_role
 from p2pmed.storage.files import read_file
-from p2pmed.system.drives import HOLDERS, label, share_a_disk, sticks
+from p2pmed.system.drives import HOLDERS, label, mounted_drives, share_a_disk
 from p2pmed.system.processes import start
 from p2pmed.values import asdict
 
@@ -297,17 +297,20 @@ async def _back_up(page: FormPage) -> None:
 
 
 def _drives(page: FormPage, access: int = os.R_OK) -> list[Path]:
-    home, found = page.node.sessions.folder, dict.fromkeys(e for e in sticks() if e not in HOLDERS)
+    home, found = (
+        page.node.sessions.folder,
+        dict.fromkeys(e for e in mounted_drives() if e not in HOLDERS),
+    )
     return [each for each in found if os.access(each, access) and not share_a_disk(each, home)]
 
 
-class _OnStick(NamedTuple):
+class _OnDrive(NamedTuple):
     version: str
     is_newer: bool
     is_signed: bool
 
 
-def _releases(page: FormPage, own: str) -> dict[str, _OnStick]:
+def _releases(page: FormPage, own: str) -> dict[str, _OnDrive]:
     """The folders with ``own`` or a later version, at the top of a drive or one level below."""
     found = {}
     for each in (
@@ -317,7 +320,7 @@ def _releases(page: FormPage, own: str) -> dict[str, _OnStick]:
             version, is_signed = version_in(each), (each.parent / RELEASE).exists()
             is_newer = (version_order(version) or ()) > (version_order(own) or ())
             if is_newer or (is_signed and version == own):
-                found[str(each.parent)] = _OnStick(version, is_newer, is_signed)
+                found[str(each.parent)] = _OnDrive(version, is_newer, is_signed)
     return found
 
 

@@ -12,7 +12,7 @@ from p2pmed.errors import P2pmedError
 from p2pmed.functions.hooks import load
 from p2pmed.node.hosting.bundled import RELEASE_EARLY
 from p2pmed.replica.maintenance.findings import EARLY
-from p2pmed.system.drives import sticks
+from p2pmed.system.drives import mounted_drives
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ async def keep(node: _WithDrives) -> None:
     for looks in count():
         await asyncio.sleep(LOOK_S)
         if not has_met_one:  # one on which a backup failed may have gone before a look met it
-            has_met_one = bool(await in_thread(sticks)) or node.findings.has_report(SOURCE)
+            has_met_one = bool(await in_thread(mounted_drives)) or node.findings.has_report(SOURCE)
         if has_met_one:
             await node.drives.look()
         if looks % RELEASE_LOOKS == 0:

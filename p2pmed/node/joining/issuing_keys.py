@@ -75,13 +75,13 @@ def found_network(
     _check_clerk(home, clerk)
     if not sticks:
         raise ConfigError("a USB drive is needed to store the network's master key", hint=PLUG)
-    for stick in sticks:
-        must_be_a_stick(stick, home)
+    for drive in sticks:
+        must_be_a_drive(drive, home)
     root = setup.new_network(name)
     request = request_from_text(setup.request_text(home))
     answer = setup.issue_answer(root, home, request, place=name, days=VALID_DAYS)
     sealed = setup.seal_secret(root.to_secret_bytes(), clerk, cheap)
-    folders = [stick / root_folder(root.network_id) for stick in sticks]
+    folders = [drive / root_folder(root.network_id) for drive in sticks]
     try:
         for folder in folders:
             _write_root(folder, sealed, root.manifest_raw)
@@ -109,7 +109,7 @@ def enrol_as_granted(home: Path, answer: str, passphrase: str) -> Credential:
     return own
 
 
-def must_be_a_stick(folder: Path, home: Path) -> None:
+def must_be_a_drive(folder: Path, home: Path) -> None:
     """Raises ``ConfigError`` unless ``folder`` is on another disk than ``home``."""
     if not folder.is_dir():
         raise NotFound(say("no folder {0}", folder), hint=PLUG)
@@ -151,7 +151,7 @@ def renew_own(home: Path, keys: DeviceKeys, clerk: str, *, cheap: bool = False) 
     and ``CredentialError`` if that root key was retired.
     """
     own = own_credential(home)
-    folders = (stick / root_folder(own.network) for stick in drives.sticks())
+    folders = (drive / root_folder(own.network) for drive in drives.mounted_drives())
     if (folder := next(filter(os.path.isdir, folders), None)) is None:
         raise ConfigError("no USB drive with the network's master key is plugged in", hint=PLUG)
     root = setup.load_issuer(folder, clerk)

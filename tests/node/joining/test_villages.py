@@ -293,7 +293,7 @@ async def test_one_stick_serves_an_adopted_village_and_a_pack_given_twice_is_fou
         await exchange.exchange(mu, stick), await exchange.exchange(county, stick)
         await soon(lambda: "adopted_referrals" in codes(county))
         await soon(lambda: "signed" in [each.state for each in county.reports.totals().places])
-        monkeypatch.setattr(daily_backup, "sticks", lambda: [stick])
+        monkeypatch.setattr(daily_backup, "mounted_drives", lambda: [stick])
         monkeypatch.setattr(daily_backup, "mount_of", lambda _: stick)
         monkeypatch.setattr(daily_backup, "share_a_disk", lambda *_: False)
         await county.service("drives").add()

@@ -131,7 +131,7 @@ def mistyped(code):
 def media(tmp_path, monkeypatch):
     """Each folder in it is a stick."""
     (folder := tmp_path / "media").mkdir()
-    monkeypatch.setattr(first_run, "sticks", lambda: sorted(folder.iterdir()))
+    monkeypatch.setattr(first_run, "mounted_drives", lambda: sorted(folder.iterdir()))
     monkeypatch.setattr(daily_backup, "mount_of", lambda stick: stick)
     for module in (first_run, issuing_keys, daily_backup):
         monkeypatch.setattr(module, "share_a_disk", lambda stick, home: stick.parent != folder)

@@ -254,7 +254,7 @@ async def test_only_a_newer_signed_stick_is_installed_and_a_failure_is_told(
         (packages / f"p2pmed-{version}-py3-none-any.whl").touch()
         if name != "bare":
             (packages.parent / "release.p2pmed").touch()
-    monkeypatch.setattr(settings, "sticks", lambda: [tmp_path / "stick"])
+    monkeypatch.setattr(settings, "mounted_drives", lambda: [tmp_path / "stick"])
     monkeypatch.setattr(settings, "share_a_disk", lambda *_: False)
     (home / settings.UPDATE_LOG).write_text('p2pmed: full\n{"error": "full", "hint": "tidy"}\n')
     async with pages(home) as clinic:

@@ -215,7 +215,7 @@ class FirstRun:
     def plugged(self) -> list[str]:
         """The sticks with the root key that are in this machine, also under another name."""
         folder = issuing_keys.root_folder(issuing_keys.own_credential(self.home).network)
-        places = dict.fromkeys((*self._progress().sticks, *map(str, drives.sticks())))
+        places = dict.fromkeys((*self._progress().sticks, *map(str, drives.mounted_drives())))
         return [each for each in places if os.path.exists(Path(each) / folder)]
 
     def take_over(self, words: str) -> None:
@@ -246,15 +246,15 @@ class FirstRun:
     def _is_replaced(self) -> bool:
         return read_file(self.home / staff_files.ENVELOPE) != self._envelope
 
-    async def back_up(self, stick: Path) -> None:
+    async def back_up(self, drive: Path) -> None:
         """Write the first backup to a stick, which then gets one each day."""
-        refuse_as_drive(self.home, stick)
+        refuse_as_drive(self.home, drive)
         async with open_node(self.home, passphrase=self.passphrase, network=False) as node:
             await mesh_settlement.found_if_due(
                 node, mesh_settlement.own_village(self.home), is_alone=False
             )
         copy = partial(back_up_stopped, self.home)
-        made = await in_thread(begin_daily, self.home, stick, copy)
+        made = await in_thread(begin_daily, self.home, drive, copy)
         self.passed(Step.BACKUP)
         self.backup = Path(made["file"])
 

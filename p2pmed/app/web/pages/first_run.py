@@ -42,7 +42,7 @@ from p2pmed.node.home.setup import PLUG
 from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.node.hosting.bundled import countries
 from p2pmed.storage.named_files import uploaded
-from p2pmed.system.drives import HOLDERS, share_a_disk, sticks
+from p2pmed.system.drives import HOLDERS, mounted_drives, share_a_disk
 from p2pmed.system.local_time import local_datetime
 
 if TYPE_CHECKING:
@@ -150,7 +150,7 @@ class FirstRunPage:
                 words["is_from_kit"] = run.is_from_kit
                 words["is_colleague"] = run.is_colleague
             if step in (Step.KEYS, Step.BACKUP):
-                words["sticks"] = await in_thread(_sticks, run.home)
+                words["sticks"] = await in_thread(_mounted_drives, run.home)
                 words["is_county"] = "county" in run.request.roles
             elif step is Step.UNLOCK:
                 words["people"], words["only_starts"] = run.people(), only_starts(run.home)
@@ -356,8 +356,8 @@ class _Form:
         return [Path(each).absolute() for each in dict.fromkeys(filter(None, named))]
 
 
-def _sticks(home: Path) -> list[str]:
-    found = [each for each in sticks() if os.access(each, os.W_OK) and each.is_dir()]
+def _mounted_drives(home: Path) -> list[str]:
+    found = [each for each in mounted_drives() if os.access(each, os.W_OK) and each.is_dir()]
     # A drive with several villages' kits travels on.
     found = [each for each in found if each not in HOLDERS and len(kit_files.kits_in(each)) < 2]
     return [str(each) for each in dict.fromkeys(found) if not share_a_disk(each, home)]
@@ -366,7 +366,7 @@ def _sticks(home: Path) -> list[str]:
 def _kits() -> list[Path]:
     """The kits on the plugged-in drives."""
     found: list[Path] = []
-    for drive in dict.fromkeys(sticks()):
+    for drive in dict.fromkeys(mounted_drives()):
         with suppress(OSError):  # it was pulled meanwhile
             found += kit_files.kits_in(drive)
     return found
@@ -386,7 +386,7 @@ def _labels(files: list[Path]) -> list[kit_files.Label]:
 def _backups(home: Path, named: str) -> list[dict[str, Any]]:
     """The backups at the ``named`` folder or file, else on the sticks; the best first."""
     place = Path(named.strip().replace("\0", "")).absolute()
-    drives = [each for each in sticks() if not share_a_disk(each, home)]
+    drives = [each for each in mounted_drives() if not share_a_disk(each, home)]
     groups = []
     for folder in [place] if named.strip() else dict.fromkeys(drives):
         with suppress(OSError):  # a stick was pulled meanwhile
