@@ -32,12 +32,12 @@ _RUNS_READ: Final = 16
 
 def holds_estate(disk: Disk, genesis: Genesis) -> bool:
     """Whether this disk holds the predecessor's state exactly after the height that is named."""
-    elder, height = genesis.predecessor, genesis.predecessor_height
-    raw = disk.get(Space.META, STATE_SUM + elder)
+    predecessor, height = genesis.predecessor, genesis.predecessor_height
+    raw = disk.get(Space.META, STATE_SUM + predecessor)
     executed = 0 if raw is None else int.from_bytes(raw[-_HEIGHT_BYTES:], "big")
     if height == 0:
-        return executed == 0 and genesis.predecessor_digest == elder
-    block = disk.get(Space.BLOCK, elder + height.to_bytes(8, "big"))
+        return executed == 0 and genesis.predecessor_digest == predecessor
+    block = disk.get(Space.BLOCK, predecessor + height.to_bytes(8, "big"))
     if raw is None or block is None or executed != height:
         return False
     last = codec.decode(block, StoredBlock, limit=STORED_BYTES_MAX).block
@@ -56,21 +56,22 @@ def inherit(disk: Disk, genesis: Genesis) -> None:
             "this node does not hold the predecessor up to the block that the new ledger names",
             hint="stay in sight of its founders until it has caught up, and try again",
         )
-    elder, heir = genesis.predecessor, ledger_id(genesis)
-    for key, value in rows_under(disk, Space.STATE, elder):
+    predecessor, heir = genesis.predecessor, ledger_id(genesis)
+    for key, value in rows_under(disk, Space.STATE, predecessor):
         disk.stage(Space.STATE, heir + key, value)
-    bequeath(disk, elder, genesis.predecessor_height, heir)
-    raw = disk.get(Space.META, STATE_SUM + elder)
+    bequeath(disk, predecessor, genesis.predecessor_height, heir)
+    raw = disk.get(Space.META, STATE_SUM + predecessor)
     if raw is not None:
         start = raw[:-_HEIGHT_BYTES] + bytes(_HEIGHT_BYTES)
         disk.stage(Space.META, STATE_SUM + heir, start)
 
 
-def bequeath(disk: Disk, elder: bytes, end: int, heir: bytes) -> None:
-    """Stage as the heir's what blocks of ``elder`` up to ``end`` said: verdicts, ends of logs."""
-    for key, value in rows_under(disk, Space.VERDICT, elder):
+def bequeath(disk: Disk, predecessor: bytes, end: int, heir: bytes) -> None:
+    """Stage as the heir's what blocks of ``predecessor`` up to ``end`` said: verdicts, ends of
+    logs."""
+    for key, value in rows_under(disk, Space.VERDICT, predecessor):
         disk.stage(Space.VERDICT, heir + key, value)
-    for key in _ends(disk, elder, end):
+    for key in _ends(disk, predecessor, end):
         disk.stage(Space.TIP, heir + key, bytes(8))
 
 

@@ -209,8 +209,8 @@ def _check_import(act: Act[MeshImport], view: View) -> Checked:
     done = anchored_height(view, body.ledger)
     if done >= body.height:
         return Rejection.ANCHOR_STALE
-    elder = _ADMISSIONS.get(view, admitted.after) if admitted.after else None
-    waits = elder is not None and anchored_height(view, admitted.after) < elder.end
+    predecessor = _ADMISSIONS.get(view, admitted.after) if admitted.after else None
+    waits = predecessor is not None and anchored_height(view, admitted.after) < predecessor.end
     return MergeRefusal.IMPORT_EARLY if waits or done < body.start else None
 
 

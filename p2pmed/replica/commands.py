@@ -63,7 +63,7 @@ class Commands:
                     self._bootstrap.decide(effects, request, propose)
                 case events.AcceptOffer(request, proposer):
                     self._bootstrap.decide(effects, request, Accept(proposer))
-                case events.FollowLedger(request, ledger, with_elders=True):
+                case events.FollowLedger(request, ledger, with_predecessors=True):
                     self._ledgers.follow_line(effects, ledger)
                     _reply_when_durable(effects, request)
                 case events.FollowLedger(request, ledger, rewind):

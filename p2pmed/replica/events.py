@@ -166,7 +166,7 @@ class FollowLedger(Value):
     ledger: bytes
     rewind: bool = False
     """Also a successor that begins below this node's last block, or a rival of its own."""
-    with_elders: bool = False
+    with_predecessors: bool = False
     """Whether to live first in the ledgers that it continues."""
 
 

@@ -115,27 +115,29 @@ class Oracle(Mutable):
         self.heights[node, ledger] = height
 
     def moved(
-        self, at_ms: int, node: str, ledger: bytes, elder: tuple[bytes, int], digest: bytes
+        self, at_ms: int, node: str, ledger: bytes, predecessor: tuple[bytes, int], digest: bytes
     ) -> None:
-        """``node`` lives in ``ledger``, which follows ``elder``, a ledger and a height.
+        """``node`` lives in ``ledger``, which follows ``predecessor``, a ledger and a height.
 
         ``digest`` is that of the block there, by the successor's genesis.
         """
-        self.elders[ledger], self.homes[node] = elder, ledger
-        known = self.blocks.get(elder)
+        self.elders[ledger], self.homes[node] = predecessor, ledger
+        known = self.blocks.get(predecessor)
         if known is not None and known[1] != digest:
-            self.report(at_ms, "one truth", f"{node}: a successor of another block {elder[1]}")
-        said = self.heights.get((node, elder[0]), 0)
-        if said > elder[1]:
-            detail = f"{node} said {said}, and its successor begins after {elder[1]}"
+            self.report(
+                at_ms, "one truth", f"{node}: a successor of another block {predecessor[1]}"
+            )
+        said = self.heights.get((node, predecessor[0]), 0)
+        if said > predecessor[1]:
+            detail = f"{node} said {said}, and its successor begins after {predecessor[1]}"
             self.report(at_ms, "nothing final is lost", detail)
 
-    def follows(self, ledger: bytes, elder: bytes) -> bool:
-        """Whether ``ledger`` is ``elder`` or comes after it."""
-        while ledger != elder and ledger in self.elders:
+    def follows(self, ledger: bytes, predecessor: bytes) -> bool:
+        """Whether ``ledger`` is ``predecessor`` or comes after it."""
+        while ledger != predecessor and ledger in self.elders:
             ledger = self.elders[ledger][0]
-        hosts = (host for guest, host in self.admitted if guest == elder)
-        return ledger == elder or any(self.follows(ledger, host) for host in hosts)
+        hosts = (host for guest, host in self.admitted if guest == predecessor)
+        return ledger == predecessor or any(self.follows(ledger, host) for host in hosts)
 
     def verdict(self, ledger: bytes, entry: bytes) -> tuple[int, Verdict] | None:
         """Height and verdict of an entry in ``ledger``; height 0 if a ledger before ordered it."""

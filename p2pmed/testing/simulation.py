@@ -742,9 +742,9 @@ class Simulation:
         genesis = node.home.founding.genesis if node.home else None
         if node.home is not None and genesis is not None and genesis.predecessor:
             ledger = node.home.ledger
-            elder = (genesis.predecessor, genesis.predecessor_height)
-            self.truths.succeed(ledger, elder)
-            self.oracle.moved(self.now, node.name, ledger, elder, genesis.predecessor_digest)
+            predecessor = (genesis.predecessor, genesis.predecessor_height)
+            self.truths.succeed(ledger, predecessor)
+            self.oracle.moved(self.now, node.name, ledger, predecessor, genesis.predecessor_digest)
 
     def _check_reply(self, node: SimNode, reply: events.Reply) -> None:
         """An honest device that is up takes what is written to it."""

@@ -114,7 +114,7 @@ class Truths:
         self._packs: dict[tuple[bytes, str, str], bytes] = {}
         self._decided: dict[tuple[bytes, int], tuple[Sequence[Entry], Sequence[Verdict]]] = {}
         """Ledger and height -> what was ordered there."""
-        self._elders: dict[bytes, tuple[bytes, int]] = {}
+        self._predecessors: dict[bytes, tuple[bytes, int]] = {}
         self._early: dict[tuple[bytes, bytes], Entry] = {}
         """Ledger and id -> entries refused for want of something that was not ordered yet, and
         not judged again."""
@@ -140,17 +140,17 @@ class Truths:
 
     # --- successors -------------------------------------------------------------------------
 
-    def succeed(self, ledger: bytes, elder: tuple[bytes, int]) -> None:
-        """``ledger`` goes on where another one, ``elder``, stood after a height."""
-        if ledger not in self._elders:
-            self._elders[ledger] = elder
-            self._inherit(ledger, *elder)
+    def succeed(self, ledger: bytes, predecessor: tuple[bytes, int]) -> None:
+        """``ledger`` goes on where another one, ``predecessor``, stood after a height."""
+        if ledger not in self._predecessors:
+            self._predecessors[ledger] = predecessor
+            self._inherit(ledger, *predecessor)
 
-    def _inherit(self, ledger: bytes, elder: bytes, last: int) -> None:
-        if elder in self._elders:
-            self._inherit(ledger, *self._elders[elder])
+    def _inherit(self, ledger: bytes, predecessor: bytes, last: int) -> None:
+        if predecessor in self._predecessors:
+            self._inherit(ledger, *self._predecessors[predecessor])
         for height in range(1, last + 1):
-            self._orders(ledger, *self._decided.get((elder, height), ((), ())))
+            self._orders(ledger, *self._decided.get((predecessor, height), ((), ())))
 
     # --- blocks -----------------------------------------------------------------------------
 

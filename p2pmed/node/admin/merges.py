@@ -46,7 +46,7 @@ def other_meshes(core: Core) -> list[bytes]:
     if home is None or home.ledger in core.watches:
         return []
     lines = {name: {e for e, _ in _line(core, name)} for name, _ in core.chains.heads()}
-    ended = {elder for line in lines.values() for elder in line}
+    ended = {predecessor for line in lines.values() for predecessor in line}
     own = {home.ledger, *lines.get(home.ledger, ())}
     return [
         name

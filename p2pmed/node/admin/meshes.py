@@ -636,7 +636,7 @@ async def recover(
         await _give_way(node, max(rivals, key=node.inner.core.chains.height), patience_s)
     elif home.ledger == old and (successor := _successor(node, home, rewind=rewind)):
         await node.inner.ask(lambda request: FollowLedger(request, successor, rewind))
-        await _until(node, lambda: old in _elders(node), patience_s)
+        await _until(node, lambda: old in _predecessors(node), patience_s)
     elif not has_quorum(node, node.inner.core.links):  # a validator that stalls is not lost
         await found_successor(node)
         founded = True
@@ -662,7 +662,7 @@ def _home(node: OperatorPort) -> LocalLedger:
     return home
 
 
-def _elders(node: OperatorPort) -> dict[bytes, int]:
+def _predecessors(node: OperatorPort) -> dict[bytes, int]:
     return dict(node.inner.core.ledgers.succession.elders(_home(node).founding))
 
 

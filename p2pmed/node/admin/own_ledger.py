@@ -95,7 +95,9 @@ async def _follow_or_recover(node: OperatorPort, named: bytes) -> None:
         if node.ledger in line or (
             node.ledger is None and core.ledgers.succession.is_orphaned(line[-1])
         ):
-            await node.inner.ask(lambda request: FollowLedger(request, present, with_elders=True))
+            await node.inner.ask(
+                lambda request: FollowLedger(request, present, with_predecessors=True)
+            )
     elif core.home and core.home.chain.height >= core.chains.height(present) and _is_first(node):
         from p2pmed.node.admin.meshes import recover
 

@@ -141,8 +141,8 @@ class StateImport(Component):
             return ()
         line = [(frame.ledger, 0)]
         elders = self._ledgers.succession.elders(founding)
-        while line[-1][0] != home.ledger and (elder := next(elders, None)) is not None:
-            line.append(elder)
+        while line[-1][0] != home.ledger and (predecessor := next(elders, None)) is not None:
+            line.append(predecessor)
         ledger, end = line[-1]
         top = frame.height - 1 if ledger == frame.ledger else end
         return line[::-1] if ledger == home.ledger and home.chain.height <= top else ()

@@ -41,17 +41,17 @@ FOLLOW_LATE_MS: Final = 600_000
 """Founders who are in sight take seconds, and those who still come in the morning some minutes."""
 
 
-def check_elder(founding: Founding, home: bytes) -> None:
+def check_predecessor(founding: Founding, home: bytes) -> None:
     """Raises ``Conflict`` or ``Unavailable`` unless one may go from ledger ``home``, or none, to
     this.
     """
-    elder = founding.genesis.predecessor
-    if home and elder != home:
+    predecessor = founding.genesis.predecessor
+    if home and predecessor != home:
         raise Conflict("this node lives in a ledger already")
-    if elder != home:
+    if predecessor != home:
         raise Unavailable(
             "this ledger begins with the state of another one, which is not here",
-            hint=say("follow {0} first, and then this one", elder.hex()[:12]),
+            hint=say("follow {0} first, and then this one", predecessor.hex()[:12]),
         )
 
 
@@ -243,42 +243,42 @@ class Succession:
         genesis = founding.genesis
         while genesis.predecessor:
             yield genesis.predecessor, genesis.predecessor_height
-            elder = self._chains.founding(genesis.predecessor)
-            if elder is None:
+            predecessor = self._chains.founding(genesis.predecessor)
+            if predecessor is None:
                 return
-            genesis = elder.genesis
+            genesis = predecessor.genesis
 
-    def _followed(self, elder: bytes) -> Iterator[Founding]:
-        """The successors of ``elder`` in which this node is to live.
+    def _followed(self, predecessor: bytes) -> Iterator[Founding]:
+        """The successors of ``predecessor`` in which this node is to live.
 
         It founded one, its operator chose one, or the old ledger has been replaced by one.
         """
-        if not self._chains.successors(elder):
+        if not self._chains.successors(predecessor):
             return  # asked after every block
         chosen = {self._disk.get(Space.LOCAL, CHOSEN), *(ledger for ledger, _ in self._chosen())}
-        heirs = self._chains.successors(elder)
+        heirs = self._chains.successors(predecessor)
         for ledger in [each for each in heirs if each in chosen] or heirs:
             founding = heirs[ledger]
             epoch = self._last_epoch(founding.genesis)
-            if epoch is None or (ledger not in chosen and self._is_outgrown(elder, ledger)):
+            if epoch is None or (ledger not in chosen and self._is_outgrown(predecessor, ledger)):
                 continue
             founders = {validator.node for validator in founding.genesis.validators}
             if self._me in founders or ledger in chosen or self._replaces(founding, epoch):
                 yield founding
 
-    def _is_outgrown(self, elder: bytes, heir: bytes) -> bool:
+    def _is_outgrown(self, predecessor: bytes, heir: bytes) -> bool:
         """Whether a restored seat took itself for the only one, and others had joined since."""
-        epoch = self._chains.epoch(elder)
+        epoch = self._chains.epoch(predecessor)
         return epoch is not None and len(epoch.validators) > 1 and self._chains.is_restart(heir)
 
     def holds_line(self, founding: Founding) -> bool:
         """Whether all blocks are here with which a ledger and its predecessors begin."""
         genesis = founding.genesis
         while genesis.predecessor:
-            elder = self._chains.founding(genesis.predecessor)
-            if elder is None or self._last_epoch(genesis) is None:
+            predecessor = self._chains.founding(genesis.predecessor)
+            if predecessor is None or self._last_epoch(genesis) is None:
                 return False
-            genesis = elder.genesis
+            genesis = predecessor.genesis
         return True
 
     def _replaces(self, founding: Founding, last: Epoch) -> bool:
@@ -322,8 +322,8 @@ class Succession:
 
         ``None`` while the block that it names there is not here, or if another one is.
         """
-        elder, height = genesis.predecessor, genesis.predecessor_height
-        epochs = self._chains.epochs(elder)
-        last = self._chains.block_at(elder, height) if height else None
-        digest = elder if last is None else header_digest(last.block.header)
+        predecessor, height = genesis.predecessor, genesis.predecessor_height
+        epochs = self._chains.epochs(predecessor)
+        last = self._chains.block_at(predecessor, height) if height else None
+        digest = predecessor if last is None else header_digest(last.block.header)
         return epochs.at(height + 1) if epochs and digest == genesis.predecessor_digest else None

@@ -136,8 +136,8 @@ class DeferredEntries(Component):
         self._seek(home)
         late = keeps_outcomes(rules)
         # If one of a recovered ledger is a spend, it never counts: nothing can be promised for it.
-        elder = home.founding.genesis.predecessor
-        rows = (r for r in self._waiting.values() if not elder or r.ledger != elder)
+        predecessor = home.founding.genesis.predecessor
+        rows = (r for r in self._waiting.values() if not predecessor or r.ledger != predecessor)
         names = (r.kind for r in rows if not late or not rules.find(r.kind, r.version))
         return Counter(each for each in names if each not in ENCLOSED)  # they alarm nobody
 

@@ -52,7 +52,7 @@ from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.replica.membership.migration import Migration
 from p2pmed.replica.membership.renewal import CredentialRenewal
 from p2pmed.replica.membership.restart import Restart
-from p2pmed.replica.membership.succession import CHOSEN, Succession, check_elder
+from p2pmed.replica.membership.succession import CHOSEN, Succession, check_predecessor
 from p2pmed.replica.membership.validators import Validators
 from p2pmed.replica.membership.vote_keys import WENT_BACK, VoteKeys, forget_votes
 from p2pmed.replica.network.authentication import Linked, Trust
@@ -375,7 +375,7 @@ class Ledgers(Component):
     def _follow(self, effects: StepEffects, founding: Founding, *, rewind: bool) -> None:
         home, genesis = self.home, founding.genesis
         if not rewind:
-            check_elder(founding, b"" if home is None else home.ledger)
+            check_predecessor(founding, b"" if home is None else home.ledger)
         is_rival = home is not None and genesis.predecessor != home.ledger
         if rewind and home and (is_rival or home.chain.height > genesis.predecessor_height):
             self.restart.rewind(effects, founding)

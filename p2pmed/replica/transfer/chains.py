@@ -266,9 +266,9 @@ class Chains:
         if self._me not in founders and ledger not in self._successors:
             self._taking_room[ledger] = None
             self._free_if_merged(ledger)
-        if elder := founding.genesis.predecessor:
-            insort(self._successors.setdefault(elder, []), ledger)
-            self._taking_room.pop(elder, None)
+        if predecessor := founding.genesis.predecessor:
+            insort(self._successors.setdefault(predecessor, []), ledger)
+            self._taking_room.pop(predecessor, None)
 
     def _free_if_merged(self, ledger: bytes) -> None:
         if closed_into(self._known[ledger].epoch):
@@ -299,9 +299,11 @@ class Chains:
         """The ``count`` ledgers that grew last."""
         return list(islice(reversed(self._moved), count))
 
-    def successors(self, elder: bytes) -> dict[bytes, Founding]:
-        """The known ledgers that follow ``elder``, in order, with their foundings."""
-        return {ledger: self._known[ledger].founding for ledger in self._successors.get(elder, ())}
+    def successors(self, predecessor: bytes) -> dict[bytes, Founding]:
+        """The known ledgers that follow ``predecessor``, in order, with their foundings."""
+        return {
+            ledger: self._known[ledger].founding for ledger in self._successors.get(predecessor, ())
+        }
 
     def is_restart(self, ledger: bytes) -> bool:
         """Whether a ledger was founded by the only seat of its predecessor, as after a restore."""

@@ -175,10 +175,10 @@ class Gathering:
     def _pass_on(self) -> None:
         """Where a ledger of the line ends, its heir begins with what it had ordered."""
         while len(self._line) > 1 and self._ordered >= self._line[0][1]:
-            elder, end = self._line.pop(0)
+            predecessor, end = self._line.pop(0)
             heir = self._line[0][0]
             if self._noted(heir) is None:
-                bequeath(self._disk, elder, end, heir)
+                bequeath(self._disk, predecessor, end, heir)
                 self._note(heir, 0)
             self._ordered = self._noted(heir) or 0
 

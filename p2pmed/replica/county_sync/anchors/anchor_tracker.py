@@ -135,7 +135,7 @@ class VillageBlocks:
     def _inherited(self, ledger: bytes, tip: Tip) -> int:
         """Where a restarted ledger goes on in a log that it orders for the first time."""
         ends = self._chains.restarted_from(ledger).items()
-        ordered = (self._ordered(elder, tip.log_key, height) for elder, height in ends)
+        ordered = (self._ordered(predecessor, tip.log_key, height) for predecessor, height in ends)
         return max((seq for seq in ordered if seq <= tip.seq), default=0)
 
     def body(self, ledger: bytes, height: int) -> Body | None:

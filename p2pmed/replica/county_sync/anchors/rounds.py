@@ -217,7 +217,9 @@ class AnchorRounds(Component):
             return
         state = home.chain.state
         for ledger in list(self._due):  # a successor waits for the last blocks of its elders
-            while (founding := self._chains.founding(ledger)) and self._awaits_elder(ledger, home):
+            while (founding := self._chains.founding(ledger)) and self._awaits_predecessor(
+                ledger, home
+            ):
                 ledger = founding.genesis.predecessor
                 self._due[ledger] = None
         self._due = {
@@ -261,7 +263,7 @@ class AnchorRounds(Component):
             if room <= 0 or len(anchors) == ROUND_VILLAGES_MAX:
                 self._is_behind = True
                 break
-            if self._awaits_elder(ledger, home) or not self._is_next_ordered(ledger, layer):
+            if self._awaits_predecessor(ledger, home) or not self._is_next_ordered(ledger, layer):
                 continue
             height = self._chains.height(ledger)
             later = self._chains.successors(ledger).values()
@@ -300,16 +302,16 @@ class AnchorRounds(Component):
                 for wanted in self.machine.merged.lacking(block.entries, ledger, home.chain.state):
                     self.fetch_back(effects, self.village_blocks.lacking(*wanted))
 
-    def _awaits_elder(self, ledger: bytes, home: LocalLedger) -> bool:
+    def _awaits_predecessor(self, ledger: bytes, home: LocalLedger) -> bool:
         """Whether the ledger that it follows is to be executed first: it begins with its state."""
         founding = self._chains.founding(ledger)
         genesis = founding.genesis if founding else None
         if genesis is None or not genesis.predecessor:
             return False
-        elder, needed = genesis.predecessor, genesis.predecessor_height
-        if self._chains.is_forked(elder):  # the successor may begin on the other branch
-            needed = min(needed, self._chains.height(elder))
-        return anchored_height(home.chain.state, elder) < needed
+        predecessor, needed = genesis.predecessor, genesis.predecessor_height
+        if self._chains.is_forked(predecessor):  # the successor may begin on the other branch
+            needed = min(needed, self._chains.height(predecessor))
+        return anchored_height(home.chain.state, predecessor) < needed
 
     def ready(self, entry: Entry) -> bool:
         """Whether all that executing ``entry`` reads is here: for an anchor, the village."""

@@ -176,7 +176,7 @@ class FilterClient(Component):
             home.ledger,
             closed_into(home.epoch),
             *((move.source, move.target) if move else ()),
-            *(elder for elder, _ in ledgers.succession.elders(home.founding)),
+            *(predecessor for predecessor, _ in ledgers.succession.elders(home.founding)),
             *admissions(state),
             *closed_ledgers(state),
         )
