@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
-from p2pmed.medical.fhir.schema import spellings
+from p2pmed.medical.fhir.schema import json_element_names
 
 HEAD: Final = """\
 # What resources of FHIR R4 (4.0.1) are searched by, by HL7's definitions (CC0-1.0).
@@ -74,7 +74,7 @@ def paths(expression: str, kind: str) -> Iterator[str]:
         ways = [
             (to, f"{path}.{spelled}".removeprefix("."))
             for owner, path in ways
-            for spelled, to in spellings(owner, step)
+            for spelled, to in json_element_names(owner, step)
             if not last or spelled == step or (to in KINDS[kind].split() and cast in ("", to))
         ]
     yield from (path + member for _, path in ways)
@@ -91,7 +91,7 @@ def main() -> None:
         if found["id"].startswith(EXAMPLES):
             continue
         for base in found.get("base", ()):
-            if LEFT_OUT.fullmatch(base) or spellings(base, "publisher"):
+            if LEFT_OUT.fullmatch(base) or json_element_names(base, "publisher"):
                 continue
             where: list[str] = []
             target = found.get("target", [])

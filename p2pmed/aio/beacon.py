@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Final
 
-from p2pmed.aio.interfaces import spell_host
+from p2pmed.aio.interfaces import host_text
 from p2pmed.discovery.beacon import BEACON_BYTES, GROUP, PORT
 from p2pmed.discovery.surroundings import Interface
 from p2pmed.system.sockets import SHARE_PORT, watch
@@ -124,7 +124,7 @@ class BeaconSockets:
             except OSError:  # nothing more, or an error of an earlier send on some systems
                 return
             is_due = ear.family == socket.AF_INET and not is_reply and name[1] != PORT
-            self._on_received(raw, spell_host(name), name[1] if is_due else 0)
+            self._on_received(raw, host_text(name), name[1] if is_due else 0)
 
 
 def _ear(family: socket.AddressFamily) -> socket.socket:

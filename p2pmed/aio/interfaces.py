@@ -111,7 +111,7 @@ def _has_link(name: str) -> bool:
         return not (CLASS / name).exists()
 
 
-def spell_host(name: Any) -> str:
+def host_text(name: Any) -> str:
     """The host of a socket's name, an IPv6 link-local one with the interface it is on."""
     if not isinstance(name, tuple) or not name:
         return ""

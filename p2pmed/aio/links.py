@@ -26,7 +26,7 @@ from p2pmed.aio.connection import CUT, STALLED, Connection, tune_socket
 from p2pmed.aio.dialler import Dial, failure_of, goes_by_proxy
 from p2pmed.aio.gate import AcceptGate
 from p2pmed.aio.http import aiohttp, web
-from p2pmed.aio.interfaces import is_on_lan, spell_host
+from p2pmed.aio.interfaces import host_text, is_on_lan
 from p2pmed.aio.listener import (
     CLOSE_S,
     FAR,
@@ -468,7 +468,7 @@ class Links:
         transport = request.transport
         if transport is None:
             return web.Response(status=503)
-        host = spell_host(transport.get_extra_info("peername"))
+        host = host_text(transport.get_extra_info("peername"))
         remote = caller_of(request, host)
         # Only a proxy on this machine may name the caller here: others could make up addresses.
         self._gate.enter(transport, remote if host in ("127.0.0.1", "::1") else "")
@@ -492,7 +492,7 @@ class Links:
                 return web.Response(status=503)
             tune_socket(transport.get_extra_info("socket"))
             connection = self._connection(remote, inbound=True, expected=None)
-            connection.local = spell_host(transport.get_extra_info("sockname"))
+            connection.local = host_text(transport.get_extra_info("sockname"))
             connection.transport = transport
             await self._drive(connection, ws, greeting, ws.ws_protocol)
         finally:
@@ -517,7 +517,7 @@ class Links:
             async with self._session_for(dial, endpoint) as session:
                 ws = await self._connect(dial, session, endpoint, connection.channel.greeting)
                 tune_socket(ws.get_extra_info("socket"))
-                connection.local = spell_host(ws.get_extra_info("sockname"))
+                connection.local = host_text(ws.get_extra_info("sockname"))
                 connection.transport = dial.transport
                 await self._drive(connection, ws, connection.channel.greeting, ws.protocol)
             reason, cause = connection.reason, _cause_of_end(connection, self._clock.now())

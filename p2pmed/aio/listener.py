@@ -23,7 +23,7 @@ from typing import Final
 from p2pmed.aio.gate import AcceptGate
 from p2pmed.aio.http import web
 from p2pmed.aio.http_log import HTTP_LOG
-from p2pmed.aio.interfaces import is_on_lan, spell_host
+from p2pmed.aio.interfaces import host_text, is_on_lan
 from p2pmed.discovery.records import format_address
 from p2pmed.errors import ConfigError
 from p2pmed.system.sockets import NO_LINGER, limit_segments, round_trip_ms, watch
@@ -103,7 +103,7 @@ class Door:
                 log.warning("no connection can be taken: %s", type(error).__name__)
                 self._rest(NO_ROOM_S)
                 return
-            if self._admits(spell_host(name)):
+            if self._admits(host_text(name)):
                 line.setblocking(False)
                 self._welcome(line)
             else:

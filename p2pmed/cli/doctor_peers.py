@@ -212,11 +212,11 @@ def _given_addresses(patient: Patient) -> list[str]:
         if is_invitation(text) and patient.network:
             requested += read_invitation(text, network_tag(patient.network))
         else:
-            requested.append(_spelled(text))
+            requested.append(_address_text(text))
     return requested
 
 
-def _spelled(address: str) -> str:
+def _address_text(address: str) -> str:
     from p2pmed.discovery.web_addresses import read_endpoint
     from p2pmed.node.home.config import DEFAULT_PORT
 
@@ -237,7 +237,7 @@ def _doubtful(patient: Patient, result: Mapping[str, Any], received: list[Any]) 
         return list(dict.fromkeys([*_given_addresses(patient), *missing]))
     named = {*missing, *_other_addresses(result)}
     found = [each[0] for each in announced if each and named.isdisjoint(each)]
-    typed = filterfalse(named.__contains__, map(_spelled, patient.config.peers))
+    typed = filterfalse(named.__contains__, map(_address_text, patient.config.peers))
     return list(dict.fromkeys([*_given_addresses(patient), *typed, *missing, *found]))
 
 

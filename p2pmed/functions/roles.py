@@ -56,7 +56,7 @@ _INCLUDED: Final[dict[str, set[StaffRole]]] = {
 """For a role, the others that may do nothing which it may not."""
 
 
-def spelt_out(stored: Collection[str]) -> HeldRoles:
+def role_names_text(stored: Collection[str]) -> HeldRoles:
     """Roles from a decision or a laptop's report: versions before 0.10.0 stored all as none."""
     return (*stored,) or EVERY_ROLE
 

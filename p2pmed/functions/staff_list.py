@@ -19,7 +19,7 @@ from p2pmed.functions.roles import (
     covered_by,
     lesser,
     manages,
-    spelt_out,
+    role_names_text,
 )
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
@@ -49,7 +49,7 @@ class Account(Wire):
     person: Bytes32
     name: Text
     roles: tuple[StaffRole, ...]
-    """Read by ``spelt_out``."""
+    """Read by ``role_names_text``."""
     changed: TimeMs
     is_removed: bool
 
@@ -72,7 +72,7 @@ class Decision(Wire, tag=1):
     name: Text
     origin: Basis
     roles: tuple[StaffRole, ...] = ()
-    """Read by ``spelt_out``."""
+    """Read by ``role_names_text``."""
     is_removal: bool = False
     at: TimeMs = 0
     """Later than each decision that it replaces."""
@@ -95,7 +95,7 @@ class Applied(Wire):
     person: Bytes32
     name: Text
     roles: tuple[Text, ...]
-    """Read by ``spelt_out``."""
+    """Read by ``role_names_text``."""
     is_fixed: bool
     """No decision reaches it: the default account, or one that follows a county's staff."""
 
@@ -228,7 +228,7 @@ class StaffList:
         returns = (e for e in self._about[person_of(name)].values() if e.origin is Basis.FIRST)
         if any(each.is_removal for each in found) or any(key in each.keys for each in returns):
             return RolesInForce(NO_ROLE, is_removed=True)
-        return RolesInForce(reduce(lesser, (spelt_out(each.roles) for each in found)))
+        return RolesInForce(reduce(lesser, (role_names_text(each.roles) for each in found)))
 
     def _counting(self, name: str, key: bytes) -> list[Decision]:
         """An update lowers nobody: an inherited account goes by no other inherited one.
@@ -239,14 +239,14 @@ class StaffList:
         own = [each for each in found if each.origin is Basis.INHERITED and key in each.keys]
         if not own or any(each.origin is Basis.BROUGHT for each in found):
             return found
-        held = max(own, key=lambda each: len(covered_by(spelt_out(each.roles))))
+        held = max(own, key=lambda each: len(covered_by(role_names_text(each.roles))))
         return [held, *(each for each in found if each.origin is not Basis.INHERITED)]
 
     def due(self, account: Applied, last_administrator: str = "") -> RolesInForce:
         """The roles, or the removal, that a laptop must apply to an account."""
         found = None if account.is_fixed else self.standing(account.name, account.person)
         if found is None:
-            return RolesInForce(spelt_out(account.roles))
+            return RolesInForce(role_names_text(account.roles))
         if person_of(account.name) != last_administrator or manages(found.roles):
             return found
         return RolesInForce(known_roles({*found.roles, StaffRole.ADMINISTRATOR}))
@@ -258,7 +258,7 @@ class StaffList:
         """
         if any(manages(self.due(each).roles) for each in accounts):
             return ""
-        names = (person_of(each.name) for each in accounts if manages(spelt_out(each.roles)))
+        names = (person_of(each.name) for each in accounts if manages(role_names_text(each.roles)))
         return max(names, key=lambda name: (self.in_force(name)[-1].at, name), default="")
 
     def open_question(self, name: str) -> str:
@@ -272,7 +272,7 @@ class StaffList:
             return ""
         if any(each.is_removal for each in found):
             return "removed-earlier"
-        if len({covered_by(spelt_out(each.roles)) for each in found}) > 1:
+        if len({covered_by(role_names_text(each.roles)) for each in found}) > 1:
             return "differs"
         if all(each.origin is Basis.BROUGHT for each in found):
             return "arrived"
@@ -283,7 +283,9 @@ class StaffList:
         now = self.standing(decision.name)
         if now is None or now.is_removed:
             return False
-        return decision.is_removal or covered_by(spelt_out(decision.roles)) != covered_by(now.roles)
+        return decision.is_removal or covered_by(role_names_text(decision.roles)) != covered_by(
+            now.roles
+        )
 
     def _is_by_removed(self, decision: Decision) -> bool:
         """Whether its author was removed, and her laptop had not heard of it yet."""
@@ -348,13 +350,13 @@ class StaffList:
                 continue
             if found.is_removed:
                 self.accounts[key] = replace(each, is_removed=True)
-            elif (roles := known_roles(found.roles)) != spelt_out(each.roles):
+            elif (roles := known_roles(found.roles)) != role_names_text(each.roles):
                 changed = max(each.changed + 1, self.in_force(each.name)[-1].at)
                 self.accounts[key] = replace(each, roles=roles, changed=changed)
 
 
 def _gives_management(decision: Decision) -> bool:
-    return not decision.is_removal and manages(spelt_out(decision.roles))
+    return not decision.is_removal and manages(role_names_text(decision.roles))
 
 
 def _outdated(about: Mapping[bytes, Decision]) -> set[bytes]:

@@ -74,12 +74,12 @@ def stretch(passphrase: str, *, salt: bytes, cost: Cost) -> bytes:
     if not passphrase or len(passphrase) > CHARS_MAX:
         raise ConfigError(say("a PIN or passphrase has 1 to {0} characters", CHARS_MAX))
     try:
-        spelled = nfc_text(passphrase).encode()
+        encoded = nfc_text(passphrase).encode()
     except UnicodeEncodeError:
         # The error itself would carry the words.
         raise ConfigError("a PIN or passphrase that is not text") from None
     try:
-        return argon2id(spelled, salt, cost.passes, cost.memory_mib * MIB)
+        return argon2id(encoded, salt, cost.passes, cost.memory_mib * MIB)
     except CryptoError:
         raise ConfigError(
             say("this machine cannot spare {0} MiB of memory", cost.memory_mib),
@@ -87,9 +87,9 @@ def stretch(passphrase: str, *, salt: bytes, cost: Cost) -> bytes:
         ) from None
 
 
-def argon2id(spelled: bytes, salt: bytes, passes: int, memory_bytes: int) -> bytes:
+def argon2id(encoded: bytes, salt: bytes, passes: int, memory_bytes: int) -> bytes:
     """32 bytes, at a cost that the caller has bounded. Raises ``CryptoError`` without memory."""
-    known, requested = _known.get(None), (spelled, salt, passes, memory_bytes)
+    known, requested = _known.get(None), (encoded, salt, passes, memory_bytes)
     if known and requested in known[0]:
         return known[0][requested]
     key = bindings.crypto_pwhash_alg(32, *requested, bindings.crypto_pwhash_ALG_ARGON2ID13)

@@ -153,12 +153,12 @@ def _key(passphrase: str, header: _Header) -> bytes:
     if not passphrase or len(passphrase) > PASSPHRASE_CHARS_MAX:
         raise ConfigError(say("a passphrase has 1 to {0} characters", PASSPHRASE_CHARS_MAX))
     try:
-        spelled = nfc_text(passphrase).encode()
+        encoded = nfc_text(passphrase).encode()
     except UnicodeEncodeError:
         # The error itself would carry the passphrase.
         raise ConfigError("the passphrase has characters that cannot be used") from None
     try:
-        return argon2id(spelled, header.salt, header.opslimit, header.memlimit_bytes)
+        return argon2id(encoded, header.salt, header.opslimit, header.memlimit_bytes)
     except CryptoError:
         raise ConfigError(
             say(

@@ -15,7 +15,7 @@ from p2pmed.values import Value
 
 SOFT_BREAK: Final = re.compile(r"=\r?\n")
 """A line that a mail program broke (RFC 2045, section 6.7)."""
-SPELLED: Final = re.compile(r"=([0-9A-Fa-f]{2})")
+QUOTED_BYTE: Final = re.compile(r"=([0-9A-Fa-f]{2})")
 """A character that a mail program spelled by its number: a full stop at the head of a line."""
 QUOTED: Final = re.compile(r"^(?:[ \t]*\w{0,12}>)+", re.MULTILINE)
 """Some mail programs put the initials of the quoted person before each line."""
@@ -41,7 +41,7 @@ def find_armoured(text: str, kind: str) -> Mailed | None:
     """The first armoured text of ``kind`` in ``text``, such as ``REQUEST``: a mail may quote the
     request that it answers. Else the first of any kind, or ``None``.
     """
-    mailed = SPELLED.sub(lambda found: chr(int(found[1], 16)), SOFT_BREAK.sub("", text))
+    mailed = QUOTED_BYTE.sub(lambda found: chr(int(found[1], 16)), SOFT_BREAK.sub("", text))
     from html import unescape  # its table takes half a megabyte
 
     plain = QUOTED.sub("", TAG.sub("", unescape(mailed)))

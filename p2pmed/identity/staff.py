@@ -160,10 +160,10 @@ def open_staff(
             hint="sign in with your passphrase, then set a PIN with `p2pmed staff pin`",
         )
     # Earlier versions kept a PIN as it was typed.
-    spelled = (
+    encoded = (
         dict.fromkeys((_plain_pin(passphrase), passphrase)) if by_pin else spellings(passphrase)
     )
-    plain = _opened(way, spelled, pepper, file.person, by_pin)
+    plain = _opened(way, encoded, pepper, file.person, by_pin)
     content = codec.decode(plain, _Content)
     keys = PersonKeys.from_secret_bytes(content.keys)
     if (keys.person, keys.box_public) != (file.person, file.box_key):
@@ -178,9 +178,9 @@ def _plain_pin(pin: str) -> str:
     return digits(pin) if len(digits(pin)) == len(pin) else pin
 
 
-def _opened(way: _Way, spelled: Iterable[str], pepper: bytes, person: bytes, by_pin: bool) -> bytes:
+def _opened(way: _Way, encoded: Iterable[str], pepper: bytes, person: bytes, by_pin: bool) -> bytes:
     """What the first of the spellings that fits opens. Raises ``Locked``."""
-    for words in spelled:
+    for words in encoded:
         key = _key(words, way, pepper, _label(by_pin, person))
         with contextlib.suppress(DecodeError):
             return sealing.open_sealed(key, way.sealed[:24], way.sealed[24:], person)

@@ -166,8 +166,8 @@ def sign_entry(
     outer = enclose(envelope.kind, envelope.kind_version, envelope.body)
     fields = codec.plain(_retyped(envelope, outer) if outer else envelope)[1:]
     version = TOMBSTONE if envelope.version == TOMBSTONE else PLAIN
-    spelled = [LOOSE, *fields, _mark(loose)] if loose else [version, *fields]
-    payload = cbor.encode_new(spelled)
+    encoded = [LOOSE, *fields, _mark(loose)] if loose else [version, *fields]
+    payload = cbor.encode_new(encoded)
     # Built in Python it was checked by nobody, and a tuple in it would be a list to others:
     # what is executed here is what they will read.
     checked, mark = _read(cbor.decode_own(payload))

@@ -44,7 +44,7 @@ class StepEffects:
         """What is durable since the last turn, for gossip to tell at the end of this one."""
         self.parts: set[tuple[LogKey, int]] = set()
         """Which entries of ``grown`` are parts of long records."""
-        self._spelled: dict[int, tuple[Any, bytes]] = {}
+        self._encoded: dict[int, tuple[Any, bytes]] = {}
         """Messages by identity with their bytes: one that goes to all is spelled once."""
 
     def due(self, deadline: Instant | None) -> bool:
@@ -58,10 +58,10 @@ class StepEffects:
         """
         if not self.can_send(peer, type(message)):
             return
-        known = self._spelled.get(id(message))
+        known = self._encoded.get(id(message))
         if known is None:
             known = message, cbor.encode_trusted(codec.plain(message))
-            self._spelled[id(message)] = known
+            self._encoded[id(message)] = known
         self.effects.append(SendFrame(peer, known[1], control, idle))
 
     def drop(self, peer: bytes, reason: str) -> None:

@@ -267,7 +267,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         consensus.raft.replication.Sending _encoded
         consensus.runner.EngineRunner _events
         replica.effects.Flushes _after[]
-        replica.effects.StepEffects _spelled after effects grown parts
+        replica.effects.StepEffects _encoded after effects grown parts
         """,
     ),
     (

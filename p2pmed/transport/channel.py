@@ -67,9 +67,9 @@ from p2pmed.transport.messages import (
     Hello,
     Kind,
     Role,
+    encode_reason,
     parse_chunks,
     read_reason,
-    spell_reason,
     write_chunk,
 )
 from p2pmed.transport.noise import CipherState, HandshakeState
@@ -501,7 +501,7 @@ class Channel:
         Whoever has not proved itself hears nothing: a refusal would be an answer to a probe.
         """
         if self._state is State.OPEN:
-            self._seal(write_chunk(Kind.BYE, spell_reason(reason).encode("ascii")), now, effects)
+            self._seal(write_chunk(Kind.BYE, encode_reason(reason).encode("ascii")), now, effects)
         elif self._shown:
             if self._state is State.ASKING:
                 self._split()

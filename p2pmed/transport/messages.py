@@ -147,7 +147,7 @@ def parse_chunks(plaintext: bytes) -> Iterator[Chunk]:
         at = after
 
 
-def spell_reason(reason: str) -> str:
+def encode_reason(reason: str) -> str:
     """``reason`` with whatever a reason may not hold replaced by a hyphen."""
     lowered = reason.lower()[:REASON_CHARS_MAX]
     return "".join(char if char in _REASON_CHARS else "-" for char in lowered) or "-"
@@ -156,7 +156,7 @@ def spell_reason(reason: str) -> str:
 def read_reason(body: bytes) -> str:
     """The reason in a ``BYE``. Raises ``RemoteProtocolError`` unless spelled by our rules."""
     text = body.decode("ascii", "replace")
-    if spell_reason(text) != text:
+    if encode_reason(text) != text:
         raise RemoteProtocolError("a parting word that is not plain")
     return text
 

@@ -121,10 +121,10 @@ def open_signed(
         or raw[tail : tail + 2] != b"\x58\x40"
     ):
         raise DecodeError("not a COSE_Sign1 message of this protocol")
-    signer, spelled = raw[_SIGNER_AT:_SIGNER_END], raw[body:tail]
-    payload = _unstring(spelled)
+    signer, encoded = raw[_SIGNER_AT:_SIGNER_END], raw[body:tail]
+    payload = _unstring(encoded)
     # The payload's own spelling is in ``raw`` already: as it stands, for it was found minimal.
-    structure = b"".join((_STRUCTURE_HEAD, signer, _string_of(external), spelled))
+    structure = b"".join((_STRUCTURE_HEAD, signer, _string_of(external), encoded))
     return Signed(signer, payload, raw[tail + 2 :], structure, hash_bytes(structure), raw, loose)
 
 

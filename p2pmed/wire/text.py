@@ -45,8 +45,8 @@ def _common() -> re.Pattern[str]:
 STRETCH_MIN: Final = 256
 
 
-def _chars(spelled: str) -> str:
-    return "".join(chr(int(code, 16)) for code in spelled.split("+") if code)
+def _chars(encoded: str) -> str:
+    return "".join(chr(int(code, 16)) for code in encoded.split("+") if code)
 
 
 def _table(text: str) -> dict[str, str]:

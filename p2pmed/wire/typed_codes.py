@@ -27,7 +27,7 @@ _ONE_FORM: Final = str.maketrans("OILB", "0118")
 _RFC: Final = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
 _CLEAR: Final = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 """Crockford's alphabet: O is 0, I and L are 1, and there is no U."""
-_SPELL: Final = str.maketrans(_RFC, _CLEAR)
+_TO_CROCKFORD: Final = str.maketrans(_RFC, _CLEAR)
 _READ: Final = str.maketrans(_CLEAR + "OIL", _RFC + "ABB")
 
 
@@ -46,14 +46,14 @@ def read_base32(text: str) -> Iterator[str]:
         yield "-".join(whole[at : at + GROUP] for at in range(0, len(whole), GROUP))
 
 
-def spell_crockford(raw: bytes) -> str:
+def encode_crockford(raw: bytes) -> str:
     """Bytes, a multiple of five, in groups of four signs that do not look alike."""
-    text = b32encode(raw).decode("ascii").translate(_SPELL)
+    text = b32encode(raw).decode("ascii").translate(_TO_CROCKFORD)
     return "-".join(text[at : at + GROUP] for at in range(0, len(text), GROUP))
 
 
 def read_crockford(text: str) -> bytes:
-    """The bytes that ``spell_crockford`` has spelled so; empty if it spells none."""
+    """The bytes that ``encode_crockford`` has spelled so; empty if it spells none."""
     try:
         return b32decode("".join(filter(str.isascii, _signs(text))).translate(_READ))
     except ValueError:

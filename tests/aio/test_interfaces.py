@@ -6,7 +6,7 @@ import socket
 
 import ifaddr
 
-from p2pmed.aio.interfaces import loopback, machine_addresses, reachable, routed_ipv6, spell_host
+from p2pmed.aio.interfaces import host_text, loopback, machine_addresses, reachable, routed_ipv6
 
 
 def test_a_node_announces_only_where_it_listens() -> None:
@@ -22,11 +22,11 @@ def test_a_node_announces_only_where_it_listens() -> None:
 def test_hosts_are_spelled_with_the_interface_they_need() -> None:
     """A link-local address is none without its interface; all others stand alone."""
     index, name = socket.if_nameindex()[0]
-    assert spell_host(("fe80::1", 7420, 0, index)) == f"fe80::1%{name}"
-    assert spell_host(("fe80::1%whatever", 7420, 0, index)) == f"fe80::1%{name}"
-    assert spell_host(("::1", 7420, 0, 0)) == "::1"
-    assert spell_host(("10.0.0.7", 7420)) == "10.0.0.7"
-    assert spell_host(None) == ""
+    assert host_text(("fe80::1", 7420, 0, index)) == f"fe80::1%{name}"
+    assert host_text(("fe80::1%whatever", 7420, 0, index)) == f"fe80::1%{name}"
+    assert host_text(("::1", 7420, 0, 0)) == "::1"
+    assert host_text(("10.0.0.7", 7420)) == "10.0.0.7"
+    assert host_text(None) == ""
 
 
 def test_a_global_ipv6_address_is_told_only_by_a_node_that_takes_callers_there(monkeypatch) -> None:

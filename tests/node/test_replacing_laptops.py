@@ -15,7 +15,7 @@ from p2pmed.errors import Conflict
 from p2pmed.mesh.places import listed
 from p2pmed.mesh.successors import succession_refs
 from p2pmed.node.admin import own_ledger
-from p2pmed.node.home.recovery_words import show_recovery_words, spell_words
+from p2pmed.node.home.recovery_words import encode_recovery_words, show_recovery_words
 from p2pmed.node.home.setup import self_enrol
 from p2pmed.replica.county_sync.copies import copy_client
 from p2pmed.testing import until
@@ -55,9 +55,7 @@ async def test_one_act_revokes_both_and_its_kit_asks_for_the_words(county, lapto
         assert "not valid" in await typed("not the words")
         assert "another computer" in await typed(show_recovery_words(county.sessions.folder, WORDS))
         # as the paper of a replacement that the county never heard of
-        included = (
-            f"{spell_words(bytes(range(32)))}-{show_recovery_words(old.sessions.folder, NURSE)}"
-        )
+        included = f"{encode_recovery_words(bytes(range(32)))}-{show_recovery_words(old.sessions.folder, NURSE)}"
         assert "write down these words" in await typed(included)
     async with open_node(run.home, passphrase=NURSE, network=False) as node:
         await node.sessions.unlock(NURSE)

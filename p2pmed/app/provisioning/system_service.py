@@ -23,7 +23,7 @@ from zlib import crc32
 from p2pmed.app.updates.installer import base_folder
 from p2pmed.errors import ConfigError, Conflict, NotFound
 from p2pmed.node.home.config import read_config
-from p2pmed.node.home.device_secret import is_device_secret, spell_device_secret
+from p2pmed.node.home.device_secret import encode_device_secret, is_device_secret
 from p2pmed.node.home.setup import load_keys
 from p2pmed.node.joining.adoption import adopted_homes
 from p2pmed.storage.files import WRITABLE_FOLDERS, read_file
@@ -117,7 +117,7 @@ def _secret_for(home: Path, passphrase: str, *, unattended: bool) -> tuple[Start
         return Start.UNATTENDED, passphrase
     if adopted_homes(home):
         raise _adoption_conflict()
-    return Start.DEVICE_SECRET, spell_device_secret(keys)
+    return Start.DEVICE_SECRET, encode_device_secret(keys)
 
 
 def must_allow_adoption(home: Path, started_with: str) -> None:

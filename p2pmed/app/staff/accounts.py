@@ -13,7 +13,7 @@ from p2pmed.app.staff.staff_roles import FILE, keep_roles, roles_at
 from p2pmed.app.staff.staff_view import StaffView
 from p2pmed.errors import Conflict, Invalid, StorageError
 from p2pmed.functions.local import LocalTable
-from p2pmed.functions.roles import NO_ROLE, HeldRoles, StaffRole, lesser, manages, spelt_out
+from p2pmed.functions.roles import NO_ROLE, HeldRoles, StaffRole, lesser, manages, role_names_text
 from p2pmed.functions.staff_list import (
     Account,
     Applied,
@@ -297,7 +297,7 @@ class LocalAccounts:
             own = {each.person: self._as_account(staff, each) for each in local}
             staff.inherit((staff.accounts | own).values())
             return
-        self._note_roles(staff, local, {e.name: spelt_out(e.roles) for e in last.accounts})
+        self._note_roles(staff, local, {e.name: role_names_text(e.roles) for e in last.accounts})
         self._note_gone(staff, {each.name for each in last.accounts if not each.is_fixed})
 
     def _note_roles(
@@ -324,7 +324,7 @@ class LocalAccounts:
     def _as_account(self, staff: StaffList, local: Applied) -> Account:
         known = staff.accounts.get(local.person)
         roles, now = known_roles(local.roles), self._node.desk.now_ms()
-        if known and spelt_out(known.roles) == roles:  # as colleagues of any version have it
+        if known and role_names_text(known.roles) == roles:  # as colleagues of any version have it
             roles = known.roles
         changed = known.changed + (known.roles != roles) if known else now
         return Account(local.person, local.name, roles, changed, is_removed=False)
@@ -391,4 +391,6 @@ class LocalAccounts:
 
 
 def _administrators(accounts: Sequence[Applied]) -> set[str]:
-    return {person_of(e.name) for e in accounts if manages(spelt_out(e.roles)) and not e.is_fixed}
+    return {
+        person_of(e.name) for e in accounts if manages(role_names_text(e.roles)) and not e.is_fixed
+    }

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from p2pmed.functions.roles import covered_by, manages, spelt_out
+from p2pmed.functions.roles import covered_by, manages, role_names_text
 from p2pmed.functions.staff_list import Applied, Decision, StaffList, brought, person_of
 from p2pmed.identity.keys import short_id
 from p2pmed.mesh.lost_work import stolen_since
@@ -89,7 +89,7 @@ class StaffView:
             "computer": (self._desk.describe(decision.device).name or "")
             if decision.device
             else "",
-            "roles": [*map(str, spelt_out(decision.roles))],
+            "roles": [*map(str, role_names_text(decision.roles))],
             "is_removal": decision.is_removal,
         }
 
@@ -132,13 +132,13 @@ class StaffView:
 def _choices(staff: StaffList, name: str, more: Sequence[Decision] = ()) -> list[list[str]]:
     """The roles that the decisions about a person give, the least first."""
     every = (*staff.in_force(name), *staff.unheard(name), *more)
-    given = (spelt_out(each.roles) for each in every if not each.is_removal)
+    given = (role_names_text(each.roles) for each in every if not each.is_removal)
     distinct = {covered_by(each): [*map(str, each)] for each in given}
     return [distinct[each] for each in sorted(distinct, key=len)]
 
 
 def _row(account: Applied) -> dict[str, Any]:
-    roles = [*map(str, spelt_out(account.roles))]
+    roles = [*map(str, role_names_text(account.roles))]
     return {"name": account.name, "roles": roles, "default": account.is_fixed}
 
 

@@ -18,7 +18,7 @@ from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.roles import manages
 from p2pmed.functions.staff_list import Report, person_of
 from p2pmed.wire.hashing import digest
-from p2pmed.wire.typed_codes import read_crockford, spell_crockford
+from p2pmed.wire.typed_codes import encode_crockford, read_crockford
 
 if TYPE_CHECKING:
     from p2pmed.app.staff.accounts import LocalAccounts
@@ -42,7 +42,7 @@ def take_over_code(accounts: LocalAccounts, name: str, device: bytes) -> str:
             "that is not another laptop of this clinic, or it has not connected yet",
             hint="see `p2pmed staff list`",
         )
-    return spell_crockford(_code(report, name))
+    return encode_crockford(_code(report, name))
 
 
 def check_code(sessions: Sessions, name: str, typed: str) -> str:

@@ -67,7 +67,7 @@ def make_authority(name: str, now_ms: int) -> Authority:
     ]
     unsigned = _begun(name, name, key, AUTHORITY_DAYS, now_ms, extensions)
     certificate = unsigned.sign(key, hashes.SHA256())
-    return Authority(certificate.public_bytes(Encoding.DER), _spelled(key))
+    return Authority(certificate.public_bytes(Encoding.DER), _encoded(key))
 
 
 def certify(
@@ -101,7 +101,7 @@ def install(
     """Let ``context`` show ``certificate`` to whoever connects from now on. Blocking, brief."""
     from cryptography.hazmat.primitives.serialization import Encoding
 
-    install_chain(context, [certificate.public_bytes(Encoding.DER)], _spelled(key))
+    install_chain(context, [certificate.public_bytes(Encoding.DER)], _encoded(key))
 
 
 def install_chain(context: ssl.SSLContext, chain: Sequence[bytes], key: bytes) -> None:
@@ -151,7 +151,7 @@ def _host(text: str) -> GeneralName:
         return x509.DNSName(text)
 
 
-def _spelled(key: EllipticCurvePrivateKey) -> bytes:
+def _encoded(key: EllipticCurvePrivateKey) -> bytes:
     from cryptography.hazmat.primitives import serialization as s
 
     return key.private_bytes(s.Encoding.DER, s.PrivateFormat.PKCS8, s.NoEncryption())

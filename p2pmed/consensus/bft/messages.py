@@ -141,14 +141,14 @@ def encode_message(message: Message) -> bytes:
 
     A vote is spelt for the disk and for the wire.
     """
-    return _spell_vote(message) if type(message) is Vote else _spell(message)
+    return _encode_vote(message) if type(message) is Vote else _encode_fields(message)
 
 
-def _spell(message: Message) -> bytes:
+def _encode_fields(message: Message) -> bytes:
     return cbor.encode_trusted(codec.plain(message))
 
 
-_spell_vote: Final = lru_cache(VOTES_MAX)(_spell)
+_encode_vote: Final = lru_cache(VOTES_MAX)(_encode_fields)
 
 
 def decode_message(raw: bytes) -> Message:

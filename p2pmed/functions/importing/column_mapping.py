@@ -560,7 +560,7 @@ class MappedSheet:
         """Give each row its ``stamp``, from the fields ``date``, ``time`` and ``half``."""
         places = self.columns("date", "time", "half")
         key, last, fields = self.keys[places[0]], Row(0, []), self.fields
-        self.rewrite(places[0], dates.spell_counts(self.choices, key, self.distinct(places[0])))
+        self.rewrite(places[0], dates.encode_counts(self.choices, key, self.distinct(places[0])))
         for row in self.rows:
             stamp = grids.stamp_in(" ".join(filter(None, map(row.cells.__getitem__, places))))
             if stamp is None and ":" in row.cells[places[0]]:

@@ -54,7 +54,7 @@ def counted_as(cells: Collection[str]) -> str:
     return next((way for way, form in ways if any(re.fullmatch(form, e) for e in cells)), "")
 
 
-def spell_counts(choices: ImportChoices, key: str, cells: Collection[str]) -> dict[str, str]:
+def encode_counts(choices: ImportChoices, key: str, cells: Collection[str]) -> dict[str, str]:
     """Dates that are written as one number, with signs between their parts.
 
     Whether serial days and Unix times are meant is asked if each could also be a date's digits.
@@ -171,8 +171,8 @@ def read_days(
 
 def _without_times(choices: ImportChoices, key: str, cells: Collection[str]) -> dict[str, str]:
     """Each cell's date. A database may write a midnight east of Greenwich as the evening before."""
-    spelled = spell_counts(choices, key, cells)
-    stamps = {e: stamp for e in cells if (stamp := stamp_in(spelled.get(e, e))) and stamp.date}
+    encoded = encode_counts(choices, key, cells)
+    stamps = {e: stamp for e in cells if (stamp := stamp_in(encoded.get(e, e))) and stamp.date}
     days = {cell: stamps[cell].date if cell in stamps else cell for cell in cells}
     timed = {cell: each for cell, each in stamps.items() if each.second != NO_HOUR}
     if timed and all(
@@ -180,7 +180,7 @@ def _without_times(choices: ImportChoices, key: str, cells: Collection[str]) -> 
         for each in timed.values()
     ):
         cell = next(iter(timed))
-        question = say("{0} is in UTC: is the day meant, or the next one?", spelled.get(cell, cell))
+        question = say("{0} is in UTC: is the day meant, or the next one?", encoded.get(cell, cell))
         if choices.ask(f"{key}/utc", question, ("same-day", "next-day")) == "next-day":
             days |= {cell: _next_day(each.date) for cell, each in timed.items()}
     return days

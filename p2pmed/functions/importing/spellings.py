@@ -21,10 +21,10 @@ def offer(table: MappedSheet, at: int, name: str, cells: Mapping[str, str], ques
         table.rewrite(at, cells)
 
 
-def respell(table: MappedSheet, field: str, name: str, spelled: Callable[[str], str]) -> None:
-    """Offer to write each cell of a field as ``spelled`` does."""
+def respell(table: MappedSheet, field: str, name: str, encoded: Callable[[str], str]) -> None:
+    """Offer to write each cell of a field as ``encoded`` does."""
     for at in table.columns(field):
-        if cells := {e: new for e in table.distinct(at) if (new := spelled(e)) != e}:
+        if cells := {e: new for e in table.distinct(at) if (new := encoded(e)) != e}:
             old, new = next(iter(cells.items()))
             question = say("read {0} as {1}, and the like?", repr(old), repr(new))
             offer(table, at, name, cells, question)

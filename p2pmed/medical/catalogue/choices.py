@@ -11,7 +11,7 @@ from typing import Final
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.medical.catalogue.diagnoses import Certainty, Diagnosis, typed_diagnosis
 from p2pmed.medical.catalogue.lookup import Catalogue
-from p2pmed.medical.catalogue.name_spelling import spelled
+from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.catalogue.proposals import proposed_problems, proposed_test
 from p2pmed.medical.catalogue.results import (
     TESTS,
@@ -208,5 +208,9 @@ def _parts(own: LabResult, meant: LabResult) -> tuple[str, str]:
 
 def _completed(text: str, row: ConceptRow | None) -> str:
     """Whoever types ``chol`` and picks the row has written ``Cholera``."""
-    begun = (e for e in (row.every_name if row else ()) if spelled(e).startswith(spelled(text)))
+    begun = (
+        e
+        for e in (row.every_name if row else ())
+        if normalised_name(e).startswith(normalised_name(text))
+    )
     return next((each for each in begun if "#" not in each), text)

@@ -9,7 +9,7 @@ from functools import cache
 from typing import Any, Final
 
 from p2pmed.medical.catalogue.lookup import Catalogue, shipped_catalogue, standard_codes, words_of
-from p2pmed.medical.catalogue.name_spelling import spelled
+from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.catalogue.rows import ICD_CODE, OWN, PROBLEMS, ConceptRow, system_of
 from p2pmed.medical.fhir.common_elements import own_codes
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of
@@ -230,7 +230,7 @@ def _named(catalogue: Catalogue, text: str) -> Diagnosis:
 
 def _readings(phrase: str) -> Iterator[tuple[str, Certainty]]:
     yield phrase, Certainty.DIAGNOSED
-    text = spelled(phrase)
+    text = normalised_name(phrase)
     for certainty, pattern in _certainties():
         if (name := pattern.sub("", text)) != text:
             yield name, certainty
@@ -241,7 +241,9 @@ def _certainties() -> list[tuple[Certainty, re.Pattern[str]]]:
     """Each certainty's names, as whole words at either end of a text."""
     found, edge = [], "(?:(?<![a-z])|(?![a-z]))"
     for row in shipped_catalogue().of("certainty"):
-        names = "|".join(map(re.escape, sorted(map(spelled, row.every_name), key=len)[::-1]))
+        names = "|".join(
+            map(re.escape, sorted(map(normalised_name, row.every_name), key=len)[::-1])
+        )
         found.append(
             (Certainty(row.id), re.compile(rf"^(?:{names}){edge}|{edge}\(?(?:{names})\)?$"))
         )

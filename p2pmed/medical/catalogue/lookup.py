@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import msgspec
 
-from p2pmed.medical.catalogue.name_spelling import spelled
+from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.catalogue.rows import LANGUAGES, OWN, PROBLEMS, ConceptRow, row_of, system_of
 from p2pmed.medical.catalogue.suggestions import Index
 from p2pmed.medical.catalogue.suitability import ANYONE, Who
@@ -47,7 +47,7 @@ _SYSTEMS: Final = {
 
 
 def _key(name: str) -> str:
-    return spelled(name).replace(" ", "")
+    return normalised_name(name).replace(" ", "")
 
 
 def standard_codes(concept: Any) -> Iterator[str]:
@@ -177,7 +177,9 @@ class Catalogue:
         if row is None:
             return {"text": text}
         bare = text.strip("?？؟¿ ")
-        is_plain = row in self.called(bare, [row.kind]) or spelled(row.name()) in spelled(text)
+        is_plain = row in self.called(bare, [row.kind]) or normalised_name(
+            row.name()
+        ) in normalised_name(text)
         # Timelines show such a name beside the words.
         display = {} if is_plain else {"display": row.name(), "userSelected": True}
         system, first = system_of(row.code), shipped_catalogue().by_code(row.code)

@@ -32,7 +32,7 @@ _NO_MEANING: Final = re.compile(r"(?<=\w)-(?=\w)|[,،]|[.。](?!\d)")
 _WORD: Final = re.compile(rf"{_UNSPACED.pattern}|(?:(?!{_UNSPACED.pattern})[^\W_])+")
 
 
-def spelled(text: str) -> str:
+def normalised_name(text: str) -> str:
     """Without case, accents, width, commas and hyphens. Signs stay: ``HIV -`` is not ``HIV``."""
     if len(text) > CHARS_MAX:
         return text
@@ -41,7 +41,8 @@ def spelled(text: str) -> str:
 
 
 def words_in(text: str) -> tuple[str, ...]:
-    """Each word of ``spelled`` once. Faster than ``searchable``, whose results are stored."""
+    """Each word of ``normalised_name`` once. Faster than ``searchable``, whose results are
+    stored."""
     return tuple(dict.fromkeys(every_word(text)))
 
 
@@ -57,8 +58,8 @@ def terms_in(text: str) -> tuple[str, ...]:
 
 
 def every_word(text: str) -> list[str]:
-    """The words of ``spelled``, in their order."""
-    return _WORD.findall(spelled(text[:CHARS_MAX]))
+    """The words of ``normalised_name``, in their order."""
+    return _WORD.findall(normalised_name(text[:CHARS_MAX]))
 
 
 def _runs(text: str) -> Iterator[str]:

@@ -11,7 +11,7 @@ from itertools import islice, zip_longest
 from typing import Any, Final
 
 from p2pmed.medical.catalogue.lookup import Catalogue, shipped_catalogue, standard_codes, words_of
-from p2pmed.medical.catalogue.name_spelling import spelled
+from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.catalogue.rows import ConceptRow
 from p2pmed.medical.fhir.common_elements import quantity_of
 from p2pmed.medical.fhir.display.codes import codes_in
@@ -326,8 +326,8 @@ def _may_be_result(catalogue: Catalogue, name: str, said: str) -> bool:
         return True
     if test and test.units and _OF_THE_SAMPLE.fullmatch(said.casefold()):
         return False
-    is_ratio = spelled(said).endswith(
-        tuple(map(spelled, shipped_catalogue().rows["ratio"].every_name))
+    is_ratio = normalised_name(said).endswith(
+        tuple(map(normalised_name, shipped_catalogue().rows["ratio"].every_name))
     )
     return not (is_ratio or (_is_measured(catalogue, name) and _is_measured(catalogue, said)))
 
@@ -502,4 +502,4 @@ def _is_plausible(row: ConceptRow, value: Decimal) -> bool:
 
 
 def _unit(text: str) -> str:
-    return _POWER.sub("10*", re.sub("[{}_ ]", "", spelled(text)))
+    return _POWER.sub("10*", re.sub("[{}_ ]", "", normalised_name(text)))

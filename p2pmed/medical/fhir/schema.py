@@ -136,7 +136,7 @@ def is_resource_type(name: str) -> bool:
     return parent == "DomainResource" or (parent == "Resource" and name != "DomainResource")
 
 
-def spellings(owner: str, name: str) -> list[tuple[str, str, bool]]:
+def json_element_names(owner: str, name: str) -> list[tuple[str, str, bool]]:
     """How JSON spells the element ``name`` of a type, each with the type that it then has, and
     whether it is a list: a choice (``value``) has several. Empty if there is no such element.
     """
@@ -402,14 +402,14 @@ def value_set_of(name: str, place: str) -> str:
         owners = [name]
         while owners[-1] in table.parents:
             owners.append(table.parents[owners[-1]])
-        spelled = [
+        normalised = [
             kind
             for owner in owners
             for element in table.elements.get(owner, ())
             for field, kind in element.spelled()
             if field == step
         ]
-        name, _, bound = spelled[0].partition("=") if spelled else ("", "", "")
+        name, _, bound = normalised[0].partition("=") if normalised else ("", "", "")
     return bound
 
 

@@ -31,7 +31,7 @@ CODES: Final[Mapping[str, tuple[str, int]]] = {
 }
 """Which chart a LOINC code belongs to, and which of its lines: length lying and standing, and head
 circumference by any method, are one line each."""
-SPELLED: Final = {"mm[Hg]": "mmHg"}
+UNIT_LABELS: Final = {"mm[Hg]": "mmHg"}
 """One unit, as UCUM and as people write it."""
 GROWN_YEARS: Final = 19
 """Height and head are charted of those who grow (WHO's growth reference ends here)."""
@@ -92,7 +92,7 @@ def charts(records: Iterable[tuple[int, Mapping[str, Any]]], *, birth_date: str)
         ):
             (name, line), unit = CODES[code], _unit(number.digits, number.quantity)
             days[moment_ms] = days.get(moment_ms) or occurred_day(members)
-            by_moment = found.setdefault((name, SPELLED.get(unit, unit)), {})
+            by_moment = found.setdefault((name, UNIT_LABELS.get(unit, unit)), {})
             by_moment.setdefault(moment_ms, {})[line] = number.digits, float(number.value)
     order = list(dict.fromkeys(name for name, _ in CODES.values()))
     chosen = sorted(found, key=lambda key: (order.index(key[0]), key[1]))

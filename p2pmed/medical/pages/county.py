@@ -18,7 +18,7 @@ from p2pmed.functions.columns import money
 from p2pmed.medical.insurance.claims.adjudication import PRODUCTS
 from p2pmed.medical.insurance.claims.answers import Claim
 from p2pmed.medical.insurance.claims.views import unsettled
-from p2pmed.medical.insurance.claims.written_rules import spelled_rule
+from p2pmed.medical.insurance.claims.written_rules import encoded_rule
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.offices import stands_for
 from p2pmed.medical.pages.links import branches
@@ -183,9 +183,9 @@ def _contracts(node: Node) -> list[Contract]:
             ceiling=money(row.terms.ceiling, row.terms.currency),
             waiting_days=row.terms.waiting_days,
             conditions=tuple(
-                (spelled_rule(each.rule), each.reason) for each in row.terms.conditions
+                (encoded_rule(each.rule), each.reason) for each in row.terms.conditions
             ),
-            pays=spelled_rule(row.terms.allowed),
+            pays=encoded_rule(row.terms.allowed),
         )
         for product, row in PRODUCTS.scan(node.state())
         if stands_for(node.desk, row.terms.hospital) and not row.approved

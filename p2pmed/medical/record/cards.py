@@ -233,11 +233,11 @@ def _parsed(
     text: str, prefix: str, chars_max: int, domain: str, network: bytes
 ) -> tuple[bytes, bytes]:
     fault = DecodeError(say("not a code of {0} and at most {1} characters", prefix, chars_max))
-    for spelled in _spelled(text, prefix) if len(text) <= 2 * chars_max else ():
-        if len(spelled) > chars_max:
+    for normalised in _scan_variants(text, prefix) if len(text) <= 2 * chars_max else ():
+        if len(normalised) > chars_max:
             continue
         try:
-            raw = base45.decode(spelled.removeprefix(prefix))
+            raw = base45.decode(normalised.removeprefix(prefix))
             signed = cose.open_signed(raw, external=cose.external_data(domain, network))
         except DecodeError as error:
             fault = error
@@ -248,7 +248,7 @@ def _parsed(
     raise fault
 
 
-def _spelled(text: str, prefix: str) -> Iterator[str]:
+def _scan_variants(text: str, prefix: str) -> Iterator[str]:
     """What a scanner may have read: caps lock and the keyboard's language change what it types,
     and a card's code has capitals only. Its signature tells which of them is right.
     """
@@ -260,7 +260,7 @@ def _spelled(text: str, prefix: str) -> Iterator[str]:
 
 def is_emergency(text: str) -> bool:
     """Whether a scanned text is an emergency set's, and not a card's."""
-    return not text.startswith(CARD_PREFIX) and any(_spelled(text, EMERGENCY_PREFIX))
+    return not text.startswith(CARD_PREFIX) and any(_scan_variants(text, EMERGENCY_PREFIX))
 
 
 def fallback_number(card: bytes) -> str:

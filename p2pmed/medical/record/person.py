@@ -35,7 +35,7 @@ from p2pmed.medical.record.typed.fields import (
 from p2pmed.medical.record.typed.resources import Demographics
 from p2pmed.values import Redacted, Value
 
-SPELLINGS: Final = ("text", "_family", "_given")
+NAME_MEMBERS: Final = ("text", "_family", "_given")
 """Of a name: what repeats or annotates its parts."""
 
 
@@ -174,7 +174,7 @@ class Correction(Redacted, kw_only=True):
         family = before.get("family", "") if self.family is None else self.family
         given = before.get("given", []) if self.given is None else list(self.given)
         # ``text`` spells the whole name: it would go on saying the wrong one.
-        rest = {key: value for key, value in before.items() if key not in SPELLINGS}
+        rest = {key: value for key, value in before.items() if key not in NAME_MEMBERS}
         name = without_empty(
             **{**rest, "family": family, "given": [part for part in given if part]}
         )

@@ -15,7 +15,7 @@ from p2pmed.identity.keys import DeviceKeys
 LABEL: Final = "P2PMED-DEVICE-1:"
 
 
-def spell_device_secret(keys: DeviceKeys) -> str:
+def encode_device_secret(keys: DeviceKeys) -> str:
     """The text that stands in for the passphrase when the node starts."""
     return LABEL + b64encode(keys.apart().to_secret_bytes()).decode()
 

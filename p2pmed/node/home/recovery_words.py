@@ -26,7 +26,7 @@ from p2pmed.node.home.setup import device_of
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.storage.home import lock_home
 from p2pmed.wire.hashing import digest
-from p2pmed.wire.typed_codes import read_crockford, spell_crockford
+from p2pmed.wire.typed_codes import encode_crockford, read_crockford
 
 SHOWN_MARK: Final = "recovery"
 """File of the home: the device whose words were told."""
@@ -37,9 +37,9 @@ CHECK_BYTES: Final = 3
 _SECRET_BYTES: Final = 32 + CHECK_BYTES
 
 
-def spell_words(secret: bytes) -> str:
+def encode_recovery_words(secret: bytes) -> str:
     """A box secret (32 bytes) in fourteen groups of four."""
-    return spell_crockford(secret + _check(secret))
+    return encode_crockford(secret + _check(secret))
 
 
 def read_words(text: str) -> bytes:
@@ -72,7 +72,9 @@ def show_recovery_words(home: Path, passphrase: str, *, name: str = "") -> str:
     """
     opened, device = _opened(home, passphrase, name), device_of(home)
     replace_file(home / SHOWN_MARK, device)
-    return "-".join(map(spell_words, opened.boxes[: BOXES_MAX - 1]))  # its successor has one too
+    return "-".join(
+        map(encode_recovery_words, opened.boxes[: BOXES_MAX - 1])
+    )  # its successor has one too
 
 
 def unshown_recovery_words(home: Path, passphrase: str) -> str:

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from published import DATA
 
 from p2pmed.medical.record.names.name_spelling import (
-    Spelling,
+    ComparableName,
     birth_variants,
     divided_words,
     folded,
@@ -27,7 +27,7 @@ from p2pmed.medical.record.names.romanisation import pinyin
 
 
 def likeness(one, other):
-    return Spelling.of(one).likeness(Spelling.of(other))
+    return ComparableName.of(one).likeness(ComparableName.of(other))
 
 
 ONE_NAME = (

@@ -9,9 +9,9 @@ from p2pmed.errors import ConfigError
 from p2pmed.identity.staff import open_staff
 from p2pmed.node.home import staff_files
 from p2pmed.node.home.recovery_words import (
+    encode_recovery_words,
     read_words,
     show_recovery_words,
-    spell_words,
     take_over,
     were_words_shown,
 )
@@ -19,7 +19,7 @@ from p2pmed.node.home.setup import load_keys
 
 
 def test_a_slip_of_the_pen_or_a_missing_group_is_noticed():
-    words = spell_words(bytes(range(32)))
+    words = encode_recovery_words(bytes(range(32)))
     assert read_words(words.lower()) == bytes(range(32))
     for typed in ("1" + words[1:], words[:-5], words + words[:-10], ""):
         with pytest.raises(ConfigError, match="not valid recovery words"):

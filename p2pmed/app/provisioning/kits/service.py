@@ -59,7 +59,7 @@ from p2pmed.storage.named_files import local_path
 from p2pmed.storage.new_file import write_new
 from p2pmed.values import replace
 from p2pmed.wire import codec
-from p2pmed.wire.typed_codes import is_same_code, spell_crockford
+from p2pmed.wire.typed_codes import encode_crockford, is_same_code
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import OperatorPort
@@ -288,7 +288,7 @@ class Kits:
             Slip(
                 name=each.line.name,
                 county=self._county or issuer.manifest.name,
-                code=spell_crockford(register.code_of(issuer, each.key)),
+                code=encode_crockford(register.code_of(issuer, each.key)),
                 file=each.kit.label.file_name,
                 use_by=each.use_by,
                 language=each.line.language,

@@ -52,7 +52,7 @@ CALLED: Final[Mapping[tuple[str, type], str]] = {
     ("within", int): "within days",
 }
 
-SPELT: Final = {
+FULL_LABELS: Final = {
     "closed": "confidential tests",
     "dry": "only a preview",
     "fhir": "FHIR",
@@ -158,7 +158,12 @@ def called(operation: DeclaredOperation, parameter: Parameter) -> str:
     """What a field is called above it."""
     name = parameter.name.replace("_", " ")
     here = parameter.says.label or HERE.get(f"{operation.operation}.{parameter.name}")
-    return here or CALLED.get((name, parameter.type)) or SPELT.get(name) or LABELS.get(name, name)
+    return (
+        here
+        or CALLED.get((name, parameter.type))
+        or FULL_LABELS.get(name)
+        or LABELS.get(name, name)
+    )
 
 
 def with_labels(fault: str, operation: DeclaredOperation, language: Language) -> str:

@@ -24,7 +24,7 @@ LETTERS: Final = "bcdfghjklqrsvwxz"
 """In place of hex digits, so that a handle never spells a word or a number."""
 MARK_BYTES: Final = 4
 _HANDLE: Final = re.compile(f"(?<![a-z])(?:[{LETTERS}]{{2}}){{{16 + MARK_BYTES},}}(?![a-z])")
-_SPELL: Final = str.maketrans("0123456789abcdef", LETTERS)
+_HEX_TO_LETTERS: Final = str.maketrans("0123456789abcdef", LETTERS)
 _READ: Final = str.maketrans(LETTERS, "0123456789abcdef")
 
 
@@ -41,7 +41,7 @@ class Handles:
 
     def handle(self, patient: bytes) -> str:
         """The handle of ``patient``, the same until this person signs out."""
-        return self._cipher.encrypt(self._mark() + patient, None).hex().translate(_SPELL)
+        return self._cipher.encrypt(self._mark() + patient, None).hex().translate(_HEX_TO_LETTERS)
 
     def __contains__(self, handle: str) -> bool:
         return (

@@ -196,11 +196,11 @@ def print_slip(slip: Slip, *, network: bytes, seed: bytes, signer: bytes) -> str
 
 def parse_slip(text: str, *, network: bytes) -> CheckedSlip:
     """A scanned code. Raises ``DecodeError`` if it is none, altered, or another network's."""
-    spelled = "".join(text.strip(" \r\n\t").splitlines()).upper()
-    if len(spelled) > CHARS_MAX or not spelled.startswith(PREFIX):
+    normalised = "".join(text.strip(" \r\n\t").splitlines()).upper()
+    if len(normalised) > CHARS_MAX or not normalised.startswith(PREFIX):
         raise DecodeError(say("this is not an appointment code: those begin with {0}", PREFIX))
     external = cose.external_data(DOMAIN, network)
-    signed = cose.open_signed(base45.decode(spelled.removeprefix(PREFIX)), external=external)
+    signed = cose.open_signed(base45.decode(normalised.removeprefix(PREFIX)), external=external)
     if not cose.verify(signed.signer, signed.signature, signed.to_be_signed):
         raise DecodeError("this appointment slip was altered, or is from another network")
     return CheckedSlip(slip=codec.decode(signed.payload, Slip), signer=signed.signer)

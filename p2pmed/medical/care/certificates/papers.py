@@ -277,10 +277,10 @@ def print_certificate(certificate: Certificate, *, seed: bytes, signer: bytes) -
 
 def parse_certificate(text: str) -> CheckedCertificate:
     """A scanned code. Raises ``DecodeError`` if it is none, or was changed."""
-    spelled = "".join(text.strip(" \r\n\t").splitlines()).upper()
-    if len(spelled) > CHARS_MAX or not spelled.startswith(PREFIX):
+    normalised = "".join(text.strip(" \r\n\t").splitlines()).upper()
+    if len(normalised) > CHARS_MAX or not normalised.startswith(PREFIX):
         raise DecodeError(say("this is not a certificate code: those begin with {0}", PREFIX))
-    raw = base45.decode(spelled.removeprefix(PREFIX))
+    raw = base45.decode(normalised.removeprefix(PREFIX))
     # The network stands in what is signed: it is read first, and believed after the check.
     certificate = codec.decode(cose.open_signed(raw, external=b"").payload, Certificate)
     external = cose.external_data(DOMAIN, certificate.network)

@@ -21,7 +21,7 @@ from p2pmed.medical.care.forms.questionnaire import Extension, Item, Questionnai
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.fhir.json import Number
 from p2pmed.medical.fhir.meals import Meal
-from p2pmed.medical.fhir.schema import is_resource_type, spellings
+from p2pmed.medical.fhir.schema import is_resource_type, json_element_names
 from p2pmed.sentences import say, say_as
 
 OBSERVATION: Final = "sdc-questionnaire-observationExtract"
@@ -258,7 +258,7 @@ def _defined(
     kind = _kind(extension)
     made: dict[str, Any] = {"resourceType": kind, "id": _id(response, requested, kind)}
     for element in SUBJECTS:
-        if spellings(kind, element):
+        if json_element_names(kind, element):
             made[element] = response["subject"]
             break
     for each in requested.every():
@@ -272,10 +272,12 @@ def _defined(
         own = each.item.definition.partition("#")[2]
         if each.answers and own in _paths(each.item, kind):
             _place(made, kind, own, [_measured(each.item, answer) for answer in each.answers])
-    if dated := next((name for name in DATES if spellings(kind, name)), ""):
+    if dated := next((name for name in DATES if json_element_names(kind, name)), ""):
         made.setdefault(dated, response["authored"])
-    elif event := next((name for name in EVENTS if spellings(kind, name)), ""):
-        has_time = any(spelling == f"{event}DateTime" for spelling, *_ in spellings(kind, event))
+    elif event := next((name for name in EVENTS if json_element_names(kind, name)), ""):
+        has_time = any(
+            spelling == f"{event}DateTime" for spelling, *_ in json_element_names(kind, event)
+        )
         if has_time and not any(name.startswith(event) for name in made):
             made[f"{event}DateTime"] = response["authored"]
     return made
@@ -296,7 +298,7 @@ def _place(made: dict[str, Any], kind: str, path: str, answers: Sequence[Member]
     here, owner = made, kind
     parts = path.split(".")[1:]
     for at, part in enumerate(parts):
-        choices = spellings(owner, part.removesuffix("[x]"))
+        choices = json_element_names(owner, part.removesuffix("[x]"))
         if not choices:
             raise Invalid(say("{0} is no element of FHIR R4", path))
         field, type_, several = choices[0]

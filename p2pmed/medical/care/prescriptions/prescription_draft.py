@@ -18,8 +18,8 @@ from p2pmed.medical.supply.medicines.dosing.quantities import (
     Unit,
     exact,
     generic,
+    number_text,
     says_form,
-    spelled,
     unit_for,
     unit_in,
 )
@@ -177,7 +177,7 @@ def terms_of(wanted: Wanted, today: int) -> Terms:
             raise Invalid.of(
                 "quantity",
                 "{0}, {1} times a day for {2} days, makes {3}, not {4}",
-                spelled(dose),
+                number_text(dose),
                 order.times,
                 days,
                 order.product.unit.many(order.proposed or taken),

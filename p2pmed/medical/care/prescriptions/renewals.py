@@ -35,7 +35,7 @@ from p2pmed.medical.record.access.unlinkable_records import aside_drafts
 from p2pmed.medical.record.origins import Origin, with_origin
 from p2pmed.medical.supply.medicines.chart_loader import known_about, open_for_checks
 from p2pmed.medical.supply.medicines.checks import SafetyFinding
-from p2pmed.medical.supply.medicines.dosing.quantities import spelled
+from p2pmed.medical.supply.medicines.dosing.quantities import number_text
 from p2pmed.medical.supply.medicines.gate import CONSIDERED, CheckedMedicine
 from p2pmed.medical.supply.medicines.order_figures import doubting, for_checks, slips, unread_gaps
 from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
@@ -152,7 +152,7 @@ def _is_unchanged(last: FoundPrescription, wanted: Wanted) -> bool:
         return False
     old, order, dose = last.prescribed, wanted.order, dose_of(wanted.order)
     before = old.unit, old.dose, old.times, old.every, old.directions
-    now = order.product.unit, spelled(dose) if dose else "", order.times, order.every
+    now = order.product.unit, number_text(dose) if dose else "", order.times, order.every
     is_same_supply = last.terms.supply == terms_of(wanted, last.terms.written).supply
     return is_same_supply and before == (*now, directions_of(order))
 

@@ -92,10 +92,10 @@ def _with_lines(said: PrescriptionContent, kept: int) -> PrescriptionContent:
 
 def parse_sheet(text: str, *, network: bytes) -> Scanned:
     """A scanned code. Raises ``DecodeError`` if it is none, or altered, or another network's."""
-    spelled = "".join(text.strip(" \r\n\t").splitlines()).upper()
-    if len(spelled) > CHARS_MAX or not spelled.startswith(PREFIX):
+    normalised = "".join(text.strip(" \r\n\t").splitlines()).upper()
+    if len(normalised) > CHARS_MAX or not normalised.startswith(PREFIX):
         raise DecodeError(say("this is not a prescription code: those begin with {0}", PREFIX))
-    raw = base45.decode(spelled.removeprefix(PREFIX))
+    raw = base45.decode(normalised.removeprefix(PREFIX))
     signed = cose.open_signed(raw, external=cose.external_data(CODE_DOMAIN, network))
     sheet = codec.decode(signed.payload, Sheet)
     if sheet.network != network:

@@ -12,7 +12,7 @@ from p2pmed.medical.care.prescriptions.prescription_draft import Wanted, directi
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.supply.medicines.dosing.quantities import spelled
+from p2pmed.medical.supply.medicines.dosing.quantities import number_text
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.prescriptions.context import PrescriptionsContext
@@ -40,7 +40,7 @@ async def sheet_contents(
         reach=", ".join(phones)[:200],
         medicine=wanted.medicine,
         unit=wanted.order.product.unit,
-        dose=spelled(dose) if (dose := dose_of(wanted.order)) else "",
+        dose=number_text(dose) if (dose := dose_of(wanted.order)) else "",
         times=wanted.order.times,
         every=wanted.order.every,
         directions=directions_of(wanted.order),

@@ -20,7 +20,7 @@ from p2pmed.medical.supply.medicines.dosing.quantities import (
     PARTS,
     Unit,
     exact,
-    spelled,
+    number_text,
     strength_of,
     unit_in,
 )
@@ -149,7 +149,7 @@ def _converted(
     dose = exact(said.dose, "dose") / worth if said.dose else Fraction()
     if (worth != 1 or said.unit is not unit) and not _can_take(dose, unit):
         return None
-    label = msgspec.structs.replace(said, unit=unit, dose=spelled(dose) if dose else "")
+    label = msgspec.structs.replace(said, unit=unit, dose=number_text(dose) if dose else "")
     return Substitute(prescribed=label, worth=worth)
 
 

@@ -29,7 +29,7 @@ from p2pmed.medical.catalogue import (
     typed_diagnosis,
 )
 from p2pmed.medical.catalogue.local_rows import row_for_place
-from p2pmed.medical.catalogue.name_spelling import spelled
+from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.catalogue.results import TESTS
 from p2pmed.medical.catalogue.rows import RowKind, row_of, system_of
 from p2pmed.medical.countries import country_of
@@ -213,11 +213,11 @@ class LocalCatalogue:
                 raise NotFound(say("this facility has not added this name to that catalogue entry"))
             named = ConceptRow(id=meant.id, kind=meant.kind)
         # A name that ships only as a default gives way once the row is added.
-        elif not spelled(text) or _is_taken(found.extended([named]), named, text):
+        elif not normalised_name(text) or _is_taken(found.extended([named]), named, text):
             raise Invalid(say("these words are empty, or already mean something else"))
         elif meant.kind in PROBLEMS and typed_diagnosis(found, text).certainty != "diagnosed":
             raise Invalid(say("leave words such as “suspected” or “confirmed” out of the name"))
-        return named, spelled(text)[:160], is_restricted
+        return named, normalised_name(text)[:160], is_restricted
 
     def defining(self, rows: Mapping[str, tuple[str, ConceptRow]]) -> list[rules.CatalogueDefine]:
         """The transactions that add rows within another table's load; by id, each with its line."""
@@ -248,7 +248,9 @@ class LocalCatalogue:
 
 
 def _has_name(rows: Sequence[ConceptRow], row: ConceptRow, text: str) -> bool:
-    return any(e.id == row.id and [*map(spelled, e.names)] == [spelled(text)] for e in rows)
+    return any(
+        e.id == row.id and [*map(normalised_name, e.names)] == [normalised_name(text)] for e in rows
+    )
 
 
 def read_rows(held: Catalogue, text: str) -> tuple[list[ConceptRow], IgnoredContent]:

@@ -182,14 +182,14 @@ def validate(
     """Whether ``code`` is one of its system, or belongs to a value set, and is called so."""
     if within is None or within.type == "CodeSystem":
         return _validate_in_system(rows, code, within.url if within else system, display)
-    spelled = rows.execute(
+    normalised = rows.execute(
         "SELECT url, code FROM work CROSS JOIN concept ON concept.work = work.id"
         " WHERE type = 'CodeSystem' AND newest AND ? IN ('', url)"
         " AND json_extract(body, '$.caseSensitive') = 0 AND code = ? COLLATE NOCASE",
         (system, code),
     ).fetchall()
-    query = members(rows, within, only=[code, *(row[1] for row in spelled)])
-    alike = {(row[0], row[1]) for row in spelled}
+    query = members(rows, within, only=[code, *(row[1] for row in normalised)])
+    alike = {(row[0], row[1]) for row in normalised}
     found = [
         row
         for row in rows.execute(query.text, query.values)

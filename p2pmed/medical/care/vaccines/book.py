@@ -59,8 +59,8 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     elif dose := dose_of(record.raw, record=record.id, by_device=record.author, told=reported):
         first = EPOCH + timedelta(days=reported // DAY_MS - NEW_DOSE_DAYS - 2)  # in any time zone
         is_new = dose.day is not None and dose.day >= first
-        spelled: Any = replace(dose, products=sorted(dose.products))  # equal in every process
-        yield "vaccine_dose", reported, is_new, msgspec.msgpack.encode(spelled)
+        normalised: Any = replace(dose, products=sorted(dose.products))  # equal in every process
+        yield "vaccine_dose", reported, is_new, msgspec.msgpack.encode(normalised)
 
 
 DOSES: Final = View(

@@ -34,7 +34,7 @@ NAMES: Final = {
 PRIMARY_DOSES: Final = 3
 TD_ONLY_MONTHS: Final = 7 * 12
 BCG: Final = "19"
-_SPELLED: Final = {name.casefold(): name for name in NAMES.values()}
+_PROPER_NAMES: Final = {name.casefold(): name for name in NAMES.values()}
 
 
 class Product(Value, kw_only=True):
@@ -80,7 +80,7 @@ def named(line: Vaccine, word: str) -> Product:
     """The product ``word`` of a line; the line's own code or name means its first one."""
     if word in (line.code, line.name.casefold(), line.products[0]):
         return Product(line=line, word=line.products[0], name=line.name)
-    name = NAMES.get(word, f"CVX {word}") if word.isdecimal() else _SPELLED.get(word, word)
+    name = NAMES.get(word, f"CVX {word}") if word.isdecimal() else _PROPER_NAMES.get(word, word)
     return Product(line=line, word=word, name=name)
 
 

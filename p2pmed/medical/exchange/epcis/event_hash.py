@@ -79,29 +79,29 @@ def event_hash(event: Mapping[str, Any], ignored: Collection[str] = ()) -> str:
 
 def pre_hash(event: Mapping[str, Any], ignored: Collection[str] = ()) -> str:
     """What is hashed."""
-    return _pre_hash(event, ignored, _Speller(prefixes(event.get(CONTEXT))))
+    return _pre_hash(event, ignored, _EventEncoder(prefixes(event.get(CONTEXT))))
 
 
 def pre_hash_in_steps(event: Mapping[str, Any]) -> Generator[tuple[()], None, str]:
     """Returns the same; pauses before each slice of a long list, with a view's empty row."""
-    speller = _Speller(prefixes(event.get(CONTEXT)))
+    encoder = _EventEncoder(prefixes(event.get(CONTEXT)))
     for name in ITEMS:
         items = event.get(name)
         if isinstance(items, list) and len(items) > ITEMS_AT_ONCE:
-            texts = speller.ahead[id(items)] = []
+            texts = encoder.ahead[id(items)] = []
             for at in range(0, len(items), ITEMS_AT_ONCE):
                 yield ()
-                texts += speller.items(name, items[at : at + ITEMS_AT_ONCE])
-    return _pre_hash(event, (), speller)
+                texts += encoder.items(name, items[at : at + ITEMS_AT_ONCE])
+    return _pre_hash(event, (), encoder)
 
 
-def _pre_hash(event: Mapping[str, Any], ignored: Collection[str], speller: _Speller) -> str:
+def _pre_hash(event: Mapping[str, Any], ignored: Collection[str], encoder: _EventEncoder) -> str:
     left_out = {*LEFT_OUT, *ignored}
     said = {name: value for name, value in event.items() if name not in left_out}
-    return f"eventType={event['type']}{speller.members(said, ORDER, '')}"
+    return f"eventType={event['type']}{encoder.members(said, ORDER, '')}"
 
 
-class _Speller:
+class _EventEncoder:
     """With the prefixes of one event."""
 
     def __init__(self, known: Mapping[str, str]) -> None:
@@ -111,7 +111,7 @@ class _Speller:
 
     def items(self, name: str, values: list[Any]) -> list[str]:
         """The members of the list ``name``, spelled."""
-        return [text for each in values for text in self._spelled(ITEMS[name], each, name)]
+        return [text for each in values for text in self._encoded_members(ITEMS[name], each, name)]
 
     def members(self, said: Mapping[str, Any], order: tuple[str, ...], within: str) -> str:
         """Those that have a place in the order, then the others by their letters."""
@@ -122,9 +122,9 @@ class _Speller:
         )
 
     def _of(self, name: str, said: Mapping[str, Any], within: str) -> list[str]:
-        return sorted(self._spelled(name, said[name], within))
+        return sorted(self._encoded_members(name, said[name], within))
 
-    def _spelled(self, name: str, value: Any, within: str) -> Iterator[str]:
+    def _encoded_members(self, name: str, value: Any, within: str) -> Iterator[str]:
         namespace, local = expanded(name, self._known)
         reported = f"{{{namespace}}}{local}" if namespace else name
         if isinstance(value, list) and name in ITEMS:
@@ -133,7 +133,7 @@ class _Speller:
                 yield name + inner
         elif isinstance(value, list):
             for each in value:
-                yield from self._spelled(name, each, within)
+                yield from self._encoded_members(name, each, within)
         elif isinstance(value, dict):
             parts = {part: each for part, each in value.items() if part != TEXT}
             inner = self.members(parts, PARTS.get(name, ()), name or within)

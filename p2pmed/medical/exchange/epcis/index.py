@@ -26,7 +26,7 @@ from p2pmed.medical.exchange.epcis.identifiers import SITE, canonical
 from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault
 from p2pmed.medical.exchange.epcis.query_language import Query, question
 from p2pmed.medical.exchange.epcis.rules import Captured, location_of, unpacked
-from p2pmed.medical.exchange.epcis.terms import spelled, terms
+from p2pmed.medical.exchange.epcis.terms import normalised_value, terms
 from p2pmed.medical.exchange.epcis.times import moment_ms, written
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.values import Value, replace
@@ -111,13 +111,13 @@ def _rows(desk: Desk, entry: Entry) -> Iterator[Row]:
 
 def _described(vocabularies: Iterable[Mapping[str, Any]], hlc: int) -> Iterator[Row]:
     elements = [each for one in vocabularies for each in one.get("vocabularyElementList", ())]
-    for name, element in {spelled(each["id"]): each for each in elements}.items():
+    for name, element in {normalised_value(each["id"]): each for each in elements}.items():
         yield "epcis_element", name, hlc
         for each in element.get("attributes", ()):
             yield "epcis_attribute", name, each["id"], str(each.get("attribute", ""))
     for element in elements:
         for child in element.get("children", ()):
-            yield "part", spelled(element["id"]), canonical(child)
+            yield "part", normalised_value(element["id"]), canonical(child)
 
 
 EVENTS: Final = View(

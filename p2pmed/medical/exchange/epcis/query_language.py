@@ -16,7 +16,7 @@ from p2pmed.medical.exchange.epcis import vocabulary as cbv
 from p2pmed.medical.exchange.epcis.contexts import prefixes
 from p2pmed.medical.exchange.epcis.identifiers import pattern
 from p2pmed.medical.exchange.epcis.members import CONTEXT, is_uri
-from p2pmed.medical.exchange.epcis.terms import extension, number_of, spelled
+from p2pmed.medical.exchange.epcis.terms import extension, normalised_value, number_of
 from p2pmed.medical.exchange.epcis.times import moment_ms
 from p2pmed.sentences import say
 from p2pmed.values import Value
@@ -148,7 +148,7 @@ def _condition(name: str, value: Any, known: Mapping[str, str]) -> Condition:
     if operator == "MATCH" and field in GOODS:
         return _matching(field, _texts(name, value))
     if operator == "WD" and field in ("readPoint", "bizLocation"):
-        return _below(field, [spelled(each) for each in _texts(name, value)])
+        return _below(field, [normalised_value(each) for each in _texts(name, value)])
     if operator == "HASATTR" or operator in ("EQATTR", "EQ_ATTR"):
         return _described(operator, name, field, _texts(name, value))
     if operator == "EXISTS":
@@ -208,7 +208,7 @@ def _checked(name: str, texts: list[str], words: frozenset[str] | None) -> list[
 def _among(field: str, texts: Sequence[str]) -> Condition:
     marks = ", ".join("?" * len(texts))
     sql = f"SELECT n FROM term WHERE name = ? AND text IN ({marks})"
-    return Condition(sql, (field, *map(spelled, texts)))
+    return Condition(sql, (field, *map(normalised_value, texts)))
 
 
 def _matching(field: str, texts: Sequence[str]) -> Condition:

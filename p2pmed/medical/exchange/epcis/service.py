@@ -214,7 +214,7 @@ class Epcis:
         for number, event in enumerate(events):
             if number % A_SLICE == 0:
                 await yield_to_loop()
-            whole, raw, mark = await in_thread_if_large(_weight(event), _spelled, event)
+            whole, raw, mark = await in_thread_if_large(_weight(event), _encoded_event, event)
             name = str(event["eventID"])
             declared = "errorDeclaration" in event  # that may be said several times
             marks = {each.mark for each in self.index.known(name, declared=declared)}
@@ -285,7 +285,7 @@ class Epcis:
         return drafts
 
 
-def _spelled(event: Mapping[str, Any]) -> tuple[bytes, bytes, bytes]:
+def _encoded_event(event: Mapping[str, Any]) -> tuple[bytes, bytes, bytes]:
     """An event as JSON, the same packed, and its mark."""
     whole = as_json(event)
     return whole, packed(whole), mark_of(event)

@@ -43,7 +43,7 @@ SENSED: Final = frozenset({"value", "minValue", "maxValue", "meanValue", "sDev",
 """Numbers that mean nothing without their unit."""
 
 
-def spelled(value: Any) -> str:
+def normalised_value(value: Any) -> str:
     """A value as it is compared."""
     text = str(value).lower() if isinstance(value, bool) else str(value)
     return canonical(word(text))[:TEXTS_MAX]
@@ -70,7 +70,7 @@ def extension(name: str, known: Mapping[str, str]) -> str:
 
 
 def _term(name: str, value: Any) -> Term:
-    return name, spelled(value), number_of(value)
+    return name, normalised_value(value), number_of(value)
 
 
 def terms(event: Mapping[str, Any]) -> Iterator[Term]:
@@ -111,11 +111,11 @@ def _goods(event: Mapping[str, Any]) -> Iterator[Term]:
         yield _term("anyEPC", event["parentID"])
     for name, found_by in LISTS.items():
         for each in event.get(name, ()):
-            text = spelled(each)
+            text = normalised_value(each)
             yield from ((term, text, None) for term in found_by)
     for name, found_by in QUANTITIES.items():
         for each in event.get(name, ()):
-            text = spelled(each["epcClass"])
+            text = normalised_value(each["epcClass"])
             yield from ((term, text, None) for term in found_by)
             if "quantity" in each:
                 yield _term("quantity", each["quantity"])

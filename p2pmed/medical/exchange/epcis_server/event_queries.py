@@ -19,7 +19,7 @@ from p2pmed.medical.exchange.epcis.documents import (
     query_document,
 )
 from p2pmed.medical.exchange.epcis.query_language import Query, QueryFault, read_query
-from p2pmed.medical.exchange.epcis.terms import spelled
+from p2pmed.medical.exchange.epcis.terms import normalised_value
 from p2pmed.medical.exchange.epcis.times import written
 from p2pmed.medical.exchange.epcis.to_xml import xml_document
 from p2pmed.medical.exchange.epcis_server.answers import (
@@ -133,7 +133,9 @@ class EventQueries:
         _, field, always = RESOURCES[kind]
         index = self._node.epcis.index
         await index.catch_up()
-        if not any(each in always or index.has(field, each) for each in (name, spelled(name))):
+        if not any(
+            each in always or index.has(field, each) for each in (name, normalised_value(name))
+        ):
             raise EpcisError(404, f"{kind}: nothing is known of this one")
         return collection(["events"])
 

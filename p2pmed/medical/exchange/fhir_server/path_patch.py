@@ -23,7 +23,7 @@ from p2pmed.medical.care.forms.expressions import (
 )
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.fhir.rest.patches import STEPS_MAX
-from p2pmed.medical.fhir.schema import spellings
+from p2pmed.medical.fhir.schema import json_element_names
 from p2pmed.sentences import say
 from p2pmed.values import Value
 
@@ -142,7 +142,7 @@ def _made(part: Mapping[str, Any], type_: str) -> Any:
 
 
 def _add(holder: dict[str, Any], owner: str, name: str, part: Mapping[str, Any]) -> None:
-    ways = spellings(owner, name)
+    ways = json_element_names(owner, name)
     if ways[1:]:  # a choice: the value's type says which
         if any(key in holder for key, _, _ in ways):
             raise ValueError
@@ -190,7 +190,7 @@ def _members(one: _Place, name: str) -> Iterator[_Place]:
     if not one.key and name == one.type:
         yield one
         return
-    ways = spellings(one.type, name)
+    ways = json_element_names(one.type, name)
     if not ways:  # or a slip in the path of ``delete`` would pass in silence
         raise Invalid(say("nothing is called {0}", repr(name[:64])))
     for key, type_, many in ways:

@@ -101,11 +101,11 @@ def _patient(certificate: Any) -> bytes:
     whose: dict[str, Any] = {"resourceType": "Patient", "name": [_filled(human)]}
     if birth is not None and birth[0]:
         whose["birthDate"] = birth[0]
-    return _spelled(whose)
+    return _encoded(whose)
 
 
 def _vaccination(said: Any) -> bytes:
-    return _spelled(
+    return _encoded(
         {
             "resourceType": "Immunization",
             "status": "completed",
@@ -128,7 +128,7 @@ def _vaccination(said: Any) -> bytes:
 
 
 def _test(said: Any) -> bytes:
-    return _spelled(
+    return _encoded(
         {
             "resourceType": "Observation",
             "status": "final",
@@ -142,7 +142,7 @@ def _test(said: Any) -> bytes:
 
 
 def _recovery(said: Any) -> bytes:
-    return _spelled(
+    return _encoded(
         {
             "resourceType": "Condition",
             "clinicalStatus": _coded(
@@ -213,5 +213,5 @@ def _filled(fields: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in fields.items() if value}
 
 
-def _spelled(resource: Any) -> bytes:
+def _encoded(resource: Any) -> bytes:
     return json.dumps(resource, ensure_ascii=False, separators=(",", ":")).encode()

@@ -97,8 +97,8 @@ def _card(raw: bytes, signer: str, at_ms: int, revoked: Sequence[str]) -> Foreig
         issued_ms=issued,
         expires_ms=expires,
         expired=expires is not None and expires <= at_ms,
-        patient=_spelled(whose),
-        resources=tuple(_spelled(resource) for resource in bundle),
+        patient=_encoded(whose),
+        resources=tuple(_encoded(resource) for resource in bundle),
     )
 
 
@@ -110,5 +110,5 @@ def _check_revoked(rid: Any, issued_ms: int, revoked: Sequence[str]) -> None:
             raise CredentialError("a card that its issuer has revoked")
 
 
-def _spelled(resource: Any) -> bytes:
+def _encoded(resource: Any) -> bytes:
     return json.dumps(resource, ensure_ascii=False, separators=(",", ":")).encode()

@@ -112,9 +112,9 @@ def _jwk(key: Any, place: int, name: str, issuer: str) -> IssuerKey:
     from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1, EllipticCurvePublicNumbers
 
     try:
-        spelled = {part: key[part] for part in ("crv", "kty", "x", "y")}
+        encoded = {part: key[part] for part in ("crv", "kty", "x", "y")}
         thumbprint = hashlib.sha256(
-            json.dumps(spelled, separators=(",", ":"), sort_keys=True).encode()
+            json.dumps(encoded, separators=(",", ":"), sort_keys=True).encode()
         ).digest()
         if unpadded(key["kid"]) != thumbprint:
             raise Invalid(say("keys[{0}].kid: not the thumbprint of the key", place))

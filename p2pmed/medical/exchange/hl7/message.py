@@ -302,8 +302,8 @@ def time_of(text: str, zone: tzinfo | None) -> str:
         if not hour:
             date(int(year), int(month or 1), int(day or 1))
             return "-".join(filter(None, (year, month, day)))
-        spelled = f"{year}-{month}-{day}T{hour}:{minute or '00'}:{second or '00'}{offset or ''}"
-        moment = datetime.fromisoformat(spelled)
+        normalised = f"{year}-{month}-{day}T{hour}:{minute or '00'}:{second or '00'}{offset or ''}"
+        moment = datetime.fromisoformat(normalised)
         if not offset:
             moment = moment.replace(tzinfo=zone) if zone else moment.astimezone()
     except ValueError, OverflowError, OSError:

@@ -22,7 +22,7 @@ BETWEEN: Final = {
 }
 
 
-def spelled_rule(rule: Tree) -> str:
+def encoded_rule(rule: Tree) -> str:
     """One rule; an operation that this table lacks is spelled as a call."""
     if isinstance(rule, bool):
         return str(rule).lower()
@@ -34,10 +34,10 @@ def spelled_rule(rule: Tree) -> str:
     if name == "var":
         return str(operands[0])
     if name == "let":
-        return f"({operands[0]} := {spelled_rule(operands[1])}; {spelled_rule(operands[2])})"
+        return f"({operands[0]} := {encoded_rule(operands[1])}; {encoded_rule(operands[2])})"
     if name == "sum":
-        return f"∑({operands[1]} ∈ {spelled_rule(operands[0])}: {spelled_rule(operands[2])})"
-    parts = [_inner(each) if name in BETWEEN else spelled_rule(each) for each in operands]
+        return f"∑({operands[1]} ∈ {encoded_rule(operands[0])}: {encoded_rule(operands[2])})"
+    parts = [_inner(each) if name in BETWEEN else encoded_rule(each) for each in operands]
     match name:
         case "not":
             return f"¬({parts[0]})"
@@ -54,5 +54,5 @@ def spelled_rule(rule: Tree) -> str:
 
 def _inner(rule: Tree) -> str:
     """An operand of a sign, in brackets where it has a sign of its own."""
-    text = spelled_rule(rule)
+    text = encoded_rule(rule)
     return f"({text})" if isinstance(rule, (list, tuple)) and rule[0] in BETWEEN else text

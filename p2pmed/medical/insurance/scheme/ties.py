@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Mapping
 from functools import lru_cache
 
 from p2pmed.medical.catalogue import Catalogue, ConceptRow
-from p2pmed.medical.catalogue.name_spelling import spelled
+from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.catalogue.results import TESTS
 from p2pmed.medical.insurance.scheme.terms import CoverTerms, Item
 from p2pmed.medical.supply.medicines.rules import Medicine
@@ -19,7 +19,7 @@ from p2pmed.wire.hashing import digest
 
 def medicine_key(name: str) -> str:
     """An exact name, for what has no code of the list of medicines."""
-    return f"medicine {spelled(name)}"[:160]
+    return f"medicine {normalised_name(name)}"[:160]
 
 
 def listed_key(code: str) -> str:

@@ -18,7 +18,7 @@ from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.catalogue import Catalogue, Certainty, ConceptRow, LabResult
 from p2pmed.medical.catalogue.choices import SUBSTANCES, meaning_of, picked, typed
-from p2pmed.medical.catalogue.name_spelling import spelled as folded
+from p2pmed.medical.catalogue.name_spelling import normalised_name as folded
 from p2pmed.medical.catalogue.topics import can_wait
 from p2pmed.medical.catalogue.uncoded_words import coded
 from p2pmed.medical.fhir.json import encode_json, parse_json

@@ -19,7 +19,7 @@ from p2pmed.medical.care.vaccines.doses import TD
 from p2pmed.medical.care.vaccines.engine import Shot, Verdict, accepts, schedule_progress
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.catalogue import Catalogue, ConceptRow, shipped_catalogue
-from p2pmed.medical.catalogue.name_spelling import every_word, spelled
+from p2pmed.medical.catalogue.name_spelling import every_word, normalised_name
 from p2pmed.medical.catalogue.results import key_of_test
 from p2pmed.medical.oversight.reports.definitions import WAITS, has_illness
 from p2pmed.medical.oversight.reports.facts import Fact, Person, born_on
@@ -170,9 +170,13 @@ class History:
             codes += [each for each in wanted if f" {' '.join(every_word(each))} " in text]
         if fact.what == "given":
             rows = [*map(self._substance, fact.codes)]
-            names = {spelled(e) for e in (medicine_name(fact.text), fact.text.partition(", ")[0])}
+            names = {
+                normalised_name(e) for e in (medicine_name(fact.text), fact.text.partition(", ")[0])
+            }
             codes += [
-                each for each in wanted if spelled(each) in names or _is_product(each, fact.text)
+                each
+                for each in wanted
+                if normalised_name(each) in names or _is_product(each, fact.text)
             ]
         return any(e in codes or any(row and has_name(row, e) for row in rows) for e in wanted)
 
@@ -513,7 +517,9 @@ def _confirmed(fact: Fact, test: Fact, row: ConceptRow) -> Fact:
 @lru_cache(maxsize=1_024)
 def has_name(row: ConceptRow, part: str) -> bool:
     """Whether a word of a county's definition means a row; it never sees a record's words."""
-    return any(f" {spelled(part)}" in f" {spelled(name)}" for name in row.every_name)
+    return any(
+        f" {normalised_name(part)}" in f" {normalised_name(name)}" for name in row.every_name
+    )
 
 
 def illness_of(fact: Fact) -> str:
@@ -521,5 +527,5 @@ def illness_of(fact: Fact) -> str:
     icd = next((code[:3] for code in fact.codes if code[0].isalpha()), "")
     icd = next((last for first, last in _ONE if first <= icd <= last), icd)
     return icd or next(
-        iter(fact.codes), fact.row.removeprefix("other") or spelled(fact.text).strip("? ")
+        iter(fact.codes), fact.row.removeprefix("other") or normalised_name(fact.text).strip("? ")
     )

@@ -12,7 +12,7 @@ from typing import Final, TypeAlias
 import msgspec
 
 from p2pmed.medical.care.vaccines.schedule import Vaccine
-from p2pmed.medical.catalogue.name_spelling import spelled
+from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.fhir.repeats import remembering
 from p2pmed.medical.oversight.reports.answers import NotCounted, Report, ReportRow, StockRow
 from p2pmed.medical.oversight.reports.definitions import (
@@ -133,7 +133,7 @@ def undecided(definition: ReportDefine, period: Period, history: History) -> int
 def _may_mean(line: Line, fact: Fact, history: History) -> bool:
     """A definition may give only a part of a name. That never counts, and must not vanish."""
     parts = (e for e in line.codes if not shipped_substances().called(e, ["allergen"]))
-    is_alike = any(spelled(each) in spelled(fact.text) for each in parts)
+    is_alike = any(normalised_name(each) in normalised_name(fact.text) for each in parts)
     return fact.mark == "waits" or (is_alike and not history.is_called(fact, line.codes))
 
 

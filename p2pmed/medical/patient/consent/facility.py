@@ -371,12 +371,12 @@ class Facility:
 
     async def set_policy(self, rows: Mapping[Category, Iterable[Audience]]) -> Receipt:
         """Publish this facility's policy; categories not named keep the default."""
-        spelled: Any = tuple(
+        normalised: Any = tuple(
             (category, tuple(dict.fromkeys(rows[category])))
             for category in Category
             if category in rows
         )
         assert self.place  # or it says why
         self._must_have_right()  # a laptop that waits may have a policy of its own
-        draft = Draft(body=FacilityPolicy(rows=spelled), refs=lookups.facility_refs(self._node))
+        draft = Draft(body=FacilityPolicy(rows=normalised), refs=lookups.facility_refs(self._node))
         return (await self._node.submit_drafts([draft]))[-1]

@@ -175,15 +175,15 @@ def _person(index: int, entry: BundleEntry, links: Links) -> Person:
     resource = entry.resource
     read = decode_json_as(resource.raw, _PatientJson, entry.path)
     members = msgspec.json.decode(resource.raw)
-    spelled = list(filterfalse(is_made_up, links.names(index)))
+    normalised = list(filterfalse(is_made_up, links.names(index)))
     pointer = read_pointer(entry.full_url or "")
     numbers = numbers_of(members)
     values = sorted(f"{one.system}|{one.value}".encode() for one in read.identifier if one.value)
     named = bool(read.id and values)
     return Person(
         index=index,
-        names=tuple(dict.fromkeys(one for name in spelled for one in names_of(name))),
-        bare=tuple(name for name in spelled if not is_everywhere(name)),
+        names=tuple(dict.fromkeys(one for name in normalised for one in names_of(name))),
+        bare=tuple(name for name in normalised if not is_everywhere(name)),
         numbers=tuple(numbers),
         server=links.server(index),
         id=read.id or (pointer.id if pointer else ""),

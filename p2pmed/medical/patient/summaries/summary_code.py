@@ -118,8 +118,8 @@ def print_code(code: SummaryCode, *, seed: bytes, signer: bytes) -> str:
 def parse_code(text: str) -> CheckedCode:
     """A scanned code. Raises ``DecodeError`` if it is none, too long, or altered."""
     # A mail wraps it, and caps lock makes small letters of what has capitals only.
-    spelled = "".join(text.strip(" \r\n\t").splitlines()).upper()
-    if len(spelled) > CODE_CHARS_MAX or not spelled.startswith(CODE_PREFIX):
+    normalised = "".join(text.strip(" \r\n\t").splitlines()).upper()
+    if len(normalised) > CODE_CHARS_MAX or not normalised.startswith(CODE_PREFIX):
         raise DecodeError(
             say(
                 "not a code that begins with {0} and has up to {1} characters",
@@ -127,7 +127,7 @@ def parse_code(text: str) -> CheckedCode:
                 CODE_CHARS_MAX,
             )
         )
-    raw = base45.decode(spelled.removeprefix(CODE_PREFIX))
+    raw = base45.decode(normalised.removeprefix(CODE_PREFIX))
     # The network stands in what is signed: it is read first, and believed after the check.
     code = codec.decode(cose.open_signed(raw, external=b"").payload, SummaryCode)
     external = cose.external_data(CODE_DOMAIN, code.network)

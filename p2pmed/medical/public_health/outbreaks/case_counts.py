@@ -172,19 +172,19 @@ def _case(row: Threshold, history: History, fact: Fact) -> Case | None:
 
 def village_of(address: str, villages: Iterable[str], place: str) -> str:
     """The one published village that an address names, or else the facility's place."""
-    text = _spelled(address)
+    text = _normalised_text(address)
     named = [each for each in villages if _sought(each) in text]
     longest = max(named, key=len, default=place)
-    return longest if all(_sought(each) in _spelled(longest) for each in named) else place
+    return longest if all(_sought(each) in _normalised_text(longest) for each in named) else place
 
 
 @lru_cache(maxsize=VILLAGES_MAX)
 def _sought(village: str) -> str:
     """Latin names and numbers are whole words; other scripts may be written without spaces."""
-    return re.sub(r"^ (?=[^a-z\d ])|(?<=[^a-z\d ]) $", "", _spelled(village))
+    return re.sub(r"^ (?=[^a-z\d ])|(?<=[^a-z\d ]) $", "", _normalised_text(village))
 
 
-def _spelled(text: str) -> str:
+def _normalised_text(text: str) -> str:
     """Words between spaces, without case, punctuation or Latin accents."""
     bare = re.sub("[\u0300-\u036f]", "", unicodedata.normalize("NFKD", text.casefold()))
     apart = re.sub(r"([a-z]+|\d+)", r" \1 ", bare)

@@ -426,12 +426,12 @@ def _read(sums: Sums) -> Iterator[tuple[tuple[_Key, str], int]]:
 def _added(
     by_place: dict[str, Counter[_Key]], since: str, substance: Callable[[str], str]
 ) -> Iterator[ReactionCount]:
-    spelled: dict[str, str] = {}
+    normalised: dict[str, str] = {}
     found: dict[tuple[str, str], list[tuple[str, str, bool | None, int]]] = defaultdict(list)
     for place, counts in by_place.items():
         for (month, medicine, lot, serious), number in counts.items():
             if month >= since:
-                shown = spelled.setdefault(records.lot_key(lot), records.answered(lot))
+                shown = normalised.setdefault(records.lot_key(lot), records.answered(lot))
                 name = records.answered(medicine)
                 found[substance(name), shown].append((name, place, serious, number))
     for (_, lot), rows in found.items():

@@ -132,10 +132,12 @@ class KeyRing:
         by its own entropy, and stay there.
         """
         if keeper is not None:
-            spelled = [
+            normalised = [
                 lock.spelled if (lock := (locks or {}).get(each)) else b"" for each in categories
             ]
-            return cls.kept(patient, keeper.make_keys(patient, categories, epoch, spelled), keeper)
+            return cls.kept(
+                patient, keeper.make_keys(patient, categories, epoch, normalised), keeper
+            )
         made = []
         for category in categories:
             lock = (locks or {}).get(category)

@@ -34,8 +34,8 @@ from p2pmed.medical.record.blind_index import index_topic
 from p2pmed.medical.record.keys.keyring import Category, CategoryKey
 from p2pmed.medical.record.names.name_spelling import (
     ALIKE_MIN,
+    ComparableName,
     Name,
-    Spelling,
     birth_variants,
     is_estimated,
     letters,
@@ -271,7 +271,10 @@ class Compared:
 
     def __init__(self, person: Person) -> None:
         known = replace(person, gender=person.gender.replace("unknown", ""))
-        self._encoding, self._names = encode_person(_OPEN, known), [*map(Spelling.of, person.names)]
+        self._encoding, self._names = (
+            encode_person(_OPEN, known),
+            [*map(ComparableName.of, person.names)],
+        )
         self._details = {"birthDate": known.birth, "gender": known.gender}
 
     def may_be(self, other: Compared) -> bool:

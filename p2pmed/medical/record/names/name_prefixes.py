@@ -20,7 +20,7 @@ from p2pmed.medical.record.names.romanisation import (
     is_han,
     latin,
     pinyin,
-    spellings,
+    pinyin_readings,
 )
 
 HAN_MAX: Final = 16
@@ -50,7 +50,7 @@ def written_names(names: Iterable[tuple[str, ...]]) -> str:
             family, *given = han_words(han)
             alone = [pinyin(char) for char in han]
             lines |= {_line([han]): None, _line([family, *given]): None, _line(alone): None}
-            for rest in spellings(han[1:]) if han[1:] else ():
+            for rest in pinyin_readings(han[1:]) if han[1:] else ():
                 # 曾 as a family's name is read otherwise, and so is 长 in a given name.
                 initials = "".join(each[0] for each in rest)
                 lines[_line([family[0] + initials])] = None

@@ -57,7 +57,7 @@ CONFUSED: Final = tuple(
     for pattern, with_ in (("([zcs])h", r"\1"), ("ng", "n"), ("[nr](?=[aeiouv])", "l"), ("v", "u"))
 )
 """Pairs of pinyin that southern speakers say alike."""
-SPELLED: Final = {"lyu": "lu", "lv": "lu", "nyu": "nu", "nv": "nu"}
+PINYIN_VARIANTS: Final = {"lyu": "lu", "lv": "lu", "nyu": "nu", "nv": "nu"}
 """How passports and keyboards write the letter u with two dots."""
 LATIN_EQUIVALENTS: Final = str.maketrans(
     {"ß": "ss", "æ": "ae", "œ": "oe", "ø": "o", "đ": "d", "ð": "d", "þ": "th", "ł": "l", "ı": "i"}
@@ -136,7 +136,7 @@ def _piece(piece: str, *, whole: bool) -> list[str]:
     rest = "".join(char for char in piece if not is_han(char))
     if rest:
         word = latin(rest)
-        found.append(SPELLED.get(word, word))
+        found.append(PINYIN_VARIANTS.get(word, word))
     return found
 
 
@@ -181,7 +181,7 @@ def _blurred(word: str) -> str:
     return word
 
 
-class Spelling(Redacted, array_like=True):
+class ComparableName(Redacted, array_like=True):
     """A name with all that is compared of it, for comparing it with many others."""
 
     distinct: frozenset[str]
@@ -192,7 +192,7 @@ class Spelling(Redacted, array_like=True):
     sounds: frozenset[str]
 
     @classmethod
-    def of(cls, name: Name) -> Spelling:
+    def of(cls, name: Name) -> ComparableName:
         """Work it out from the words of a name."""
         whole, by_sound = whole_sounds(name), (code for word in name for code in sounds(word))
         return cls(
@@ -204,7 +204,7 @@ class Spelling(Redacted, array_like=True):
             frozenset(by_sound),
         )
 
-    def likeness(self, other: Spelling) -> int:
+    def likeness(self, other: ComparableName) -> int:
         """How alike two names are, 0 to 100: equal letters, equal sounds, or shared pairs."""
         if not self.distinct or not other.distinct:
             return 0
@@ -215,7 +215,7 @@ class Spelling(Redacted, array_like=True):
         by_sound = 0 if self.whole.isdisjoint(other.whole) else 85
         return max(_dice(self.pairs, other.pairs), part, by_sound)
 
-    def is_part(self, other: Spelling) -> bool:
+    def is_part(self, other: ComparableName) -> bool:
         """Whether the longer of two names has all words of the shorter one."""
         return (
             self.distinct <= other.distinct if self.length <= other.length else other.is_part(self)
@@ -224,7 +224,7 @@ class Spelling(Redacted, array_like=True):
 
 def are_one_name(one: Name, other: Name) -> bool:
     """Whether two may be one name written twice, or part of it: *Tun* for *Zaw Tun*."""
-    first, second = Spelling.of(one), Spelling.of(other)
+    first, second = ComparableName.of(one), ComparableName.of(other)
     return first.is_part(second) or first.likeness(second) >= ALIKE_MIN
 
 

@@ -16,8 +16,8 @@ from p2pmed.medical.record.names.duplicates import Person
 from p2pmed.medical.record.names.name_prefixes import asked_beginnings, begins
 from p2pmed.medical.record.names.name_spelling import (
     NAME_CHARS_MAX,
+    ComparableName,
     Name,
-    Spelling,
     birth_variants,
     days_of,
     divided_words,
@@ -71,8 +71,8 @@ class NameParts(Redacted, array_like=True):
 class KnownNames(Redacted, array_like=True):
     """All that a search compares of a person's names; the view of names stores it."""
 
-    current: tuple[tuple[Spelling, NameParts], ...]
-    former: tuple[tuple[Spelling, NameParts], ...]
+    current: tuple[tuple[ComparableName, NameParts], ...]
+    former: tuple[tuple[ComparableName, NameParts], ...]
     written: str
     """``names_as_written``."""
     written_now: str
@@ -82,9 +82,9 @@ class KnownNames(Redacted, array_like=True):
     def of(cls, person: Person, raw: bytes) -> KnownNames:
         """Work them out from a FHIR Patient, and its ``person_of_resource``."""
 
-        def spelled(names: Iterable[Name]) -> tuple[tuple[Spelling, NameParts], ...]:
+        def spelled(names: Iterable[Name]) -> tuple[tuple[ComparableName, NameParts], ...]:
             return tuple(
-                (Spelling.of(name), NameParts.of((*name, *person.divided.get(name, ()))))
+                (ComparableName.of(name), NameParts.of((*name, *person.divided.get(name, ()))))
                 for name in names
             )
 
@@ -108,7 +108,7 @@ class PersonQuery(Redacted, kw_only=True):
     number: str
     phones: tuple[str, ...]
     """As it is compared, and in the digits of its script, as version 0.1.0 indexed it."""
-    spelling: Spelling
+    spelling: ComparableName
     parts: tuple[NameParts, ...]
     """Of ``name`` and ``otherwise``."""
 
@@ -126,7 +126,7 @@ class PersonQuery(Redacted, kw_only=True):
         query = cls(
             name=words,
             otherwise=otherwise,
-            spelling=Spelling.of(words),
+            spelling=ComparableName.of(words),
             parts=tuple(NameParts.of(each) for each in (words, otherwise) if each),
             begun=asked_beginnings(name),
             births=births,
@@ -226,7 +226,7 @@ class PersonQuery(Redacted, kw_only=True):
             return 0, []
         return points, [reason, "former-name"] if is_former else [reason]
 
-    def _alike(self, names: Iterable[tuple[Spelling, NameParts]]) -> int:
+    def _alike(self, names: Iterable[tuple[ComparableName, NameParts]]) -> int:
         each = (max(self.spelling.likeness(whole), self._as_part(words)) for whole, words in names)
         return max(each, default=0)
 

@@ -91,7 +91,7 @@ def pinyin(text: str) -> str:
     )
 
 
-def spellings(text: str) -> Iterator[tuple[str, ...]]:
+def pinyin_readings(text: str) -> Iterator[tuple[str, ...]]:
     """The ways to read the Chinese characters of a name, a syllable for each."""
     first = ((pinyin(char), char) for char in text if is_han(char))
     each = (dict.fromkeys((reading, ALSO_READ.get(char, reading))) for reading, char in first)
@@ -100,7 +100,9 @@ def spellings(text: str) -> Iterator[tuple[str, ...]]:
 
 def initials(text: str) -> str:
     """The first letters of each way to read it, between spaces: ``amxl`` for 阿莫西林."""
-    return " ".join(dict.fromkeys("".join(one[0] for one in each) for each in spellings(text)))
+    return " ".join(
+        dict.fromkeys("".join(one[0] for one in each) for each in pinyin_readings(text))
+    )
 
 
 def han_words(text: str) -> tuple[str, ...]:

@@ -223,13 +223,13 @@ class Resource(Redacted, kw_only=True):
     def __post_init__(self) -> None:
         check_writable(self)
         take_patient(self)
-        for field in _spellings(type(self)):
+        for field in _field_encodings(type(self)):
             self.spelled(field)
 
     def spelled(self, field: str) -> Any:
         """Convert a field to its FHIR JSON form; ``None`` if it is left out."""
         check_writable(self)
-        spelling = _spellings(type(self))[field]
+        spelling = _field_encodings(type(self))[field]
         return spelling(getattr(self, field), f"{type(self).__name__}.{field}")
 
     def listed(self, field: str) -> list[Any]:
@@ -238,7 +238,7 @@ class Resource(Redacted, kw_only=True):
 
 
 @cache
-def _spellings(resource: type[Resource]) -> Mapping[str, Callable[[Any, str], Any]]:
+def _field_encodings(resource: type[Resource]) -> Mapping[str, Callable[[Any, str], Any]]:
     """How each field is checked and written, where its annotation says it."""
     found: dict[str, Callable[[Any, str], Any]] = {}
     hints = get_type_hints(resource, include_extras=True)

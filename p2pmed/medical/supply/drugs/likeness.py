@@ -56,12 +56,12 @@ def _like(text: str, known: Iterable[str]) -> Iterator[str]:
     found: frozenset[str] | None = None
     for each in known:
         if each != text:
-            found = found if found is not None else _spellings(text)
+            found = found if found is not None else _keyboard_variants(text)
             if each in found or _skeleton(each) in found:
                 yield each
 
 
-def _spellings(text: str) -> frozenset[str]:
+def _keyboard_variants(text: str) -> frozenset[str]:
     """What a code becomes by every keyboard that leaves its digits as they are: skeletons, or,
     where a letter became a mark, the whole text.
     """

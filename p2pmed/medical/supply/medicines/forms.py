@@ -26,8 +26,8 @@ from p2pmed.medical.supply.medicines.dosing.quantities import (
     generic,
     in_symbols,
     is_bag,
+    number_text,
     says_form,
-    spelled,
     strength_of,
     unit_in,
 )
@@ -114,7 +114,7 @@ class Dose(Value):
 
     def words(self) -> str:
         """Such as ``2 puffs``."""
-        return say_amount(spelled(self.number), self.unit.word(self.number), " ")
+        return say_amount(number_text(self.number), self.unit.word(self.number), " ")
 
 
 class Form(Value):

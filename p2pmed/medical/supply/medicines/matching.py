@@ -59,7 +59,7 @@ class ProductFinder:
 
     def describe(self, text: str) -> Described:
         """Read a text by this place's names of substances."""
-        return describe(text, self._spellings)
+        return describe(text, self._name_variants)
 
     def alike(self, line: Described) -> list[Medicine]:
         """The rows with a line's substances, in any strength and form."""
@@ -118,7 +118,7 @@ class ProductFinder:
         return [*{row.code: (row, its) for row, its in found}.values()]
 
     @cached_property
-    def _spellings(self) -> Mapping[str, str]:
+    def _name_variants(self) -> Mapping[str, str]:
         return spellings_in(self._tables)
 
     @cached_property

@@ -39,7 +39,7 @@ def spaced(text: str) -> str:
 
 
 @lru_cache(maxsize=4_096)
-def spellings(code: str, names: tuple[str, ...]) -> tuple[str, ...]:
+def search_forms(code: str, names: tuple[str, ...]) -> tuple[str, ...]:
     """Return a substance's names as search strings, padded to whole words except in Chinese."""
     plain = map(spaced, (code, *names))
     return tuple(name if HAN.search(name) else f" {name} " for name in plain if name)
@@ -49,6 +49,6 @@ def by_spelling(substances: Iterable[Substance]) -> dict[str, list[str]]:
     """Index the codes of substances by each spelling of their names."""
     found: dict[str, list[str]] = {}
     for each in substances:
-        for name in spellings(each.code, each.names):
+        for name in search_forms(each.code, each.names):
             found.setdefault(name, []).append(each.code)
     return found

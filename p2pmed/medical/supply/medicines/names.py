@@ -38,8 +38,8 @@ from p2pmed.medical.supply.medicines.name_spelling import (
     HAN,
     by_spelling,
     plainly,
+    search_forms,
     spaced,
-    spellings,
 )
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rules import Medicine
@@ -289,7 +289,7 @@ def found_in(words: Iterable[str], tables: Mapping[str, Substance]) -> Iterator[
     found = {
         each.code: (each, hits)
         for each in candidates
-        if (hits := [name for name in spellings(each.code, each.names) if _is_in(name, text)])
+        if (hits := [name for name in search_forms(each.code, each.names) if _is_in(name, text)])
     }
     groups = {group for each, _ in found.values() for group in each.groups}
     for code, (each, hits) in found.items():
@@ -321,12 +321,12 @@ def _without_misread(text: str, substances: Sequence[str]) -> tuple[str, ...]:
 def _begins(phrase: str, substance: Substance) -> bool:
     """Whether a text begins with a name of the substance, as the line of a medicine does."""
     text = f"{spaced(phrase)} ".lstrip()
-    return any(text.startswith(e.lstrip()) for e in spellings(substance.code, substance.names))
+    return any(text.startswith(e.lstrip()) for e in search_forms(substance.code, substance.names))
 
 
 def _named(text: str, tables: Mapping[str, Substance]) -> set[str]:
     known = tables.by_spelling if isinstance(tables, RuleBook) else by_spelling(tables.values())
-    return {code for each in spellings(text, ()) for code in known.get(each, ())}
+    return {code for each in search_forms(text, ()) for code in known.get(each, ())}
 
 
 def allergens_in(concept: Any, tables: Mapping[str, Substance], catalogue: Catalogue) -> set[str]:

@@ -36,8 +36,8 @@ from p2pmed.medical.supply.medicines.dosing.quantities import (
     generic,
     in_symbols,
     is_formless,
+    number_text,
     says_form,
-    spelled,
     unit_for,
     unit_in,
 )
@@ -646,7 +646,9 @@ def _copied(order: MedicineOrder, number: Fraction, word: str, *, is_unsure: boo
     if not is_unsure and (dose := _in_unit(number, in_symbols(f"1{word}")[1:] or usual, product)):
         return _as_read(order, dose, None, "")
     doubted = _doubted(number, word, usual, product)
-    return _as_read(order, None, doubted, f"{spelled(number)} {word}".strip() + UNSAID * is_unsure)
+    return _as_read(
+        order, None, doubted, f"{number_text(number)} {word}".strip() + UNSAID * is_unsure
+    )
 
 
 def _may_be_usual(text: str, product: MedicineProduct) -> bool:

@@ -37,7 +37,7 @@ from p2pmed.values import Value
 from p2pmed.wire.hashing import digest
 
 LANGUAGES: Final = ("zh", "ar", "fr", "es")
-_SPELLED: Final = {
+_PROPER_NAMES: Final = {
     "ors": "ORS",
     "folic-acid": "Folic acid",
     "vitamin-a": "Vitamin A",
@@ -229,7 +229,7 @@ def _literal_chinese(row: Medicine, names: Mapping[str, list[str]], form: str) -
 
 
 def _in_english(codes: Iterable[str]) -> str:
-    return " + ".join(_SPELLED.get(code, code.capitalize()) for code in codes)
+    return " + ".join(_PROPER_NAMES.get(code, code.capitalize()) for code in codes)
 
 
 @cache

@@ -210,7 +210,7 @@ async def test_every_text_of_every_type_is_on_the_page(case):
 
         members = {"resourceType": kind, **with_every_text(kind, mark), "text": narrative(mark())}
         whose = next(e for e in WHOSE if schema.element_types(kind).get(e) == "Reference")
-        (_, _, many), *_ = schema.spellings(kind, whose)
+        (_, _, many), *_ = schema.json_element_names(kind, whose)
         for gone in re.findall(r"mk\d+x", json.dumps(members.get(whose))):
             del marks[gone]
         patient = {"reference": "Patient/PATIENT"}

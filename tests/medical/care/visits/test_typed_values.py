@@ -37,7 +37,7 @@ from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.supply.medicines import order_reader
 from p2pmed.medical.supply.medicines.dosing import dosage
-from p2pmed.medical.supply.medicines.dosing.quantities import spelled
+from p2pmed.medical.supply.medicines.dosing.quantities import number_text
 from p2pmed.medical.supply.medicines.stored_medication import is_repeatable, order_in
 from p2pmed.values import replace
 
@@ -193,7 +193,7 @@ async def label_is_right(node, patient, order):
     if order.medicine.startswith("Prednisolone") and taken(order) and not order.directions:
         other = dispensed_as(found.prescribed, HALF)
         later = (order.evening_dose, *(each.dose for each in order.steps))
-        doses = [spelled(one_dose(order, each) * 2) for each in (order.dose, *later) if each]
+        doses = [number_text(one_dose(order, each) * 2) for each in (order.dose, *later) if each]
         assert re.findall(r"(\S+)\stablet", label_of(other)[0])[: len(doses)] == doses
 
 

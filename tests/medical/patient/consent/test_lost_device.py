@@ -14,7 +14,12 @@ from raw_copy import PASSPHRASE
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY
 from p2pmed.medical.record.typed.resources import Demographics, Encounter, PatientName
-from p2pmed.node.home.recovery_words import read_words, show_recovery_words, spell_words, take_over
+from p2pmed.node.home.recovery_words import (
+    encode_recovery_words,
+    read_words,
+    show_recovery_words,
+    take_over,
+)
 from p2pmed.node.home.setup import init_home, self_enrol
 from p2pmed.node.node import open_node
 from p2pmed.node.operations import Arguments, operations
@@ -163,13 +168,15 @@ async def test_a_device_whose_words_nobody_wrote_down_says_so(
 @given(st.binary(min_size=32, max_size=32))
 def test_words_are_read_as_people_type_them(secret: bytes) -> None:
     """Small letters, no hyphens, a full stop, letters for the digits that they look like."""
-    words = spell_words(secret)
+    words = encode_recovery_words(secret)
     assert read_words(words) == secret
     assert read_words(words.lower().replace("-", " ") + ".") == secret
     assert read_words(words.replace("0", "O").replace("1", "l").replace("-", "\n")) == secret
 
 
-@pytest.mark.parametrize("wrong", ["", "QK4T-77XA", spell_words(bytes(32))[:-1] + "Z", "é" * 56])
+@pytest.mark.parametrize(
+    "wrong", ["", "QK4T-77XA", encode_recovery_words(bytes(32))[:-1] + "Z", "é" * 56]
+)
 def test_a_slip_of_the_pen_is_told(wrong: str) -> None:
     """No other device's words come of it."""
     with pytest.raises(ConfigError, match="not valid recovery words"):

@@ -23,7 +23,7 @@ from p2pmed.medical.care.prescriptions.supplies import Gift, Supply, excess, rem
 from p2pmed.medical.supply.medicines.dosing.quantities import (
     Unit,
     exact,
-    spelled,
+    number_text,
     strength_of,
 )
 from p2pmed.medical.supply.medicines.earlier.old_orders import part_of
@@ -113,7 +113,7 @@ def test_numbers_as_people_write_them(text: str, number: str) -> None:
 )
 def test_a_number_that_is_shown_can_be_typed_again(number: Fraction) -> None:
     """What a label says is read back as the same dose."""
-    text = spelled(number)
+    text = number_text(number)
     if not re.fullmatch(r"[1-9]\d{0,2}\.\d{3}", text):  # which is asked about
         assert exact(text, "dose") == number
 

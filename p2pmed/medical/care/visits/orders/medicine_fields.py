@@ -327,11 +327,11 @@ def _row(ordered: ProductOrder, order: MedicineOrder) -> Row:
 
 
 def _doses(order: MedicineOrder) -> Row:
-    dose = quantities.spelled(order.dose.number) if order.dose else order.unread_dose
+    dose = quantities.number_text(order.dose.number) if order.dose else order.unread_dose
     return {
         "dose": order.slots_text or dose,
         "unit": order.dose.unit.value if order.dose else "",
-        "evening": quantities.spelled(order.evening.number) if order.evening else "",
+        "evening": quantities.number_text(order.evening.number) if order.evening else "",
     }
 
 

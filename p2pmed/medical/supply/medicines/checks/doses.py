@@ -41,7 +41,7 @@ from p2pmed.medical.supply.medicines.checks.patient import (
     has_weak_kidneys,
 )
 from p2pmed.medical.supply.medicines.dosing.day_total import other_doses
-from p2pmed.medical.supply.medicines.dosing.quantities import spelled
+from p2pmed.medical.supply.medicines.dosing.quantities import number_text
 from p2pmed.medical.supply.medicines.dosing.salts import (
     GLUCONATE,
     GLUCONATE_PER_ZINC,
@@ -644,7 +644,9 @@ def _slips(
     weekly = codes_text(e for e in own if order.is_daily and book.about(RuleKind.WEEKLY, [e.code]))
     texts = [say("{0} is taken once a week, not every day.", weekly)] if weekly else []
     if is_count_odd and order.pieces and order.pieces > PIECES_MAX:
-        texts.append(say("{0} tablets at one time: are milligrams meant?", spelled(order.pieces)))
+        texts.append(
+            say("{0} tablets at one time: are milligrams meant?", number_text(order.pieces))
+        )
     return [SafetyFinding(level=FindingLevel.ASK, text=text) for text in texts]
 
 

@@ -11,7 +11,7 @@ from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.supply.medicines.answers import CheckResult
 from p2pmed.medical.supply.medicines.checks.checked_order import CheckedOrder as CheckedOrder
 from p2pmed.medical.supply.medicines.checks.checked_order import Entered as Entered
-from p2pmed.medical.supply.medicines.dosing.quantities import spelled
+from p2pmed.medical.supply.medicines.dosing.quantities import number_text
 from p2pmed.medical.supply.medicines.patient_facts import PatientFacts, Taken
 from p2pmed.medical.supply.medicines.rulebook.rule import RuleRoute, SafetyRule
 from p2pmed.medical.supply.medicines.tables import FindingLevel, Substance
@@ -277,4 +277,4 @@ def rounded(number: Fraction) -> str:
     """To a tenth, for a sentence; under one, to a thousandth."""
     if number < 1:
         return f"{float(number):.3f}".rstrip("0").rstrip(".")
-    return spelled(Fraction(round(number * 10), 10)) if number < 100 else str(round(number))
+    return number_text(Fraction(round(number * 10), 10)) if number < 100 else str(round(number))

@@ -52,7 +52,7 @@ class Unit(StrEnum):
 
     def many(self, count: int | Fraction, gap: str = "\u00a0") -> str:
         """Format a quantity with this unit, such as ``2 tablets``, without a line break."""
-        return say_amount(spelled(count), self.word(count), gap)
+        return say_amount(number_text(count), self.word(count), gap)
 
     def word(self, count: int | Fraction) -> str:
         """The unit's name, singular or plural to fit ``count``: ``tablet`` or ``tablets``."""
@@ -235,7 +235,7 @@ def fraction(number: int | Decimal) -> Fraction:
     return near if decimal(near) == decimal(value) else value
 
 
-def spelled(number: int | Fraction) -> str:
+def number_text(number: int | Fraction) -> str:
     """A number as people read it: a half is ``½``, a tenth ``0.1``."""
     whole, part = divmod(Fraction(number), 1)
     sign = {Fraction(1, 4): "¼", Fraction(1, 2): "½", Fraction(3, 4): "¾"}.get(part, "")

@@ -20,7 +20,7 @@ from p2pmed.medical.supply.medicines.checks.conditions import ADULT_GRAMS, ADULT
 from p2pmed.medical.supply.medicines.checks.doses import WEIGH_FIRST, check_dose
 from p2pmed.medical.supply.medicines.checks.findings import CheckedOrder, for_route
 from p2pmed.medical.supply.medicines.checks.patient import Rules, check_kidneys
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit, spelled
+from p2pmed.medical.supply.medicines.dosing.quantities import Unit, number_text
 from p2pmed.medical.supply.medicines.entry import order_of_row
 from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit, MedicineProduct
 from p2pmed.medical.supply.medicines.gate import CheckedMedicine, is_delicate
@@ -214,7 +214,7 @@ def _dose(rule: SafetyRule, product: MedicineProduct) -> Dose | None:
 def _regimen(order: MedicineOrder, dose: Dose) -> Regimen:
     is_once = order.frequency is Frequency.ONCE
     return Regimen(
-        dose=spelled(dose.number),
+        dose=number_text(dose.number),
         unit=dose.unit.value,
         frequency="" if order.frequency in (None, Frequency.DAILY) else str(order.frequency),
         times="" if is_once else str(order.times),

@@ -48,7 +48,7 @@ class LotChoice:
         If the book does not count the item in ``unit``, one lot is still checked and named, with
         the quantity 0. So is each further lot of boxes, since no scan says which box was taken.
         """
-        names = [self._spelled(lot)] if lot else self._in_order()
+        names = [self._lot_as_scanned(lot)] if lot else self._in_order()
         barred = {name: self._unfit(name) for name in names}
         good = [name for name in names if not barred[name]]
         level = FindingLevel.NOTE if good else FindingLevel.STOP
@@ -71,7 +71,7 @@ class LotChoice:
                     level=FindingLevel.NOTE, text="The book has too few. Count them."
                 )
 
-    def _spelled(self, lot: str) -> str:
+    def _lot_as_scanned(self, lot: str) -> str:
         """A scanned lot keeps the capitals and hyphens of its code."""
         boxed = (name for name, each in self._there.items() if each.is_scanned)
         alike = (name for name in boxed if compared_lot(name) == compared_lot(lot))

@@ -22,7 +22,7 @@ from p2pmed.medical.supply.medicines.names import shipped_substances
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.values import Value
 
-Spellings: TypeAlias = Mapping[str, str]
+NameVariants: TypeAlias = Mapping[str, str]
 """The code of a substance by each of its names, as ``plainly`` spells them."""
 
 TEXT_CHARS_MAX: Final = 300
@@ -31,8 +31,8 @@ _N: Final = r"\d{1,9}(?:\.\d{1,6})?"
 _ALONE: Final = r"(?<![a-z\d.])"
 _END: Final = r"(?![a-z])"
 _RESPELLED: Final = tuple(
-    (re.compile(pattern), spelled)
-    for pattern, spelled in (
+    (re.compile(pattern), normalised)
+    for pattern, normalised in (
         (r"(?<=[a-z]{3})(?=\d)|(?<=[\u3400-\u9fff])(?=i{1,3}\b)", " "),
         (r"\A[a-z]{2}(?=[\u3400-\u9fff])", ""),  # a hospital's own mark, such as BG
         (r"(?<![\d.,])([1-9]\d{0,2})(?:[ ,](\d{3}))?[ ,]000(?!\d)", r"\g<1>\g<2>000"),
@@ -230,7 +230,7 @@ class Described(Value, kw_only=True):
         return (self.mass, self.iu) != (Measure(), Measure())
 
 
-def spellings_in(tables: Mapping[str, Substance]) -> Spellings:
+def spellings_in(tables: Mapping[str, Substance]) -> NameVariants:
     """Index the names of substances.
 
     The tables give flucloxacillin the warnings of cloxacillin, as one of its names. Here it is
@@ -244,7 +244,7 @@ def spellings_in(tables: Mapping[str, Substance]) -> Spellings:
     return _by_sound(found) | found
 
 
-def _by_sound(spellings: Spellings) -> dict[str, str]:
+def _by_sound(spellings: NameVariants) -> dict[str, str]:
     """A sound that two substances share names neither."""
     sounds = dict[str, str]()
     for name, code in spellings.items():
@@ -258,14 +258,14 @@ def _sound(name: str) -> str:
     return "~" + _SAME_SOUND.sub(lambda found: _SOUNDED.get(found[0], ""), name)
 
 
-def _code_of(phrase: str, spellings: Spellings) -> str:
+def _code_of(phrase: str, spellings: NameVariants) -> str:
     """Lists that are sorted by name put the main word first: "Penicillin, benzyl"."""
     first, _, last = phrase.rpartition(" ")
     keys = (phrase, _sound(phrase), *([_sound(f"{last} {first}")] if first else ()))
     return next(filter(None, map(spellings.get, keys)), "")
 
 
-def describe(text: str, spellings: Spellings) -> Described:
+def describe(text: str, spellings: NameVariants) -> Described:
     """Read a medicine's name together with what other cells say of its strength, form and pack."""
     text, is_either = _TABLET_OR_CAPSULE.subn(" ", _respelled(generic(text[:TEXT_CHARS_MAX])))
     rest, mass, iu, ml = _measures(text)
@@ -323,8 +323,8 @@ def _in_a_spoon(text: str, mass: Measure) -> Measure:
 def _respelled(text: str) -> str:
     letters = unicodedata.normalize("NFKD", text).casefold()
     text = " ".join("".join(e for e in letters if unicodedata.category(e)[0] != "M").split())
-    for pattern, spelled in _RESPELLED:
-        text = pattern.sub(spelled, text)
+    for pattern, normalised in _RESPELLED:
+        text = pattern.sub(normalised, text)
     text = _MILLIONS.sub(lambda found: f"{int(Fraction(found[1]) * 10**6)}iu", text)
     return DIMENSIONS.sub(_as_one_word, text)
 
@@ -396,7 +396,7 @@ def _kinds_in(text: str, substances: frozenset[str]) -> frozenset[str]:
     return frozenset(found)
 
 
-def _identity(name: str, spellings: Spellings) -> tuple[frozenset[str], frozenset[str], bool]:
+def _identity(name: str, spellings: NameVariants) -> tuple[frozenset[str], frozenset[str], bool]:
     """The substances of a bare name, its keys, and whether it has further words."""
     words = plainly(name).split()
     codes, unknown = _read_words([e for e in words if e not in ("and", "et")], spellings)
@@ -430,7 +430,7 @@ def _may_be_more(name: str, codes: set[str], unknown: Sequence[str]) -> bool:
     return _has_unread_part(name, words) or any(map(_CHEMICAL.search, words))
 
 
-def _hides_one(unknown: Sequence[str], codes: set[str], spellings: Spellings) -> bool:
+def _hides_one(unknown: Sequence[str], codes: set[str], spellings: NameVariants) -> bool:
     """Chinese has no spaces, so a further substance may stand inside a word: 葡萄糖氯化钠."""
     words = [each for each in unknown if HAN.search(each)]
     parts = (e[at:end] for e in words for at in range(len(e)) for end in range(at + 2, len(e) + 1))
@@ -446,7 +446,7 @@ def _has_unread_part(name: str, unknown: Sequence[str]) -> bool:
     return len(parts) > 1 and any(part and part <= {*unknown, *_SALTS} for part in parts)
 
 
-def _read_words(words: Sequence[str], spellings: Spellings) -> tuple[set[str], list[str]]:
+def _read_words(words: Sequence[str], spellings: NameVariants) -> tuple[set[str], list[str]]:
     """The substances that words name, the longest name first; and the words that are left."""
     codes, unknown, at = set[str](), list[str](), 0
     while at < len(words):
@@ -461,7 +461,7 @@ def _read_words(words: Sequence[str], spellings: Spellings) -> tuple[set[str], l
     return codes, unknown
 
 
-def _in_chinese(word: str, spellings: Spellings) -> str:
+def _in_chinese(word: str, spellings: NameVariants) -> str:
     found = _CHINESE_SALT.match(word) if HAN.search(word) else None
     if found is None:
         return ""
