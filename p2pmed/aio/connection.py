@@ -127,7 +127,7 @@ class Connection:
         self._on_deliver = on_deliver
         self._on_closed = on_closed
         self._on_revocation = on_revocation
-        self._room = room
+        self._wait_for_space = room
         self._delivered = 0
         self._outbox: deque[bytes | PingOut] = deque()
         self._pong: bytes | None = None
@@ -278,7 +278,7 @@ class Connection:
                     if self.reason:
                         self._wake()
                 # Else what waits would grow without end.
-                await self._room(self.channel.peer, self._delivered - before)
+                await self._wait_for_space(self.channel.peer, self._delivered - before)
             elif message.type.name in _ENDS:
                 self.close(_ENDS[message.type.name])
             else:
@@ -293,7 +293,7 @@ class Connection:
             self.feed(PongIn(int.from_bytes(message.data)))
         else:
             self.close("not a binary message")
-        await self._room(self.channel.peer, 1)
+        await self._wait_for_space(self.channel.peer, 1)
 
     async def _write(self, ws: WebSocket) -> None:
         try:

@@ -219,7 +219,7 @@ class Links:
         self._entropy = entropy
         self._clock = clock
         self._on_event = on_event
-        self._room = room
+        self._wait_for_space = room
         self._host = host
         self._port = port
         self._is_public = is_public
@@ -342,7 +342,7 @@ class Links:
         return (*self._links, *self.relayed)
 
     @property
-    def has_room(self) -> bool:
+    def has_space(self) -> bool:
         """Whether one more peer can have a link."""
         return not self._closing and len(self._links) + len(self.relayed) < self._peers_max
 
@@ -610,8 +610,8 @@ class Links:
             owed_ms = self._talk.owes_ms(peer, 1 + messages, self._clock.now())
             if owed_ms:
                 await asyncio.sleep(max(owed_ms, PACE_MS) / 1_000)
-        if self._room is not None:
-            await self._room(peer)
+        if self._wait_for_space is not None:
+            await self._wait_for_space(peer)
 
     async def _drive(
         self,
@@ -682,7 +682,7 @@ class Links:
         held = self._links.get(peer)
         if held is None:
             self.drop(peer, "replaced")  # if it came through a gateway
-            return "" if self.has_room else "no room for another peer"
+            return "" if self.has_space else "no room for another peer"
         connection, old = held
         now = self._clock.now()
         old = replace(old, quiet_ms=now - connection.channel.heard_at)

@@ -57,7 +57,7 @@ ACCEPTS_AT_ONCE: Final = 4
 REST_S: Final = 0.01
 """So at most 400 connections a second are looked at. Refusing one takes some 25 us, but a handshake
 two milliseconds, and other work has its turn between."""
-NO_ROOM_S: Final = 1.0
+NO_SPACE_S: Final = 1.0
 """Rest when this process has no file descriptor left."""
 CLOSE_S: Final = 2.0
 """How long closing waits for parting words."""
@@ -101,7 +101,7 @@ class Door:
                 return
             except OSError as error:
                 log.warning("no connection can be taken: %s", type(error).__name__)
-                self._rest(NO_ROOM_S)
+                self._rest(NO_SPACE_S)
                 return
             if self._admits(host_text(name)):
                 line.setblocking(False)

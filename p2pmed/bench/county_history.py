@@ -144,19 +144,19 @@ async def _take_in(
     pages = int(Path(f"/proc/{validator.pid}/statm").read_text(encoding="ascii").split()[1])  # noqa: ASYNC240
     await validator.stop()
     await asyncio.to_thread(rotation.add, ServerBackups(store, validator.home))
-    room, there = measure(file), store.sizes(folder)
+    capacity, there = measure(file), store.sizes(folder)
     listed = (validator.home / CATALOGUE).stat().st_size
     [(kept,)] = await database.rows("SELECT pg_database_size(current_database())")
-    parts = {name: room.spaces.get(space, (0, 0))[1] for name, space in KEPT.items()}
-    rows = sum(size for _, size in room.spaces.values())
+    parts = {name: capacity.spaces.get(space, (0, 0))[1] for name, space in KEPT.items()}
+    rows = sum(size for _, size in capacity.spaces.values())
     return {
         "transactions": count,
         "rate": (count - first) / took_s,
         "rss_mb": pages * mmap.PAGESIZE / 1e6,
-        "disk": room.file - room.free + listed,
+        "disk": capacity.file - capacity.free + listed,
         **parts,
         "other_rows": rows - sum(parts.values()),
-        "unused_in_pages": room.file - room.free - rows,
+        "unused_in_pages": capacity.file - capacity.free - rows,
         "backup_list": listed,
         "database": kept,
         "store": sum(size for name, size in there.items() if name.startswith("history/")),

@@ -28,9 +28,9 @@ class Lines:
 
     def show(self, lines: Sequence[str]) -> None:
         """These in place of the former ones."""
-        room = shutil.get_terminal_size().columns - 1  # a line that wraps would count twice
+        space = shutil.get_terminal_size().columns - 1  # a line that wraps would count twice
         self._clear()
-        self._shown = [line[:room] for line in lines]
+        self._shown = [line[:space] for line in lines]
         self._draw()
 
     def say(self, line: str) -> None:

@@ -128,7 +128,7 @@ class Gateway:
             entropy=SystemEntropy(),
             clock=SystemClock(),
             on_event=self._on_link,
-            room=self._room,
+            room=self._wait_for_space,
             host=config.host,
             port=config.port,
             peers_max=CHANNELS_MAX,
@@ -170,7 +170,7 @@ class Gateway:
             async with self._relay(_visit_of(up), up.peer):
                 pass
 
-    async def _room(self, peer: bytes | None) -> None:
+    async def _wait_for_space(self, peer: bytes | None) -> None:
         while (village := self._villages.get(peer or b"")) and village.size > WAITING_BYTES_MAX:
             village.taken.clear()
             await village.taken.wait()

@@ -115,7 +115,7 @@ class Relay:
             on_established=self._on_established,
             on_deliver=self._on_deliver,
             on_closed=self._on_closed,
-            room=self._room,
+            room=self._wait_for_space,
         )
         self.peer = b""
         self.chain: tuple[bytes, ...] = ()
@@ -181,7 +181,7 @@ class Relay:
         for event in (self._came, self._taken, self.ended):
             event.set()
 
-    async def _room(self, peer: bytes | None, count: int) -> None:
+    async def _wait_for_space(self, peer: bytes | None, count: int) -> None:
         while self._unread_bytes > UNREAD_BYTES_MAX and not self._connection.over:
             self._taken.clear()
             await self._taken.wait()

@@ -54,7 +54,7 @@ CONSENSUS: Final = b"\x18\x28"
 VISITS_MAX: Final = PEERS_MAX - VALIDATORS_MAX
 """Villages never take the room that the other seats need."""
 IMPORTS_MAX: Final = 4
-ROOM_MIN: Final = 256 * 1024 * 1024
+FREE_SPACE_MIN: Final = 256 * 1024 * 1024
 """Left free on the seat's disk by a bundle that waits there."""
 ANSWER_PIECE: Final = 64 * 1024
 ANSWER_S: Final = 20.0
@@ -97,8 +97,8 @@ class _Way:
 
     def send(self, message: bytes, *, control: bool, idle: bool = False) -> bool:
         """Queue a message; ``False`` if it does not fit."""
-        room = SEND_QUEUE_BYTES_MAX * (1 if idle else 3 if control else 2)
-        if self._held_bytes > room or len(message) >= FRAME_BYTES_MAX:
+        space = SEND_QUEUE_BYTES_MAX * (1 if idle else 3 if control else 2)
+        if self._held_bytes > space or len(message) >= FRAME_BYTES_MAX:
             return False
         self._held.append((wire.CONTROL if control else wire.IDLE if idle else wire.BULK) + message)
         self._held_bytes += len(message) + 1
@@ -260,7 +260,7 @@ class CountyServer:
             return "seats connect to each other directly"
         if visit.peer in shell.links.peers:
             return wire.ELSEWHERE
-        if not shell.online or not shell.links.has_room or len(shell.links.relayed) >= VISITS_MAX:
+        if not shell.online or not shell.links.has_space or len(shell.links.relayed) >= VISITS_MAX:
             return "no room for another peer"
         try:
             shell.lives.authenticate(visit.peer, visit.chain)
@@ -289,12 +289,12 @@ class CountyServer:
     async def _import(self, relay: Relay) -> dict[str, Any]:
         """Take in a bundle, which may have to be read twice, from a file that has no name."""
         with TemporaryFile(dir=self._home) as file:
-            has_room = True
+            has_space = True
             while (piece := await relay.receive())[:1] == wire.MORE:
-                has_room = has_room and shutil.disk_usage(self._home).free > ROOM_MIN
-                if has_room:
+                has_space = has_space and shutil.disk_usage(self._home).free > FREE_SPACE_MIN
+                if has_space:
                     await in_thread(file.write, piece[1:])
-            if not has_room:
+            if not has_space:
                 raise DiskFull("a seat has no room for this bundle", hint="free some space there")
             file.seek(0)
             async with self._imports:

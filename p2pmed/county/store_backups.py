@@ -327,8 +327,8 @@ def disconnect(home: Path) -> dict[str, Any]:
     Raises ``ConfigError`` or ``StorageError``; it then keeps the store, and can be repeated.
     """
     settings, store = read_home(home, HomeFile.CONFIG), store_of(home)
-    room = read_config(settings).attachments.cap_bytes
-    fetched = StoreShelf(home, store, seat_of(home), room).bring_back()
+    space = read_config(settings).attachments.cap_bytes
+    fetched = StoreShelf(home, store, seat_of(home), space).bring_back()
     rows = asyncio.run(bring_back(home, read_config(settings)))
     write_home(home, HomeFile.CONFIG, with_setting(settings, "store", ""))
     shutil.rmtree(home / MARKS, ignore_errors=True)

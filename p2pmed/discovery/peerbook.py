@@ -180,7 +180,7 @@ class PeerBook:
     @property
     def deadline(self) -> Instant | None:
         """When the next dial is due; ``None`` while none may start."""
-        trusted, discovered = self._room()
+        trusted, discovered = self._dials_left()
         waiting = [
             place.next_at
             for place in self._places.values()
@@ -218,13 +218,13 @@ class PeerBook:
         place = self._places.get(hint.address)
         if hint.start in self._starts:
             # That very process is connected. It may have called us: keep where to call it back.
-            if place is None and self._make_room(hint.source):
+            if place is None and self._free_up_space(hint.source):
                 place = _Place(hint.source, self._starts[hint.start], now, hint.via)
                 place.start = hint.start
                 self._places[hint.address] = place
             return
         if place is None:
-            if self._make_room(hint.source):
+            if self._free_up_space(hint.source):
                 new = _Place(hint.source, hint.peer, now, hint.via)
                 new.next_at = self._turn_of(hint, now)
                 new.start = hint.start
@@ -312,7 +312,7 @@ class PeerBook:
         place = self._places.get(event.address)
         if place is None:
             self._strangers_at = Instant(self._strangers_at - STRANGER_MS)
-            if not self._make_room(Source.REMEMBERED):
+            if not self._free_up_space(Source.REMEMBERED):
                 return
             place = _Place(Source.REMEMBERED, event.peer, now, Via.REMEMBERED)
             self._places[event.address] = place
@@ -380,7 +380,7 @@ class PeerBook:
 
     def _dials(self, now: Instant) -> list[DialNow]:
         """Start what is due, the least failed first, within the bounds."""
-        trusted, discovered = self._room()
+        trusted, discovered = self._dials_left()
         if trusted <= 0:
             return []
         due = [
@@ -409,13 +409,13 @@ class PeerBook:
     def _may_dial(self, place: _Place) -> bool:
         return not place.dialling and (place.peer is None or place.peer not in self._connected)
 
-    def _room(self) -> tuple[int, int]:
+    def _dials_left(self) -> tuple[int, int]:
         """Dials that may still start: in all, and on strangers' hints."""
         dialling = [place.source for place in self._places.values() if place.dialling]
-        room = DIALS_MAX - len(dialling)
-        return room, min(room, DISCOVERED_DIALS_MAX - dialling.count(Source.DISCOVERED))
+        space = DIALS_MAX - len(dialling)
+        return space, min(space, DISCOVERED_DIALS_MAX - dialling.count(Source.DISCOVERED))
 
-    def _make_room(self, source: Source) -> bool:
+    def _free_up_space(self, source: Source) -> bool:
         """Whether an address of ``source`` may be added, evicting a lesser one if need be."""
         strangers = [
             (place.hinted_at, order, address)

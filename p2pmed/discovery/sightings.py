@@ -38,7 +38,7 @@ class Sightings:
     def __init__(self, now: Instant) -> None:
         self._known: dict[bytes, tuple[Instant, Instant]] = {}
         """By process: when it was last heard, and when it was last a hint. Oldest first."""
-        self._room = NEW_BURST_MAX * 1_000
+        self._allowance = NEW_BURST_MAX * 1_000
         """Thousandths of an unknown process that may still be taken in."""
         self._filled_at = now
 
@@ -62,9 +62,9 @@ class Sightings:
     def _admits(self, now: Instant) -> bool:
         """Whether one more unknown process is looked at: a bucket that fills with time."""
         gained = (now - self._filled_at) * NEW_PER_S
-        self._room = min(NEW_BURST_MAX * 1_000, self._room + gained)
+        self._allowance = min(NEW_BURST_MAX * 1_000, self._allowance + gained)
         self._filled_at = now
-        if self._room < 1_000:
+        if self._allowance < 1_000:
             return False
-        self._room -= 1_000
+        self._allowance -= 1_000
         return True

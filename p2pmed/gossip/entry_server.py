@@ -63,25 +63,25 @@ class Serving:
             self._places[peer] = place
         return self._next(place, min(message.bytes_max, BATCH_BYTES_MAX))
 
-    def _next(self, place: _Place, room: int) -> Answer:
+    def _next(self, place: _Place, space: int) -> Answer:
         counts: list[int] = []
         entries: list[bytes] = []
         at, seq = place.at, place.seq
         while True:
-            found = self._read(place.ranges[at], seq, BATCH_ENTRIES_MAX - len(entries), room)
-            if found and (place.offset or len(found[0]) > max(room, SLICED_BYTES_MIN)):
+            found = self._read(place.ranges[at], seq, BATCH_ENTRIES_MAX - len(entries), space)
+            if found and (place.offset or len(found[0]) > max(space, SLICED_BYTES_MIN)):
                 if not entries:
                     place.at, place.seq = at, seq
-                    return self._slice(place, found[0], room)
+                    return self._slice(place, found[0], space)
                 break
-            if entries and found and len(found[0]) > room:
+            if entries and found and len(found[0]) > space:
                 break
             counts.append(len(found))
             entries += found
-            room -= sum(map(len, found))
+            space -= sum(map(len, found))
             place.at, place.seq = at, seq + len(found)
             at += 1
-            is_full = room <= 0 or len(entries) == BATCH_ENTRIES_MAX
+            is_full = space <= 0 or len(entries) == BATCH_ENTRIES_MAX
             if is_full or at == len(place.ranges) or self._has_next(place):
                 break
             seq = place.ranges[at].start
@@ -90,10 +90,10 @@ class Serving:
             return Entries(place.request, tuple(counts), tuple(entries))
         return Part(place.request, place.part - 1, tuple(counts), tuple(entries))
 
-    def _read(self, each: LogRange, seq: int, places: int, room: int) -> list[bytes]:
+    def _read(self, each: LogRange, seq: int, places: int, space: int) -> list[bytes]:
         end = min(each.end, seq + places, self._store.next_seq(each.log_key))
         try:
-            return self._store.read(each.log_key, seq, end, bytes_max=room) if seq < end else []
+            return self._store.read(each.log_key, seq, end, bytes_max=space) if seq < end else []
         except OutOfReach:  # it is asked for again, and holds up no other log
             return []
 
@@ -102,10 +102,10 @@ class Serving:
         each = place.ranges[place.at]
         return place.seq < min(each.end, self._store.next_seq(each.log_key))
 
-    def _slice(self, place: _Place, raw: bytes, room: int) -> Slice:
+    def _slice(self, place: _Place, raw: bytes, space: int) -> Slice:
         each = place.ranges[place.at]
         offset = place.offset if place.offset < len(raw) else 0
-        data = raw[offset : offset + room]
+        data = raw[offset : offset + space]
         answer = Slice(
             request=place.request,
             part=place.part,

@@ -68,27 +68,27 @@ class Picker:
         fresh = len(spans)
         entries: list[Entry] = []
         tips: dict[LogKey, Tip] = {}
-        room, space = PROPOSED_ENTRIES_MAX, BLOCK_BYTES_MAX
+        capacity, space = PROPOSED_ENTRIES_MAX, BLOCK_BYTES_MAX
         taken: dict[bytes, None] = {}
         stopped: dict[bytes, list[_Span]] = {}
         """By what they wait for."""
-        while spans and room > 0:
+        while spans and capacity > 0:
             key, start, end = spans.popleft()
             for_others = 0
             if fresh:
-                share, fresh = max(1, room // fresh), fresh - 1
-                end, for_others = min(end, start + share), room - share
+                share, fresh = max(1, capacity // fresh), fresh - 1
+                end, for_others = min(end, start + share), capacity - share
             if key not in tips and len(tips) == BLOCK_TIPS_MAX:
                 continue
             for seq in range(start, end):
                 if (entry := self._logs.entry(key, seq) or self._logs.tombstone(key, seq)) is None:
                     break  # it was damaged, and is being fetched
-                if room <= for_others or len(entry.raw) > space or not self._ready(entry):
+                if capacity <= for_others or len(entry.raw) > space or not self._ready(entry):
                     break
                 if (missing := self._patience.lacks(entry, below, taken)) is not None:
                     stopped.setdefault(missing, []).append((key, entry.seq, end))
                     break
-                room, space = room - self._weight(entry, below), space - len(entry.raw)
+                capacity, space = capacity - self._weight(entry, below), space - len(entry.raw)
                 entries.append(entry)
                 taken[entry.id] = None
                 tips[key] = Tip(

@@ -59,9 +59,9 @@ class GroupCommit:
         if not self._prompt:
             return False
         here = {(each.log_key, each.kind) for each in self._full(entries, state)}
-        has_room = sum(self.weight(each, state) for each in entries) < PROPOSED_ENTRIES_MAX
+        has_space = sum(self.weight(each, state) for each in entries) < PROPOSED_ENTRIES_MAX
         last = max((self._due[each] for each in self._prompt - here), default=self._chosen_at)
-        if here and has_room and last > self._chosen_at:
+        if here and has_space and last > self._chosen_at:
             self.deadline = last
         return self.deadline is not None
 

@@ -128,7 +128,7 @@ class Intake:
                 batch.suspects.append(entry)
             return ""
         if seq == 0:
-            if not self._logs.room_for(key):
+            if not self._logs.space_for(key):
                 return ""
             if not self._valid_opening(entry):
                 return "an author log that does not open with a credential of this network"
@@ -159,7 +159,7 @@ class Intake:
                 broken.add(entry.log_key)
             seq = entry.envelope.seq
             connects = _end(log_key) == (seq, entry.envelope.prev)
-            connects = connects and (log_key is not None or self._logs.room_for(entry.log_key))
+            connects = connects and (log_key is not None or self._logs.space_for(entry.log_key))
             if entry.log_key in broken or not connects or (log_key is not None and log_key.frozen):
                 self._ahead.pop(entry.log_key, None)
                 continue

@@ -347,7 +347,7 @@ class AuthorLogs:
     def _is_main(self, author_log: AuthorLog, seq: int, entry_id: bytes) -> bool:
         return 0 <= seq < author_log.durable_next and self._id(author_log, seq) == entry_id
 
-    def room_for(self, key: LogKey) -> bool:
+    def space_for(self, key: LogKey) -> bool:
         """Whether a log of others may be opened here; this device's own always fits."""
         return (
             len(self._author_logs) < AUTHOR_LOGS_MAX - INCARNATIONS_MAX

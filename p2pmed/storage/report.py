@@ -24,7 +24,7 @@ ROW_BYTES: Final = 12
 """Of a row beside key and value: its space, checksum and lengths."""
 
 
-class Room(Value):
+class SpaceReport(Value):
     """Rows and bytes by space, and the file as a whole."""
 
     spaces: dict[Space, tuple[int, int]]
@@ -35,7 +35,7 @@ class Room(Value):
     wal: int
 
 
-def measure(path: Path) -> Room:
+def measure(path: Path) -> SpaceReport:
     """Look at every row's length; a gigabyte takes seconds. Raises ``StorageError``."""
     try:
         with closing(open_reader(path)) as reader:
@@ -49,7 +49,9 @@ def measure(path: Path) -> Room:
     except sqlite3.Error as error:
         raise storage_error(error, "measuring the database") from error
     wal = path.with_name(path.name + "-wal")
-    return Room(spaces, local, page * pages, page * free, wal.stat().st_size if wal.exists() else 0)
+    return SpaceReport(
+        spaces, local, page * pages, page * free, wal.stat().st_size if wal.exists() else 0
+    )
 
 
 def count_dropped(path: Path) -> dict[str, int]:

@@ -86,10 +86,10 @@ _SETTINGS: Final = (
     ("cache_size", f"-{CACHE_KIB}", -CACHE_KIB),
 )
 
-NO_ROOM: Final = frozenset({"SQLITE_FULL", "SQLITE_IOERR_SHMSIZE"})
+DISK_FULL: Final = frozenset({"SQLITE_FULL", "SQLITE_IOERR_SHMSIZE"})
 """SQLite's names for a write (of the WAL's index, the second) that found no room."""
 
-_MAYBE_NO_ROOM: Final = "SQLITE_IOERR_WRITE"
+_MAYBE_DISK_FULL: Final = "SQLITE_IOERR_WRITE"
 """Every write that the system refused but one with ENOSPC: also for a quota (EDQUOT) that is used
 up (``unixWrite`` in SQLite's os_unix.c)."""
 
@@ -120,7 +120,7 @@ def storage_error(error: sqlite3.Error, doing: str, *, written: Path | None = No
     ``written`` is the database, beside which a refused write is tried again to learn the reason.
     """
     name = getattr(error, "sqlite_errorname", None) or type(error).__name__
-    if written is not None and name == _MAYBE_NO_ROOM:
+    if written is not None and name == _MAYBE_DISK_FULL:
         probe = written.with_name(written.name + ".probe")
         refused = write_refused(probe)
         with suppress(OSError):
@@ -129,7 +129,7 @@ def storage_error(error: sqlite3.Error, doing: str, *, written: Path | None = No
             return DiskFull(f"no room for the database ({name}) while {doing}", hint=refused.hint)
     meaning = next((text for start, text in _SENTENCES if name.startswith(start)), "SQLite failed")
     sentence = f"{meaning} ({name}) while {doing}"
-    if name in NO_ROOM:
+    if name in DISK_FULL:
         return DiskFull(sentence, hint="free some space, then start again")
     if name.startswith(("SQLITE_CORRUPT", "SQLITE_NOTADB")):
         return DamagedPages(sentence)
@@ -139,7 +139,7 @@ def storage_error(error: sqlite3.Error, doing: str, *, written: Path | None = No
 def may_be_disk_full(error: sqlite3.Error) -> bool:
     """Whether a write was refused, perhaps for want of room. A flush that failed is no such."""
     name = getattr(error, "sqlite_errorname", "")
-    return name in NO_ROOM or name == _MAYBE_NO_ROOM
+    return name in DISK_FULL or name == _MAYBE_DISK_FULL
 
 
 def table_of(space: Space, key: bytes = b"") -> str:

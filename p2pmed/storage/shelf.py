@@ -32,10 +32,10 @@ from p2pmed.system.files import (
     PRIVATELY,
     PartFile,
     flush_folder,
+    free_disk_bytes,
     read_at,
     remove,
     rename,
-    room,
     when_free,
 )
 from p2pmed.wire.chunks import (
@@ -94,7 +94,7 @@ class Shelf:
 
     def room(self) -> int:
         """Bytes that the disk has left for attachments."""
-        return max(0, room(self._folder) - RESERVE_BYTES)
+        return max(0, free_disk_bytes(self._folder) - RESERVE_BYTES)
 
     # --- files that come from others --------------------------------------------------------
 

@@ -61,7 +61,9 @@ class PartFile:
             os.posix_fallocate(self.handle, 0, size)
             return
         end = os.lseek(self.handle, 0, os.SEEK_END)
-        if size - end > room(self.path.parent):  # or it would fill the disk before it fails
+        if size - end > free_disk_bytes(
+            self.path.parent
+        ):  # or it would fill the disk before it fails
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         while end < size:
             end += os.write(self.handle, ZEROS[: size - end])
@@ -191,7 +193,7 @@ def drop_cache(handle: int) -> None:
         os.posix_fadvise(handle, 0, 0, os.POSIX_FADV_DONTNEED)
 
 
-def room(folder: Path) -> int:
+def free_disk_bytes(folder: Path) -> int:
     """Bytes that are free on the disk under ``folder``."""
     return shutil.disk_usage(folder).free
 

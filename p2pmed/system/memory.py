@@ -24,7 +24,7 @@ MCL_CURRENT: Final = 1
 MCL_FUTURE: Final = 2
 MCL_ONFAULT: Final = 4
 """Linux 4.4: a page is locked when it is first touched, so unused parts of libraries take none."""
-ROOM_BYTES: Final = 384 * 1024 * 1024
+FREE_MEMORY_BYTES: Final = 384 * 1024 * 1024
 """What a process must still be able to take once its memory is locked: stretching one passphrase
 may need 255 MiB (``identity/key_stretching.py``)."""
 
@@ -104,7 +104,9 @@ def _lock_memory() -> bool:
     except OSError, AttributeError:
         return False
     try:  # memory that cannot be touched counts, and costs nothing
-        mmap.mmap(-1, ROOM_BYTES, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS, prot=0).close()
+        mmap.mmap(
+            -1, FREE_MEMORY_BYTES, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS, prot=0
+        ).close()
     except OSError, ValueError:
         libc.munlockall()
         return False

@@ -94,8 +94,8 @@ if sys.platform == "win32":
         token, found, size = c_void_p(), (c_void_p * 32)(), c_uint32()
         _check(SECURITY.OpenProcessToken(c_void_p(-1), TOKEN_QUERY, byref(token)))
         try:
-            room = ctypes.sizeof(found)
-            _check(SECURITY.GetTokenInformation(token, TOKEN_USER, found, room, byref(size)))
+            space = ctypes.sizeof(found)
+            _check(SECURITY.GetTokenInformation(token, TOKEN_USER, found, space, byref(size)))
         finally:
             KERNEL.CloseHandle(token)
         return _text(SECURITY.ConvertSidToStringSidW, c_void_p(found[0]))

@@ -66,7 +66,7 @@ from p2pmed.mesh.machine import MEMBERS_CACHED_MAX
 from p2pmed.mesh.membership import CHAINS_CACHED_MAX
 from p2pmed.mesh.outlines import COMMANDS_MAX
 from p2pmed.replica.attachments import neighbours as shelves
-from p2pmed.replica.attachments.engine import LOOK_MAX, ROOM_REQUESTS_MAX
+from p2pmed.replica.attachments.engine import LOOK_MAX, SPACE_REQUESTS_MAX
 from p2pmed.replica.attachments.eviction import RELEASES_MAX, RESTING_MAX
 from p2pmed.replica.attachments.file_client import FETCHES_MAX
 from p2pmed.replica.attachments.window import PIECES_MAX
@@ -473,7 +473,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (urgent_entries.KNOWN_MAX, "replica.county_sync.urgent_entries.Urgent _given[] _known"),
     (PEERS_MAX * urgent_entries.NAMES_MAX, "replica.county_sync.urgent_entries.Urgent _wishes"),
     # What is fetched for others, or from them.
-    (ROOM_REQUESTS_MAX, "replica.attachments.engine.AttachmentEngine _for_room"),
+    (SPACE_REQUESTS_MAX, "replica.attachments.engine.AttachmentEngine _awaiting_space"),
     (2 * LOOK_MAX, "replica.attachments.engine.AttachmentEngine _look _news"),
     (FETCHES_MAX, "replica.attachments.file_client.Fetching _fetches"),
     (CHUNKS_MAX * HASH_BYTES, "replica.attachments.file_client._ChunkRequest buffer"),
@@ -494,7 +494,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         "replica.transfer.chains.Chains _requesting _founded[] _known _moved _successors "
         "_successors[] ledgers",
     ),
-    (LEDGERS_MAX, "replica.transfer.chains.Chains _taking_room"),
+    (LEDGERS_MAX, "replica.transfer.chains.Chains _taking_space"),
     (LEDGERS_MAX, "replica.county_sync.sync_times.SyncTimes _counties"),
     (LEDGERS_MAX * VALIDATORS_MAX, "replica.transfer.chains.Chains _founded"),
     (UNKNOWN_MAX, "replica.transfer.chains.Chains _unknown refused"),

@@ -331,11 +331,11 @@ class Mischief:
         self.simulation.struck("full disk")
         node.disk.fill(room_bytes=self.dice.randint(0, 4_096))
 
-        def make_room() -> None:
+        def free_up_space() -> None:
             node.disk.capacity_bytes = None
             self.start_after(node, 1)
 
-        self.later(self.dice.randint(1_000, 10_000), make_room)
+        self.later(self.dice.randint(1_000, 10_000), free_up_space)
 
     def _read_corruption(self) -> None:
         """Rows rot, and the device is started again, so that they are read."""

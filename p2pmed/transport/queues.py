@@ -53,8 +53,8 @@ class _FrameQueue:
         """Bytes of the first message that have left."""
         self.packing: Packing | None = None
 
-    def take(self, room: int, out: list[bytes], *, begun: bool = False) -> int:
-        """Move chunks of at most ``room`` bytes to ``out``; return the bytes they take.
+    def take(self, capacity: int, out: list[bytes], *, begun: bool = False) -> int:
+        """Move chunks of at most ``capacity`` bytes to ``out``; return the bytes they take.
 
         ``begun`` takes only what is left of a message that has partly left.
         """
@@ -62,7 +62,7 @@ class _FrameQueue:
         while self.queue and (self.sent or not begun):
             message = self.queue[0]
             left = len(message) - self.sent
-            space = room - used - CHUNK_HEAD_BYTES
+            space = capacity - used - CHUNK_HEAD_BYTES
             if left <= space:
                 out.append(self._last_chunk(message))
                 used += len(out[-1])

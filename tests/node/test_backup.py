@@ -17,7 +17,7 @@ import pytest
 
 from p2pmed.app.admin.stopped_status import status_at_rest
 from p2pmed.app.backup.backup_file import (
-    ROOM_SPARE_BYTES,
+    SPARE_SPACE_BYTES,
     back_up_stopped,
     copy_home,
     is_running,
@@ -458,7 +458,7 @@ async def test_a_picture_that_only_this_device_has(
         told = await asyncio.to_thread(copy_home, home, tmp_path / "kept")
     assert (told["attachments"], told["attachments_elsewhere"]) == (1, 1)
     shutil.rmtree(home)
-    needed = 2 * (tmp_path / "kept").stat().st_size + ROOM_SPARE_BYTES
+    needed = 2 * (tmp_path / "kept").stat().st_size + SPARE_SPACE_BYTES
     usage = shutil.disk_usage(tmp_path)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(shutil, "disk_usage", lambda path: usage._replace(free=needed - 1))

@@ -267,7 +267,7 @@ async def test_a_small_parcel_takes_the_referrals_file_before_others(network, tm
 @pytest.mark.promise("attachments.md", "A node takes no copy")
 async def test_images_without_room_are_named_at_both_ends(network, tmp_path, monkeypatch) -> None:
     """Until they have come or are deleted; and so are parcels beyond those that are read."""
-    monkeypatch.setattr("p2pmed.replica.attachments.engine.ROOM_MS", 10)
+    monkeypatch.setattr("p2pmed.replica.attachments.engine.SPACE_CHECK_MS", 10)
     village, county = await pair(network)
     county.desk.files.policy = AttachmentPolicy(store_mb=1)
     ours, theirs = village.service("couriers"), county.service("couriers")

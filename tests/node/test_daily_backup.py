@@ -269,7 +269,7 @@ async def test_a_restored_laptop_reads_its_old_bundle_before_it_replaces_it(
 
 
 async def test_a_full_or_locked_drive_is_named(home, stick, monkeypatch) -> None:
-    monkeypatch.setattr("p2pmed.app.backup.backup_file.ROOM_SPARE_BYTES", 2**60)
+    monkeypatch.setattr("p2pmed.app.backup.backup_file.SPARE_SPACE_BYTES", 2**60)
     async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
         with pytest.raises(DiskFull):
             await node.service("drives").add()

@@ -43,7 +43,7 @@ class Drives:
     def __init__(self, folder, monkeypatch):
         self.folder, self.sizes = folder, {}
         monkeypatch.setattr(space, "block_size", lambda at: CLUSTER)
-        monkeypatch.setattr(space, "room", lambda at: self.size(at) - used(at))
+        monkeypatch.setattr(space, "free_disk_bytes", lambda at: self.size(at) - used(at))
         write = NewFile.write
 
         def write_if_room(file, piece):

@@ -142,7 +142,7 @@ def test_what_cannot_be_installed_leaves_nothing(
     with pytest.raises(ConfigError, match="cannot be installed"):
         place.install(packages, "0.3.0")
     assert list((tmp_path / "versions").iterdir()) == []
-    monkeypatch.setattr(installer, "room", lambda folder: 0)
+    monkeypatch.setattr(installer, "free_disk_bytes", lambda folder: 0)
     with pytest.raises(DiskFull, match="needs"):
         place.install(packages, "0.3.0")
     assert list((tmp_path / "versions").iterdir()) == []

@@ -16,7 +16,7 @@ from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.ledger.stubs import stub_id
 from p2pmed.ledger.transaction import open_entry
 from p2pmed.storage.named_files import local_path
-from p2pmed.storage.report import Room, count_dropped, measure, sample
+from p2pmed.storage.report import SpaceReport, count_dropped, measure, sample
 from p2pmed.storage.sqlite import SqliteDisk
 from p2pmed.values import Value, field
 from p2pmed.world import Space
@@ -67,27 +67,27 @@ class Storage:
     async def report(self) -> StorageReport:
         """Bytes by kind; those of the types of transactions are estimated from a sample."""
         node, path = self._node, _disk(self._node).path
-        room = await in_thread(measure, path)
+        space = await in_thread(measure, path)
         kinds = await in_thread(
             lambda: _by_kind(list(sample(path, Space.ENTRY, SAMPLED_MAX)), node.network)
         )
         count, size = 0, 0
         if node.ledger is not None and node.inner.shell.config.retention.days:
             count, size = await node.prune(dry=True)
-        entries, stored = room.spaces.get(Space.ENTRY, (0, 0))
-        dropped = await in_thread(count_dropped, path) if Space.HISTORY in room.spaces else {}
+        entries, stored = space.spaces.get(Space.ENTRY, (0, 0))
+        dropped = await in_thread(count_dropped, path) if Space.HISTORY in space.spaces else {}
         entries += dropped.get("entries", 0)
         sampled = sum(kinds.values()) or 1
         found = {
-            "file": room.file,
-            "free": room.free,
-            "wal": room.wal,
+            "file": space.file,
+            "free": space.free,
+            "wal": space.wal,
             "attachments": node.attachments.status()["held_bytes"] if node.has_medicine else 0,
             "entries": entries,
-            "bytes_per_entry": round((room.file - room.free) / entries) if entries else 0,
+            "bytes_per_entry": round((space.file - space.free) / entries) if entries else 0,
             **({"dropped": dropped} if dropped else {}),
             "prunable": {"entries": count, "bytes": size},
-            "sizes": _sizes(room),
+            "sizes": _sizes(space),
             "types": {
                 name: round(size / sampled * stored)
                 for name, size in sorted(kinds.items(), key=lambda item: -item[1])
@@ -109,15 +109,15 @@ class Storage:
         return Pruned(entries=count, size=size, dry=dry)
 
 
-def _sizes(room: Room) -> dict[str, int]:
+def _sizes(capacity: SpaceReport) -> dict[str, int]:
     sizes = {
-        name: sum(room.spaces.get(space, (0, 0))[1] for space in spaces)
+        name: sum(capacity.spaces.get(space, (0, 0))[1] for space in spaces)
         for name, spaces in PLACES.items()
     }
-    sizes["search tables"] = sum(room.local.get(start, (0, 0))[1] for start in SEARCH)
-    rows = sum(size for _, size in room.spaces.values())
+    sizes["search tables"] = sum(capacity.local.get(start, (0, 0))[1] for start in SEARCH)
+    rows = sum(size for _, size in capacity.spaces.values())
     sizes["other"] = rows - sum(sizes.values())
-    sizes["between rows"] = max(0, room.file - room.free - rows)
+    sizes["between rows"] = max(0, capacity.file - capacity.free - rows)
     return sizes
 
 

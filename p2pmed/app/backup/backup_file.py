@@ -117,7 +117,7 @@ from p2pmed.wire import codec
 from p2pmed.world import Space
 
 SUFFIX: Final = ".p2pmed-backup"
-ROOM_SPARE_BYTES: Final = 16 * 1024 * 1024
+SPARE_SPACE_BYTES: Final = 16 * 1024 * 1024
 
 STAFF: Final = "staff"
 LIBRARY: Final = "library"
@@ -279,13 +279,13 @@ def _need_folder(folder: Path) -> None:
 
 def _refuse_if_short(folder: Path, size: int) -> None:
     free = shutil.disk_usage(folder).free
-    if free < size + ROOM_SPARE_BYTES:
+    if free < size + SPARE_SPACE_BYTES:
         raise DiskFull(
             say(
                 "{0} has {1} MiB of free space, but the backup needs {2}",
                 folder,
                 free // 1024**2,
-                (size + ROOM_SPARE_BYTES) // 1024**2,
+                (size + SPARE_SPACE_BYTES) // 1024**2,
             ),
             hint="free some space, or choose another drive or folder",
         )

@@ -91,9 +91,9 @@ def renew(target: Target, erasures: int = 0, *, now: bool = False) -> list[Backu
     backups = target.backups()
     # A restored home has no backup of its own yet, however recent the one it was made from.
     if now or not (backups and is_fresh(backups[-1], erasures) and backed_up(target.home)):
-        backups = _add_making_room(target, backups, erasures)
+        backups = _add_freeing_space(target, backups, erasures)
     elif not target.opens(spoilt := backups[-1]):
-        backups = _add_making_room(target, backups, erasures)
+        backups = _add_freeing_space(target, backups, erasures)
         if not backups[-1].damaged and spoilt in backups:
             target.delete(spoilt)  # else it would count as one of those kept
             backups.remove(spoilt)
@@ -115,7 +115,7 @@ def add(target: Target, erasures: int = 0) -> Backup:
     return made
 
 
-def _add_making_room(target: Target, backups: Sequence[Backup], erasures: int) -> list[Backup]:
+def _add_freeing_space(target: Target, backups: Sequence[Backup], erasures: int) -> list[Backup]:
     left = list(backups)
     while True:
         try:

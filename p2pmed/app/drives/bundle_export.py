@@ -186,7 +186,7 @@ class _Sink:
         await in_thread(lambda: self.file.write(self._seal(b"".join(gathered))))
 
 
-def room_for(size: int) -> int:
+def space_for(size: int) -> int:
     """An upper bound of what an attachment takes in a bundle, with its tail, frames and seal."""
     return size + size // 64 + 1024
 
@@ -205,7 +205,7 @@ async def _put_files(
 ) -> int:
     count = 0
     for file, size in files:
-        if sink.size + room_for(size) > size_max:
+        if sink.size + space_for(size) > size_max:
             continue
         async for offset, data in file_pieces(node, file, size):
             await sink.put(writer.file(file, size, offset, data))

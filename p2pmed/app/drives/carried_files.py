@@ -20,7 +20,7 @@ import msgspec
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.drives import notes, signed_file
 from p2pmed.app.drives.arrivals import REFUSED, Arrival
-from p2pmed.app.drives.bundle_export import room_for
+from p2pmed.app.drives.bundle_export import space_for
 from p2pmed.app.drives.copies import update_lists
 from p2pmed.errors import StorageError
 from p2pmed.mesh.membership import member
@@ -70,17 +70,17 @@ class DueFiles(Value):
         counts = {"files_left": left, "files_awaited": len(self.lacking)}
         return {name: count for name, count in counts.items() if count}
 
-    def within(self, room: int) -> dict[bytes, int]:
+    def within(self, space: int) -> dict[bytes, int]:
         """Those that fit. The others leave half of the room to the next villages' entries."""
-        first = dict(_fitting(self.shared.items(), room))
-        room -= sum(map(room_for, first.values()))
-        return first | dict(_fitting(self.others.items(), room // 2))
+        first = dict(_fitting(self.shared.items(), space))
+        space -= sum(map(space_for, first.values()))
+        return first | dict(_fitting(self.others.items(), space // 2))
 
 
-def _fitting(files: Iterable[tuple[bytes, int]], room: int) -> Iterator[tuple[bytes, int]]:
+def _fitting(files: Iterable[tuple[bytes, int]], space: int) -> Iterator[tuple[bytes, int]]:
     for file, size in files:
-        if room_for(size) <= room:
-            room -= room_for(size)
+        if space_for(size) <= space:
+            space -= space_for(size)
             yield file, size
 
 

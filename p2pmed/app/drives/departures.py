@@ -109,8 +109,8 @@ async def _write(
     for path, raw in files.items():
         await in_thread(partial(write_new, path, raw, force=True))
 
-    room = share - space.taken_by((*map(len, files.values()), found.size + FRAMING))
-    carried = due.within(_room_for_files(room, note, visitors))
+    capacity = share - space.taken_by((*map(len, files.values()), found.size + FRAMING))
+    carried = due.within(_space_for_files(capacity, note, visitors))
     size = found.size + sum(carried.values())
 
     def written(result: dict[str, Any]) -> None:
@@ -147,10 +147,10 @@ def _known_to_all(wants: Sequence[Want]) -> Known:
     return Known(author_logs, {each: height for each, height in held.items() if is_ledger(each)})
 
 
-def _room_for_files(room: int, own: notes.Note, visitors: Sequence[Visitor]) -> int:
+def _space_for_files(space: int, own: notes.Note, visitors: Sequence[Visitor]) -> int:
     """While the entries of anybody who still comes wait for room, no attachment takes any."""
     all_fit = own.fits and all(each.note.fits or each.is_absent for each in visitors)
-    return room if all_fit else 0
+    return space if all_fit else 0
 
 
 async def _fill(

@@ -52,11 +52,13 @@ class Difference(Mutable):
     fits: bool = True
 
 
-async def difference(node: OperatorPort, wants: Sequence[Want], room: int, most: int) -> Difference:
-    """What the readers lack, in about ``room`` bytes; their first pieces may fill ``most``."""
+async def difference(
+    node: OperatorPort, wants: Sequence[Want], space: int, most: int
+) -> Difference:
+    """What the readers lack, in about ``space`` bytes; their first pieces may fill ``most``."""
     found = Difference()
-    await _interleave(node, [each for each in wants if not each.is_absent], found, room, most)
-    left = min(room, found.size + room // ABSENT_PARTS)
+    await _interleave(node, [each for each in wants if not each.is_absent], found, space, most)
+    left = min(space, found.size + space // ABSENT_PARTS)
     first = min(most, found.size + most // 2)
     await _interleave(node, [each for each in wants if each.is_absent], found, left, first)
     return found
@@ -68,9 +70,9 @@ def founding_size(node: OperatorPort, ledger: bytes) -> int:
 
 
 async def _interleave(
-    node: OperatorPort, wants: Sequence[Want], found: Difference, room: int, most: int
+    node: OperatorPort, wants: Sequence[Want], found: Difference, space: int, most: int
 ) -> None:
-    page = max(1, min(BATCH_BYTES_MAX, (room - found.size) // (ROUNDS_MIN * max(1, len(wants)))))
+    page = max(1, min(BATCH_BYTES_MAX, (space - found.size) // (ROUNDS_MIN * max(1, len(wants)))))
     pieces = [_missing_pieces(node, want, found.spans, page) for want in wants]
     rounds, served = [(0, reader) for reader in range(len(wants))], set[int]()
     while rounds:
@@ -78,7 +80,7 @@ async def _interleave(
         if (piece := next(pieces[reader], None)) is None:
             continue
         series, start, end, size = piece
-        if found.size + size > (room if reader in served else most):
+        if found.size + size > (space if reader in served else most):
             found.fits = False
             continue
         found.spans.add(series, start, end)

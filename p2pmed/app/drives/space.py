@@ -14,10 +14,10 @@ from p2pmed.app.drives import parts
 from p2pmed.app.drives.questions import ANSWERS, QUESTIONS
 from p2pmed.errors import DiskFull
 from p2pmed.storage.files import raising_disk_errors
-from p2pmed.system.files import block_size, room, temporary_name
+from p2pmed.system.files import block_size, free_disk_bytes, temporary_name
 from p2pmed.values import Value
 
-ROOM_MIN: Final = 8 * 1024
+FREE_SPACE_MIN: Final = 8 * 1024
 SHARE_MAX: Final = 3 * 1024**3
 """Below the 4 GiB that a file may have on FAT."""
 TIGHT: Final = 1024**2
@@ -40,7 +40,7 @@ class Space(Value):
 
     def smaller(self) -> Space:
         """For another attempt, after the drive has filled up."""
-        most = self.most // 2 if self.most > ROOM_MIN // 4 else 0
+        most = self.most // 2 if self.most > FREE_SPACE_MIN // 4 else 0
         return Space(min(self.share, most), most, self.block)
 
 
@@ -63,13 +63,15 @@ def make_space(
     with raising_disk_errors(own):
         block = block_size(drive)
         temporary_name(own).unlink(missing_ok=True)
-        if is_short or room(drive) < max(TIGHT, sum(each.stat().st_size for each in spent)):
+        if is_short or free_disk_bytes(drive) < max(
+            TIGHT, sum(each.stat().st_size for each in spent)
+        ):
             for file in (file for each in spent for file in files_of(each)):
                 file.unlink(missing_ok=True)
         old = [each for each in (*files_of(own), own.with_suffix(ANSWERS)) if each.is_file()]
-        free = room(drive)
+        free = free_disk_bytes(drive)
         usable = free + _in_blocks((each.stat().st_size for each in old), block)
-        if free + (own.stat().st_size if own in old else 0) < ROOM_MIN:
+        if free + (own.stat().st_size if own in old else 0) < FREE_SPACE_MIN:
             raise DiskFull(
                 "the drive is full", hint="free some space on the drive, or use another one"
             )
@@ -86,7 +88,7 @@ def _share(usable: int, to_come: Mapping[Path, bool], block: int) -> int:
     answers = (each.with_suffix(ANSWERS) for each in to_come)
     freed = _in_blocks((each.stat().st_size for each in answers if each.is_file()), block)
     least = sum(block * len(files_of(each)) for each, is_busy in to_come.items() if not is_busy)
-    rest = usable - max(ROOM_MIN, usable // SPARE)
+    rest = usable - max(FREE_SPACE_MIN, usable // SPARE)
     equal = (rest + freed - least) // (1 + sum(to_come.values()))
     return max(0, min(rest, _in_blocks([equal], block)))
 

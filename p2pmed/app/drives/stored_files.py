@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import REQUEST_ERRORS
-from p2pmed.replica.attachments.events import Added, MakeRoom
+from p2pmed.replica.attachments.events import Added, FreeUpSpace
 from p2pmed.replica.events import AboutFiles
 from p2pmed.replica.transfer.bundle import FileFrame
 from p2pmed.replica.transfer.bundle_frames import FILE_PIECE_BYTES
@@ -75,7 +75,7 @@ class AttachmentImport:
             return False
         try:
             await self._node.inner.ask(
-                lambda requested: AboutFiles(MakeRoom(requested, stored_bytes(size)))
+                lambda requested: AboutFiles(FreeUpSpace(requested, stored_bytes(size)))
             )
         except REQUEST_ERRORS:
             self.unfit[frame.file] = None

@@ -34,7 +34,7 @@ from p2pmed.identity.release import version_order
 from p2pmed.node.functions import GROUP
 from p2pmed.sentences import say
 from p2pmed.storage.files import disk_error, raising_disk_errors, replace_file
-from p2pmed.system.files import flush_tree, room
+from p2pmed.system.files import flush_tree, free_disk_bytes
 from p2pmed.system.launcher import command_in, link, linked
 from p2pmed.system.processes import run
 from p2pmed.values import Value
@@ -108,7 +108,7 @@ class Installation(Value):
             shutil.rmtree(folder, ignore_errors=True)
             folder.parent.mkdir(exist_ok=True)
             needed = GROWS * sum(path.stat().st_size for path in packages.iterdir())
-            if room(folder.parent) < needed:
+            if free_disk_bytes(folder.parent) < needed:
                 raise DiskFull(
                     say(
                         "version {0} needs {1} MiB on the disk of {2}",

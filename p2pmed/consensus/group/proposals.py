@@ -100,17 +100,17 @@ class ProposalPool:
             not self._own
             or (self._queued_bytes >= BATCH_BYTES_MAX and len(self._own) < BATCHES_IN_FLIGHT)
         ):
-            commands, motion, room = list[bytes](), None, BATCH_BYTES_MAX
+            commands, motion, space = list[bytes](), None, BATCH_BYTES_MAX
             while self._queue and isinstance(command := self._queue[0], bytes):
-                if (size := len(command) + _COMMAND_OVERHEAD) > room:
+                if (size := len(command) + _COMMAND_OVERHEAD) > space:
                     break
-                room -= size
+                space -= size
                 commands.append(command)
                 self._queue.popleft()
             if self._queue and isinstance(first := self._queue[0], GroupRoster):
                 motion = first
                 self._queue.popleft()
-            self._queued_bytes -= BATCH_BYTES_MAX - room
+            self._queued_bytes -= BATCH_BYTES_MAX - space
             self._number(tuple(commands), motion)
         return self._numbered > before
 
@@ -198,21 +198,21 @@ class ProposalPool:
 
     def fill(self, execution: BatchExecution, parent: LogPosition) -> None:
         """Fill a new block with waiting batches, taking one from each author in turn."""
-        room, count = self._block_room(), -1
+        space, count = self._block_capacity(), -1
         while count < len(execution.batches):
             count = len(execution.batches)
             batches = deque(self.next_batches(execution.cursors, parent.epoch))
             batches.rotate(parent.height)
             for batch in batches:
                 is_own = batch.author == self._identity.key
-                if (is_own and batch.number in self._spread) or (size := _size(batch)) > room:
+                if (is_own and batch.number in self._spread) or (size := _size(batch)) > space:
                     continue
                 if execution.apply(batch):
-                    room -= size
+                    space -= size
                     if is_own and batch.number == self._sent:
                         self._sent += 1
 
-    def _block_room(self) -> int:
+    def _block_capacity(self) -> int:
         """A voter behind a thin line gets blocks of one full batch."""
         is_thin = self._rosters.is_bft and any(map(self._is_thin, self._rosters.members))
         return BLOCK_BYTES_MAX // 2 if is_thin else BLOCK_BYTES_MAX

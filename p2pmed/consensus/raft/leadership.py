@@ -230,7 +230,7 @@ class Leadership:
         while self.eager and self.hand_over.target is None:
             last = r.log.last_block
             height = last.block.header.height if last and last.block else r.finality.height
-            if not self._has_room(last, height) or not (r.bodies or r.application.pending()):
+            if not self._has_space(last, height) or not (r.bodies or r.application.pending()):
                 self._barren = False
                 return
             block = self._build(r.finality.tip_digest if last is None else last.digest)
@@ -243,7 +243,7 @@ class Leadership:
             if r.bodies is not None and r.bodies.is_large(block):
                 return  # the step that hears of its flush goes on
 
-    def _has_room(self, last: Slot | None, height: int) -> bool:
+    def _has_space(self, last: Slot | None, height: int) -> bool:
         """Whether another block may be put upon the last one of the log."""
         r = self._replica
         ahead = height - r.finality.height

@@ -129,12 +129,12 @@ def _cut(changed: Mapping[bytes, bytes | None]) -> list[Page]:
     if sum(map(len, rows)) + sum(map(len, rows.values())) <= PAGE_BYTES_MAX:
         return [rows] if rows else []
     pages: list[Page] = []
-    room = 0
+    space = 0
     for key, value in rows.items():
         size = len(key) + len(value)
-        if size > room:
+        if size > space:
             pages.append({})
-            room = PAGE_BYTES_MAX // 2
+            space = PAGE_BYTES_MAX // 2
         pages[-1][key] = value
-        room -= size
+        space -= size
     return pages

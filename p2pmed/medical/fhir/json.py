@@ -205,14 +205,14 @@ def gunzip_bounded(raw: bytes, limit: int) -> bytes:
     Raises ``InvalidTransaction`` if it is no gzip file, cut short, damaged, or too long.
     """
     contents: list[bytes] = []
-    room = limit
+    space = limit
     while raw:
         stream = zlib.decompressobj(_GZIP_WBITS)
         try:
-            piece = stream.decompress(raw, room + 1)
+            piece = stream.decompress(raw, space + 1)
         except zlib.error:
             raise InvalidTransaction("not a gzip file, or a damaged one") from None
-        if len(piece) > room:
+        if len(piece) > space:
             raise InvalidTransaction(
                 say("a gzip file that unpacks to more than {0} bytes", limit),
                 hint="split it into smaller bundles",
@@ -220,7 +220,7 @@ def gunzip_bounded(raw: bytes, limit: int) -> bytes:
         if not stream.eof:
             raise InvalidTransaction("the gzip file is cut short", hint="copy it again")
         contents.append(piece)
-        room -= len(piece)
+        space -= len(piece)
         raw = stream.unused_data
     if not contents:
         raise InvalidTransaction("the gzip file is empty", hint="copy it again")

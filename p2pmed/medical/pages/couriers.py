@@ -98,9 +98,9 @@ class _Pages:
             raise ended()
         came = None
         if request.method == "POST" and request.content_type.startswith("multipart/"):
-            room = BYTES_MAX - sum(map(len, self._uploaded))
+            space = BYTES_MAX - sum(map(len, self._uploaded))
             try:
-                files = [raw async for _, _, raw in parts(request, room, claims=False)]
+                files = [raw async for _, _, raw in parts(request, space, claims=False)]
             except (*INPUT_ERRORS, ValueError):
                 files = []
             parcels = [raw for raw in files if raw.startswith(MAGIC)]

@@ -40,13 +40,13 @@ class Packed(Value):
 
 def pack_works(home: Path) -> str:
     """As JSON. A library that cannot be read is named, and stops no backup of the records."""
-    whole, again, room = list[Work](), dict[str, None](), LETTERS_MAX
+    whole, again, space = list[Work](), dict[str, None](), LETTERS_MAX
     found, of_programs = _read(home / FILE) if (home / FILE).exists() else ([], [])
     again |= dict.fromkeys([FILE] if found is None else of_programs)
     for work in sorted(found or (), key=_rank):
-        if work.type in WHOLE and len(work.body) <= room:
+        if work.type in WHOLE and len(work.body) <= space:
             whole.append(work)
-            room -= len(work.body)
+            space -= len(work.body)
         else:
             again[work.package or work.called] = None
     return msgspec.json.encode(Packed(tuple(whole), tuple(again))).decode()

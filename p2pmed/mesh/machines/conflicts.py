@@ -210,13 +210,13 @@ def trace_of(steps: Mapping[int, Step], ran: int, revision: int) -> Trace:
     The summary is for their caller, and covers the first ``ran`` calls.
     It includes as many writes as fit.
     """
-    writes, room = list[StatedWrite](), STATED_BYTES_MAX
+    writes, space = list[StatedWrite](), STATED_BYTES_MAX
     for at, step in steps.items():
         size = 0
         for key, raw in step.writes.items():
             size += len(key) + len(raw or b"") + 10
-        if size <= room:
-            room -= size
+        if size <= space:
+            space -= size
             writes += [(at, key, raw or b"") for key, raw in step.writes.items()]
     return tuple([steps.get(at, _NOTHING).checksum for at in range(ran)]), revision, tuple(writes)
 

@@ -66,7 +66,7 @@ class History:
         self.exists = raw is not None
         self._head = _HEAD.decode(raw) if raw else _Head()
         self._chunks: list[list[Written]] = []
-        self._room = 0
+        self._free_space = 0
 
     @property
     def revision(self) -> int:
@@ -100,17 +100,17 @@ class History:
 
     def add_all(self, written: Iterable[Mapping[bytes, bytes | None]]) -> None:
         """Note what several commands wrote, each with its own revision."""
-        revision, room = self._head.revision, self._room
+        revision, space = self._head.revision, self._free_space
         chunk = self._chunks[-1] if self._chunks else []
         for writes in written:
             revision += 1
             for key, raw in writes.items():
-                if room <= 0:
+                if space <= 0:
                     self._chunks.append(chunk := [])
-                    room = CHUNK_BYTES
+                    space = CHUNK_BYTES
                 chunk.append((revision, key, raw))
-                room -= len(key) + len(raw or b"") + 16
-        self._head.revision, self._room = revision, room
+                space -= len(key) + len(raw or b"") + 16
+        self._head.revision, self._free_space = revision, space
 
     def save(self, view: View, stamp: bytes = b"", *, keeps_new: bool = False) -> None:
         """Store what was added, and delete the oldest chunks beyond the limits.
@@ -144,7 +144,7 @@ class History:
         for number in range(head.first, head.end):
             view.delete(self._key(number))
         head.floor, head.first, head.size = head.revision, head.end, 0
-        self._chunks, self._room = [], 0
+        self._chunks, self._free_space = [], 0
 
     def after(self, revision: int, ledger: bytes) -> list[Written]:
         """The next changes above ``revision``, each command's whole. Raises ``Compacted``."""

@@ -146,7 +146,7 @@ class Shell:
             entropy=world.entropy,
             clock=world.clock,
             on_event=self._on_link,
-            room=self._room,
+            room=self._wait_for_space,
             host=config.host,
             port=config.port,
             proxy=config.proxy,
@@ -349,7 +349,7 @@ class Shell:
             or self._disk.staged_bytes >= STAGED_BYTES_MAX
         ) and not self.stopped.done()
 
-    async def _room(self, peer: bytes | None) -> None:
+    async def _wait_for_space(self, peer: bytes | None) -> None:
         """Wait until what was read of ``peer`` is worked off, so that it waits too."""
         while self._is_crowded(peer):
             await self.changes.after(self.changes.count)

@@ -206,7 +206,7 @@ class CallQueue:
         home = self._node.inner.core.home
         return home is not None and not home.halted and self._node.desk.knows(kind, version)
 
-    def _room(self) -> int:
+    def _group_bytes_max(self) -> int:
         """The bytes that a group's calls may take. A village's county may have older rules."""
         most, name = groups.GROUP_BYTES_MAX, self._rules.group.name
         if not self.answers.village and self._knows(name, self._rules.deflated_group.version):
@@ -234,7 +234,7 @@ class CallQueue:
         held: list[_Call] = []
         known: dict[str, bool] = {}
         trial = Layer(self._node.final_state())
-        room, is_behind, most = self._room(), False, self._most if is_grouped else SLOTS
+        space, is_behind, most = self._group_bytes_max(), False, self._most if is_grouped else SLOTS
         needs_trial = not is_agreed or rules.store.values.is_mutable
         while waiting and len(taken) < most:
             call = waiting.popleft()
@@ -262,8 +262,8 @@ class CallQueue:
             if arguments is None:
                 held.append(call)
                 continue
-            room -= len(name) + len(arguments) + len(call.key) + CALL_BYTES
-            if room < 0 and taken:
+            space -= len(name) + len(arguments) + len(call.key) + CALL_BYTES
+            if space < 0 and taken:
                 waiting.appendleft(call)
                 break
             taken.append(call)

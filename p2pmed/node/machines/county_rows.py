@@ -173,11 +173,11 @@ class _Keeper:
 def _pieces(writes: Writes) -> Iterator[_Rows]:
     """At least one."""
     piece: Writes = {}
-    room = restatement.PIECE_BYTES
+    space = restatement.PIECE_BYTES
     for key, raw in writes.items():
         size = len(key) + len(raw or b"") + _ROW_BYTES
-        if size > room and piece:
+        if size > space and piece:
             yield tuple(piece.items())
-            piece, room = {}, restatement.PIECE_BYTES
-        piece[key], room = raw, room - size
+            piece, space = {}, restatement.PIECE_BYTES
+        piece[key], space = raw, space - size
     yield tuple(piece.items())

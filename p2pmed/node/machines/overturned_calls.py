@@ -196,10 +196,10 @@ def _fitting(
     noted: Iterable[Noted], most: int = answers.GROUPS_MAX
 ) -> dict[bytes, tuple[bytes, ...] | None]:
     """As many of the first groups as fit one transaction."""
-    taken, room = dict[bytes, tuple[bytes, ...] | None](), answers.OUTCOMES_BYTES_MAX
+    taken, space = dict[bytes, tuple[bytes, ...] | None](), answers.OUTCOMES_BYTES_MAX
     for group, outcomes in islice(noted, most):
-        room -= sum(len(each) + 3 for each in outcomes or ())
-        if room < 0 and taken:
+        space -= sum(len(each) + 3 for each in outcomes or ())
+        if space < 0 and taken:
             break
         taken[group] = outcomes
     return taken

@@ -71,11 +71,11 @@ class Allowance:
         limit, disk = inner.shell.config.retention.max_mb, inner.world.disk
         if limit is None or not isinstance(disk, SqliteDisk):
             return True
-        room, now = limit * MB - self._under_way - size, time.monotonic()
+        space, now = limit * MB - self._under_way - size, time.monotonic()
         used, measured_at = self._measured
-        if used + FAR_BYTES > room or now > measured_at + MEASURE_S:
+        if used + FAR_BYTES > space or now > measured_at + MEASURE_S:
             self._measured = (used := disk.used_bytes), now
-        return used <= room
+        return used <= space
 
     async def _prune(self) -> None:
         now = asyncio.get_running_loop().time

@@ -64,7 +64,9 @@ class Files:
                         part = None
                     if part is None:
                         part = await in_thread(self._shelf.create, node.desk.entropy.token(32))
-                    await self._send_request(partial(events.MakeRoom, size=part.size + len(block)))
+                    await self._send_request(
+                        partial(events.FreeUpSpace, size=part.size + len(block))
+                    )
                     await in_thread(_write, part, block)
             if part is not None:
                 parts.append((await in_thread(part.keep), part.size))

@@ -265,7 +265,7 @@ class HeldBack:
                     await node.submit_drafts([draft], local=lambda _, gone=gone: gone)  # type: ignore[misc]
             return len(due)
 
-    async def make_room(self) -> None:
+    async def free_up_space(self) -> None:
         """Write all that waits, if that is ``HELD_MAX``."""
         if len(self.own()) >= HELD_MAX:
             await self.release()

@@ -137,14 +137,14 @@ class Copies:
 
     # --- what follows -------------------------------------------------------------------------
 
-    def may_take(self, file: bytes, room: int) -> bool:
-        """Whether a copy could be made here, with ``room`` bytes left."""
-        return self.has_room(file, room) and any(self.routes.choices(file, Need.COPY))
+    def may_take(self, file: bytes, space: int) -> bool:
+        """Whether a copy could be made here, with ``space`` bytes left."""
+        return self.has_space(file, space) and any(self.routes.choices(file, Need.COPY))
 
-    def has_room(self, file: bytes, room: int) -> bool:
-        """Whether a wanted file is missing here, and fits its author's share of ``room``."""
+    def has_space(self, file: bytes, space: int) -> bool:
+        """Whether a wanted file is missing here, and fits its author's share of ``space``."""
         wish = self.wanted.get(file, NO_WISH)
-        return bool(wish.size) and file not in self._held and self._takes(self._me, wish, room)
+        return bool(wish.size) and file not in self._held and self._takes(self._me, wish, space)
 
     def is_only_here(self, file: bytes, now: Instant) -> bool:
         """Whether this node has the one known copy of a file that should have more."""
@@ -153,7 +153,7 @@ class Copies:
         wish = self.wanted.get(file, NO_WISH)
         return wish.copies > 1 or is_fragment(wish.size)
 
-    def _with_room(self, wish: Wish, holders: Collection[bytes]) -> list[bytes]:
+    def _with_space(self, wish: Wish, holders: Collection[bytes]) -> list[bytes]:
         others = (peer for peer in self.neighbours.linked() if peer not in holders)
         return [peer for peer in others if self._takes(peer, wish, self.neighbours[peer].room)]
 
@@ -171,7 +171,7 @@ class Copies:
         wish, neighbours = self.wanted[file], self.neighbours
         # The maker of fragments has them all: each is for the device that ranks first.
         maker = wish.author if is_fragment(wish.size) else None
-        free = self._with_room(wish, known)
+        free = self._with_space(wish, known)
         if maker is None:
             free = self._able(free, holders)
         pressed = frozenset(p for p in holders if neighbours[p].pressed or p == maker)
@@ -192,7 +192,7 @@ class Copies:
         linked = neighbours.linked()
         return [self._me, *(p for p in linked if self._takes(p, wish, neighbours[p].room))]
 
-    def spared(self, file: bytes, room: int, *, pressed: bool) -> tuple[int, list[bytes]]:
+    def spared(self, file: bytes, space: int, *, pressed: bool) -> tuple[int, list[bytes]]:
         """How many others must keep ``file`` so that it can go from here, and whom to ask; or 0.
 
         Below the wanted number goes only what another member has over its share.
@@ -203,7 +203,7 @@ class Copies:
         if not wish.copies or not others:
             return 0, []
         if len(others) < wish.copies:
-            over = wish.author != self._me and self.shares.is_over(self._me, wish.author, room)
+            over = wish.author != self._me and self.shares.is_over(self._me, wish.author, space)
             return (1 if pressed and over else 0), others
         surplus = rank(file, [self._me, *others])[wish.copies :]
         first = self._me in surplus or not any(self.neighbours[peer].pressed for peer in surplus)
@@ -250,9 +250,9 @@ class Copies:
         """The device that added a file; empty if that is not known."""
         return self.wanted.get(file, NO_WISH).author
 
-    def _takes(self, node: bytes, wish: Wish, room: int) -> bool:
-        """Whether a copy of such a file is for ``node``, which has ``room`` bytes left."""
+    def _takes(self, node: bytes, wish: Wish, space: int) -> bool:
+        """Whether a copy of such a file is for ``node``, which has ``space`` bytes left."""
         if self.routes.is_far(node) and self.routes.sites.is_foreign(node, wish):
             return False
         size = stored_bytes(wish.size)
-        return self._follows(node, wish) and self.shares.takes(node, wish.author, size, room)
+        return self._follows(node, wish) and self.shares.takes(node, wish.author, size, space)

@@ -69,9 +69,9 @@ LOOK_MAX: Final = 4_096
 ANNOUNCE_MS: Final = 250
 REPEAT_MS, RELOOK_MS = 60_000, 600_000
 """How often a head is told again, and all files are looked at: somebody may be away for good."""
-ROOM_MS: Final = 30_000
+SPACE_CHECK_MS: Final = 30_000
 """How long somebody who adds a file waits for others to take some over."""
-ROOM_REQUESTS_MAX: Final = 64
+SPACE_REQUESTS_MAX: Final = 64
 RELAYS_MAX: Final = FETCHES_MAX - 2
 """No file is relayed while so many are fetched: the rest is for readers here."""
 
@@ -95,7 +95,7 @@ class AttachmentEngine:
         scratch: Disk,
         held: Iterable[tuple[bytes, int]],
         wanted: Iterable[tuple[bytes, Wish]],
-        disk_room: int,
+        disk_space: int,
         is_far: Callable[[bytes], bool] = lambda _: False,
         sites: Sites,
         reported_of: Callable[[bytes], Collection[bytes] | None] = lambda peer: None,
@@ -110,7 +110,7 @@ class AttachmentEngine:
         """Files found rotten since the start."""
         self.used = sum(stored_bytes(size) for _, size in self.held.pairs())
         """Bytes that whole files take here."""
-        self._disk_room = disk_room
+        self._disk_space = disk_space
         self._jobs = Jobs()
         self.copies = Copies(
             me=me,
@@ -150,7 +150,7 @@ class AttachmentEngine:
         self._announce_at: Instant | None = None
         self._repeat_at = Instant(0)
         self._giving = Giving(self.held, self._jobs, self._rotted)
-        self._for_room: dict[int, tuple[int, Instant]] = {}
+        self._awaiting_space: dict[int, tuple[int, Instant]] = {}
         """Requests that wait for room: how much, and until when."""
         self._sought = b""
         """The held file after which something to delete is looked for."""
@@ -166,14 +166,14 @@ class AttachmentEngine:
         """Bytes that may still be taken."""
         used = 0 if self.policy.cached else self.used
         left = self.policy.cap_bytes - used - self.fetching.reserved
-        return max(0, min(left, self._disk_room - self.fetching.reserved))
+        return max(0, min(left, self._disk_space - self.fetching.reserved))
 
     @property
     def pressed(self) -> bool:
         """Whether others should take over some of it: under a tenth is free, or somebody waits."""
         if self.policy.cached:
             return False  # a store that fails must cost no copy
-        return bool(self._for_room) or self.room < self.policy.cap_bytes // SPARE
+        return bool(self._awaiting_space) or self.room < self.policy.cap_bytes // SPARE
 
     @property
     def deadline(self) -> Instant | None:
@@ -185,7 +185,9 @@ class AttachmentEngine:
             self._giving.deadline,
             self.fetching.deadline,
             self.releasing.deadline,
-            min(until for _, until in self._for_room.values()) if self._for_room else None,
+            min(until for _, until in self._awaiting_space.values())
+            if self._awaiting_space
+            else None,
         )
 
     # --- the core ---------------------------------------------------------------------------
@@ -221,8 +223,8 @@ class AttachmentEngine:
                 self._fetch(step, event)
             case events.Prefer(file, first):
                 self.fetching.prefer(file, first)
-            case events.MakeRoom(request, size):
-                self._make_room(step, request, size)
+            case events.FreeUpSpace(request, size):
+                self._free_up_space(step, request, size)
         self._pass_on(step)
         return step.effects
 
@@ -261,9 +263,9 @@ class AttachmentEngine:
         self._giving.on_deadline(step)
         self.fetching.on_deadline(step)
         self.releasing.on_deadline(step)
-        for request in [name for name, (_, until) in self._for_room.items() if until <= now]:
-            del self._for_room[request]
-            step.effects.append(Answer(request, self._no_room()))
+        for request in [name for name, (_, until) in self._awaiting_space.items() if until <= now]:
+            del self._awaiting_space[request]
+            step.effects.append(Answer(request, self._no_space()))
 
     # --- what is wanted and held --------------------------------------------------------------
 
@@ -307,10 +309,10 @@ class AttachmentEngine:
             self._measure(step)
 
     def _measured(self, step: Step, result: Any) -> None:
-        self._disk_room = result if isinstance(result, int) else 0
-        for request, (size, _) in list(self._for_room.items()):
+        self._disk_space = result if isinstance(result, int) else 0
+        for request, (size, _) in list(self._awaiting_space.items()):
             if self.room >= size:
-                del self._for_room[request]
+                del self._awaiting_space[request]
                 step.effects.append(Answer(request))
         if self.pressed:
             self._look_at = earliest(self._look_at, Instant(step.now + LOOK_MS))
@@ -391,7 +393,7 @@ class AttachmentEngine:
         if file in fetching:
             fits = file in self.wanted
         else:
-            fits = len(fetching) < RELAYS_MAX and self.copies.has_room(file, self.room)
+            fits = len(fetching) < RELAYS_MAX and self.copies.has_space(file, self.room)
         if fits and fetching.relay(step, file, self.wanted[file].size, request.offset):
             self._relayed[peer] = [*self._relayed.get(peer, ()), request][-PIECES_MAX:]
         else:
@@ -442,7 +444,11 @@ class AttachmentEngine:
 
     def _consider(self, step: Step, file: bytes) -> None:
         """Take a copy of ``file`` if this is the node that should."""
-        if self._for_room or file in self.fetching or not self.copies.may_take(file, self.room):
+        if (
+            self._awaiting_space
+            or file in self.fetching
+            or not self.copies.may_take(file, self.room)
+        ):
             if self.policy.cached and self.neighbours.sources(file):
                 self._has_passed = True
             return
@@ -486,17 +492,17 @@ class AttachmentEngine:
         except REQUEST_ERRORS as error:
             step.effects.append(Answer(event.request, error))
 
-    def _make_room(self, step: Step, request: int, size: int) -> None:
+    def _free_up_space(self, step: Step, request: int, size: int) -> None:
         if self.room >= size:
             step.effects.append(Answer(request))
-        elif size > self.policy.cap_bytes or len(self._for_room) >= ROOM_REQUESTS_MAX:
-            step.effects.append(Answer(request, self._no_room(size)))
+        elif size > self.policy.cap_bytes or len(self._awaiting_space) >= SPACE_REQUESTS_MAX:
+            step.effects.append(Answer(request, self._no_space(size)))
         else:
-            self._for_room[request] = size, Instant(step.now + ROOM_MS)
+            self._awaiting_space[request] = size, Instant(step.now + SPACE_CHECK_MS)
             self._announce_at = self._announce_at or step.now
             self._measure(step)
 
-    def _no_room(self, size: int = 0) -> Invalid | Unavailable:
+    def _no_space(self, size: int = 0) -> Invalid | Unavailable:
         if self.policy.cached and size > self.policy.cap_bytes:
             return Invalid(
                 "this attachment is larger than the room for files that wait for the store",

@@ -139,7 +139,7 @@ class Prefer(Value):
     first: int
 
 
-class MakeRoom(Value):
+class FreeUpSpace(Value):
     """A file of ``size`` bytes is to be made here; answered when there is room, or cannot be."""
 
     request: int
@@ -159,7 +159,7 @@ AttachmentEvent: TypeAlias = (
     | Fetch
     | Listed
     | Prefer
-    | MakeRoom
+    | FreeUpSpace
     | DeadlineReached
 )
 
@@ -198,7 +198,7 @@ class Grown(Value):
 
 
 class Answer(Value):
-    """The answer to ``Fetch`` or ``MakeRoom``."""
+    """The answer to ``Fetch`` or ``FreeUpSpace``."""
 
     request: int
     error: Exception | None = None

@@ -67,16 +67,16 @@ class Routes:
         yield from ([peer] for peer in (*counties, *near))
 
     def _near_relays(self) -> list[bytes]:
-        return [peer for peer in self._with_room() if not self.is_far(peer)]
+        return [peer for peer in self._with_space() if not self.is_far(peer)]
 
     def far_counties(self) -> list[bytes]:
         """The county's devices that have room, at the other end of this village's line."""
-        far = list(filter(self.is_far, self._with_room()))
+        far = list(filter(self.is_far, self._with_space()))
         if not far or self.sites.is_county(self._me):
             return []
         return list(filter(self.sites.is_county, far))
 
-    def _with_room(self) -> list[bytes]:
+    def _with_space(self) -> list[bytes]:
         return sorted(peer for peer in self._neighbours.linked() if self._neighbours[peer].room)
 
     def leads_to_county(self, holders: list[bytes]) -> bool:

@@ -79,13 +79,13 @@ class Shares:
 
     # --- what follows -----------------------------------------------------------------------
 
-    def takes(self, node: bytes, author: bytes, size: int, room: int) -> bool:
-        """Whether ``node``, with ``room`` bytes left, has some for ``size`` more of ``author``."""
+    def takes(self, node: bytes, author: bytes, size: int, space: int) -> bool:
+        """Whether ``node``, with ``space`` bytes left, has some for ``size`` more of ``author``."""
         used = self._used.get(node, _NOTHING)
-        spare = (used.all + room) // SPARE
-        if self._exceeds(used, author, size, room):
-            return room - size >= spare  # else what is deleted would come back at once
-        return room >= size and (room >= spare or len(self._files) > 1)
+        spare = (used.all + space) // SPARE
+        if self._exceeds(used, author, size, space):
+            return space - size >= spare  # else what is deleted would come back at once
+        return space >= size and (space >= spare or len(self._files) > 1)
 
     def has_files(self, author: bytes) -> bool:
         """Whether ``author`` has added a file that is still wanted."""
@@ -95,13 +95,13 @@ class Shares:
         """Bytes that the files of ``author`` take on ``node``."""
         return self._used.get(node, _NOTHING).by.get(author, 0)
 
-    def is_over(self, node: bytes, author: bytes, room: int) -> bool:
+    def is_over(self, node: bytes, author: bytes, space: int) -> bool:
         """Whether ``author`` takes more of ``node`` than its share."""
-        return bool(author) and self._exceeds(self._used.get(node, _NOTHING), author, 0, room)
+        return bool(author) and self._exceeds(self._used.get(node, _NOTHING), author, 0, space)
 
-    def _exceeds(self, used: _Used, author: bytes, size: int, room: int) -> bool:
+    def _exceeds(self, used: _Used, author: bytes, size: int, space: int) -> bool:
         members = len(self._files)
-        return members > 1 and (used.by.get(author, 0) + size) * members > used.all + room
+        return members > 1 and (used.by.get(author, 0) + size) * members > used.all + space
 
 
 def _add(table: dict[bytes, int], key: bytes, count: int) -> None:

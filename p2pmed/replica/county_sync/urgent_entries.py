@@ -340,7 +340,7 @@ class Urgent(Component):
             self._logs.has(entry.id)
             or not self._registry.is_urgent(entry)
             or not self._is_members(entry, opening)
-            or not self._make_room(entry)
+            or not self._free_up_space(entry)
         ):
             return
         self._keep(entry, opening)
@@ -374,7 +374,7 @@ class Urgent(Component):
                 self._logs.ahead.setdefault(first.id, first)
             self._logs.ahead[entry.id] = entry  # recalls and revocations act at once
 
-    def _make_room(self, entry: Entry) -> bool:
+    def _free_up_space(self, entry: Entry) -> bool:
         """An author with too many loses its oldest of that type: its log may never be fetched."""
         mine = [other for other in self.ahead if other.author == entry.author]
         if len(mine) >= AHEAD_PER_AUTHOR_MAX:

@@ -38,8 +38,8 @@ if TYPE_CHECKING:
 
 DAY_MS: Final = 86_400_000
 MIB: Final = 1024 * 1024
-ROOM_FAIL_BYTES: Final = 64 * MIB
-ROOM_WARN_BYTES: Final = 512 * MIB
+SPACE_FAIL_BYTES: Final = 64 * MIB
+SPACE_WARN_BYTES: Final = 512 * MIB
 LEAD_WAITED_MS: Final = DAY_MS
 """A ledger that is no further ahead of the clock is waited for."""
 BACKUP_MS: Final = 7 * DAY_MS
@@ -329,11 +329,11 @@ def _disk(facts: Facts) -> Iterator[NodeFinding]:
         says = say("the disk was full, so this computer cannot save new records")
         do = say("free some disk space, then restart this computer")
         yield NodeFinding("disk", "disk_full", "fail", says, do)
-    elif free is not None and free < ROOM_WARN_BYTES:
+    elif free is not None and free < SPACE_WARN_BYTES:
         says = say("only {0} MB are free on the disk", free // 1_000_000)
         do = say("free some disk space; a computer with a full disk cannot save new records")
         yield NodeFinding(
-            "disk", "disk_low", "fail" if free < ROOM_FAIL_BYTES else "warn", says, do
+            "disk", "disk_low", "fail" if free < SPACE_FAIL_BYTES else "warn", says, do
         )
 
 

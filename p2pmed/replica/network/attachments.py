@@ -116,7 +116,7 @@ class AttachmentDriver(Component):
             scratch=files.scratch(),
             held=files.each_held(),
             wanted=self._read(),
-            disk_room=files.room(),
+            disk_space=files.room(),
             is_far=is_far,
             sites=sites,
             reported_of=reported_of,

@@ -225,14 +225,14 @@ class DeferredEntries(Component):
         """Those that are due now; they are then forgotten, as are those that never will be."""
         machine = self._anchoring.home_machine.under(home.chain.rules)
         assert machine is not None
-        state, room = home.chain.state, NAMED_MAX
+        state, space = home.chain.state, NAMED_MAX
         for entry in filter(None, map(self._logs.find, names)):
             if self._anchoring.was_anchored_before_resuming(home.ledger, entry):
                 self._waiting.pop(entry.id, None)
             elif machine.is_due(entry, state, home.ledger):
                 self._waiting.pop(entry.id, None)
                 yield entry.id
-                if not (room := room - 1):
+                if not (space := space - 1):
                     return
             elif not self._may_come(home, entry):
                 self._waiting.pop(entry.id, None)

@@ -264,7 +264,7 @@ class Ledgers(Component):
         try:
             if self.chains.found(founding):
                 self._on_founding(effects, founding)
-        except chain_events.NoRoom as error:
+        except chain_events.NoSpace as error:
             effects.notify(events.Alarm(VILLAGES, (ledger_id(founding.genesis),), error.args[0]))
             raise
 

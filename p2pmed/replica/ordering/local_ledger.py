@@ -175,7 +175,7 @@ class LocalLedger:
         """While it ``is_astray``: the time of its next block, which may not stay at hand."""
         self._is_substituting = False
         """Whether it has led a block with calls of a machine that this program lacks."""
-        self._room = ENTRIES_A_STEP
+        self._entries_left = ENTRIES_A_STEP
         """What weight of proven blocks may be applied before the next flush."""
         if not self.chain.knows_rules:
             self.halted = self.halted or OTHER_RULES
@@ -404,7 +404,7 @@ class LocalLedger:
 
     def advance(self, effects: StepEffects) -> None:
         """Apply proven blocks as far as their bodies are here, and one turn's worth at a time."""
-        while not self.halted and not self.is_astray and self._room > 0:
+        while not self.halted and not self.is_astray and self._entries_left > 0:
             run, invalid = self.proven.next_run()
             if invalid:
                 height, kinds = self.chain.differing
@@ -416,9 +416,9 @@ class LocalLedger:
             if not run:
                 return
             for stored in run:
-                self._room -= 1 + self.chain.weight_of(stored.block.header)
+                self._entries_left -= 1 + self.chain.weight_of(stored.block.header)
                 self.runner.apply(effects, stored.block, stored.tail, stored.certificate)
-            if self._room <= 0:
+            if self._entries_left <= 0:
                 effects.when_durable(self._go_on)
 
     def _go_astray(self, height: int) -> None:
@@ -451,10 +451,10 @@ class LocalLedger:
     @property
     def rests(self) -> bool:
         """Whether it goes on with proven blocks when the last ones are flushed."""
-        return self._room <= 0 and not self.halted
+        return self._entries_left <= 0 and not self.halted
 
     def _go_on(self, effects: StepEffects) -> None:
-        self._room, effects.work = ENTRIES_A_STEP, True
+        self._entries_left, effects.work = ENTRIES_A_STEP, True
 
     def apply_block(
         self,

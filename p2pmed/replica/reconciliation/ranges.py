@@ -110,7 +110,7 @@ class Reconciler:
         if 0 < frame_bytes_max < FRAME_BYTES_MIN:
             raise LocalProtocolError(f"a frame of less than {FRAME_BYTES_MIN} bytes")
         self._items = items
-        self._room = frame_bytes_max - FRAME_SPARE_BYTES if frame_bytes_max else 1 << 62
+        self._free_space = frame_bytes_max - FRAME_SPARE_BYTES if frame_bytes_max else 1 << 62
 
     def open(self) -> bytes:
         """The asking side's first message."""
@@ -167,7 +167,7 @@ class Reconciler:
                 announced, end = self._listed(writer, at, end, bound, len(out))
                 out += part + announced
                 part = b""
-            if len(out) + len(part) > self._room:
+            if len(out) + len(part) > self._free_space:
                 rest = self._items.fingerprint(end, len(self._items))
                 return bytes(out + writer.range(_END, FINGERPRINT, rest))
             out += part
@@ -178,7 +178,7 @@ class Reconciler:
         self, writer: _Writer, start: int, end: int, bound: Bound, size: int
     ) -> tuple[bytes, int]:
         """Ids of a range, as many as the frame has room for; where they end."""
-        fits = max(0, -(-(self._room - size + 1) // _ID_BYTES))
+        fits = max(0, -(-(self._free_space - size + 1) // _ID_BYTES))
         if end - start > fits:
             end = start + fits
             key = self._items.key(end)

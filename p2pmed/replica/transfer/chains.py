@@ -170,7 +170,7 @@ class Refused(Value):
 ChainEffect: TypeAlias = SendChain | Founded | Verified | Forked | Faulty | Refused
 
 
-class NoRoom(CredentialError):
+class NoSpace(CredentialError):
     """A founding that holds, and is not carried here."""
 
 
@@ -219,7 +219,7 @@ class Chains:
         is_far: Callable[[bytes], bool] = lambda _: False,
     ) -> None:
         self.villages_max = villages_max
-        self._taking_room: dict[bytes, None] = {}
+        self._taking_space: dict[bytes, None] = {}
         self.ledgers: list[bytes] = []
         """The known ones, in order; to be read."""
         self._moved: dict[bytes, None] = {}
@@ -264,15 +264,15 @@ class Chains:
         for founder in founders:
             insort(self._founded.setdefault(founder, []), ledger)
         if self._me not in founders and ledger not in self._successors:
-            self._taking_room[ledger] = None
+            self._taking_space[ledger] = None
             self._free_if_merged(ledger)
         if predecessor := founding.genesis.predecessor:
             insort(self._successors.setdefault(predecessor, []), ledger)
-            self._taking_room.pop(predecessor, None)
+            self._taking_space.pop(predecessor, None)
 
     def _free_if_merged(self, ledger: bytes) -> None:
         if closed_into(self._known[ledger].epoch):
-            self._taking_room.pop(ledger, None)
+            self._taking_space.pop(ledger, None)
 
     # --- questions ------------------------------------------------------------------------
 
@@ -283,7 +283,7 @@ class Chains:
     @property
     def villages(self) -> int:
         """How many ledgers take room: founded without this node, neither merged nor succeeded."""
-        return len(self._taking_room)
+        return len(self._taking_space)
 
     @property
     def is_nearly_full(self) -> bool:
@@ -381,25 +381,25 @@ class Chains:
     def found(self, founding: Founding) -> bool:
         """Take in a founding made or received elsewhere; whether it was new.
 
-        Raises ``CredentialError`` if it does not hold, and ``NoRoom``.
+        Raises ``CredentialError`` if it does not hold, and ``NoSpace``.
         """
         ledger = ledger_id(founding.genesis)
         if ledger in self._known:
             return False
         check_founding(founding, network=self._network, open_chain=self._open_chain)
         if founding.genesis.epoch().index_of(self._me) is None:
-            self._make_room(ledger, founding)
+            self._free_up_space(ledger, founding)
         self._disk.stage(Space.LEDGER, ledger, codec.encode(founding))
         self._add(founding, ledger)
         self._unknown.pop(ledger, None)
         return True
 
-    def _make_room(self, ledger: bytes, founding: Founding) -> None:
-        """Raises ``NoRoom`` if this ledger is one too many to be carried."""
+    def _free_up_space(self, ledger: bytes, founding: Founding) -> None:
+        """Raises ``NoSpace`` if this ledger is one too many to be carried."""
         founded = max(
             len(self.founded_by(validator.node)) for validator in founding.genesis.validators
         )
-        others = self.villages - (founding.genesis.predecessor in self._taking_room)
+        others = self.villages - (founding.genesis.predecessor in self._taking_space)
         is_heir = founding.genesis.predecessor
         most = SUCCESSORS_PER_FOUNDER_MAX if is_heir else LEDGERS_PER_FOUNDER_MAX
         if others < self.villages_max and founded < most:
@@ -408,8 +408,8 @@ class Chains:
         if len(self.refused) > UNKNOWN_MAX:
             del self.refused[next(iter(self.refused))]
         if founded >= most:
-            raise NoRoom(f"a founder of more than {most} ledgers")
-        raise NoRoom(
+            raise NoSpace(f"a founder of more than {most} ledgers")
+        raise NoSpace(
             say("more than {0} villages: raise mesh.villages_max and restart", self.villages_max)
         )
 
@@ -634,7 +634,7 @@ class Chains:
                 effects.append(Founded(founding))
             known = self._known[answer.ledger]
             was_asked = known.fetcher.receive(peer, answer.blocks, now, take)
-        except NoRoom as error:
+        except NoSpace as error:
             del self._unknown[answer.ledger]
             return [Refused(answer.ledger, error.args[0])]
         except (DecodeError, CredentialError) as error:

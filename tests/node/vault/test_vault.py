@@ -334,7 +334,7 @@ def test_memory_is_not_locked_where_that_leaves_no_room_to_work_in() -> None:
         "from pathlib import Path\n"
         "from p2pmed.system import memory\n"
         "from p2pmed.identity.key_stretching import USUAL, stretch\n"
-        "memory.ROOM_BYTES = 1 << 60  # more than any limit allows\n"
+        "memory.FREE_MEMORY_BYTES = 1 << 60  # more than any limit allows\n"
         "print(memory.shield(lock_memory=True)['memory'])\n"
         "stretch('words', salt=bytes(16), cost=USUAL)\n"
         "lines = Path('/proc/self/status').read_text().splitlines()\n"

@@ -91,7 +91,7 @@ class Shelves(Sites):
             scratch=node.files.scratch(),
             held=node.files.each_held(),
             wanted=(),
-            disk_room=node.files.room(),
+            disk_space=node.files.room(),
             is_far=lambda peer: self.place_of(peer) != node.place,
             sites=self,
         )
@@ -215,7 +215,7 @@ class Shelves(Sites):
         """As people do: first ask for room. The request's number."""
         request = len(self.coming) + len(self.wanted) * 1_000 + self.agenda.now * 1_000_000
         self.coming[request] = size, copies
-        self.step(node, events.MakeRoom(request, stored_bytes(size)))
+        self.step(node, events.FreeUpSpace(request, stored_bytes(size)))
         return request
 
     def leave_out(self, node: Node, authors: list[Node]) -> None:

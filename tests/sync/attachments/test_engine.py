@@ -347,7 +347,7 @@ def test_no_file_is_forgotten_however_many_there_are() -> None:
         scratch=node.files.scratch(),
         held=((name, 4_096) for name in names[:2_000]),
         wanted=((name, Wish(4_096, 1, node.key)) for name in names),
-        disk_room=0,
+        disk_space=0,
         sites=world,
     )
     file = world.put(node, 4_096)

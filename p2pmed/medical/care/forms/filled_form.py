@@ -178,16 +178,16 @@ class Filled(Mutable):
 
     def shorten_lists(self) -> None:
         """For a page: the longest lists of choices are searched by words, until the rest fits."""
-        room = LISTED_MAX
+        space = LISTED_MAX
         for requested in sorted(self.every(), key=lambda each: len(each.offer.options)):
-            if len(options := requested.offer.options) > max(room, 0):
+            if len(options := requested.offer.options) > max(space, 0):
                 ticked = set(requested.typed)
                 chosen = [each for each in options if each.key in ticked or each.text in ticked]
                 words = requested.typed[-1].casefold() if requested.fault and ticked else None
                 fitting = (e for e in options if words and words in e.text.casefold())
                 found = {each.key: each for each in (*chosen, *islice(fitting, FITTING_MAX))}
                 requested.offer = Offer(options=tuple(found.values()), is_searched=True)
-            room -= len(requested.offer.options) * requested.is_asked
+            space -= len(requested.offer.options) * requested.is_asked
 
     def faults(self) -> list[FilledItem]:
         """What must be answered otherwise."""

@@ -143,7 +143,7 @@ def _path(name: str) -> tuple[list[tuple[str, int]], str]:
 
 def answers_of(fields: MultiMapping[Any]) -> dict[str, Any]:
     """What a page sent, by linkId. Raises ``ConfigError`` for what no page of a form sends."""
-    answers, room = dict[str, Any](), REQUESTED_MAX
+    answers, space = dict[str, Any](), REQUESTED_MAX
     names = [name for name in dict.fromkeys(fields) if name.startswith("[")]
     if len(names) > REQUESTED_MAX:
         raise Invalid(
@@ -159,9 +159,9 @@ def answers_of(fields: MultiMapping[Any]) -> dict[str, Any]:
                     say("a group of questions can be repeated at most {0} times", TIMES_MAX)
                 )
             times = here.setdefault(group, [])
-            room -= max(0, number + 1 - len(times))
+            space -= max(0, number + 1 - len(times))
             times += [{} for _ in range(number + 1 - len(times))]
-            if room < 0 or not isinstance(here := times[number], dict):
+            if space < 0 or not isinstance(here := times[number], dict):
                 raise _not_ours()
         unit = str(fields.get(f"unit {name}", ""))
         texts = (str(each).strip() for each in fields.getall(name))

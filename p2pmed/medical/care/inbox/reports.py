@@ -99,9 +99,9 @@ def report_line(found: Found, members: Mapping[bytes, Members]) -> str:
         [say("until {0}", end[:10]) if end and end[:10] not in own.value else ""],
         [own.found if "\n" not in own.value else one_line(own.value)],
     )
-    said, room = list[str](), LINE_CHARS_MAX - len(own.what)
+    said, space = list[str](), LINE_CHARS_MAX - len(own.what)
     for line in filter(None, lines):
-        if (room := room - len(line) - 2) < 0:
+        if (space := space - len(line) - 2) < 0:
             said.append("…" if said else shortened(line))
             break
         said.append(line)

@@ -62,11 +62,11 @@ def choose_contents(
     due = [each for each in wanted if parts.get(each) not in leave_out]
     withheld = dict.fromkeys(e for e in due if items[e].is_restricted and e not in named)
     added = [each for each in due if each not in withheld]
-    repeats, room = _repeats(chart).difference(named), max(KEYS_MAX, len(named))
+    repeats, space = _repeats(chart).difference(named), max(KEYS_MAX, len(named))
     needed = _by_need(opened, parts, named, [each for each in added if each not in repeats])
     return Contents(
-        records=tuple(dict.fromkeys((*needed, *added)))[:room],
-        overflow=needed[room:],
+        records=tuple(dict.fromkeys((*needed, *added)))[:space],
+        overflow=needed[space:],
         charted=frozenset(parts),
         withheld=tuple(withheld),
         open_parts=tuple(filter(None, (items[each].open_part for each in withheld))),

@@ -57,9 +57,9 @@ async def lend(
     opened: OpenedChart,
     contents: Contents,
     named: Container[bytes],
-    room: int,
+    space: int,
 ) -> Lent:
-    """Find each entry's key, or else quote it, in at most ``room`` characters.
+    """Find each entry's key, or else quote it, in at most ``space`` characters.
 
     Raises as ``record_keys``, for the entries that the caller has ``named``.
     """
@@ -67,7 +67,7 @@ async def lend(
     items, said = await _read(node, patient, opened) if apart else ([], {})
     lines = {name: quoted(*said[name]) for name in apart if name in said}
     parts = [quoted(*each) for each in describe_together(contents.open_parts)]
-    fitting = _fitting(lines, room - sum(len(each) + 1 for each in parts))
+    fitting = _fitting(lines, space - sum(len(each) + 1 for each in parts))
     keyed = [each for each in contents.records if each not in lines]
     charted = contents.charted.intersection(fitting)
     copies = [copy_of(each, said[each.id][1]) for each in items if each.id in charted]
@@ -121,9 +121,9 @@ def _allergy_keys(
     return tuple(key for each in allergies for key in _key_of(node, each))
 
 
-def _fitting(lines: Mapping[bytes, str], room: int) -> dict[bytes, str]:
+def _fitting(lines: Mapping[bytes, str], space: int) -> dict[bytes, str]:
     lengths = accumulate(len(each) + 1 for each in lines.values())
-    return {at: lines[at] for at, length in zip(lines, lengths, strict=True) if length <= room}
+    return {at: lines[at] for at, length in zip(lines, lengths, strict=True) if length <= space}
 
 
 def _quotes(lines: Mapping[bytes, str], items: Iterable[TimelineItem]) -> tuple[QuotedEntry, ...]:

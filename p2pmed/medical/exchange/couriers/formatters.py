@@ -41,7 +41,7 @@ def _taken(each: Mapping[str, Any]) -> Iterator[str]:
         each["entries_new"],
     )
     if each["no_room"]:
-        yield _no_room(each["no_room"])
+        yield _no_space(each["no_room"])
     if not each["whole"]:
         yield say_check(
             "INCOMPLETE: copy the file again, or send a records file back; their next "
@@ -50,7 +50,7 @@ def _taken(each: Mapping[str, Any]) -> Iterator[str]:
         yield from each["details"]
 
 
-def _no_room(count: int) -> str:
+def _no_space(count: int) -> str:
     return say(
         "NO ROOM here for images and documents: {0}; raise store_mb, and take it again", count
     )
@@ -77,7 +77,7 @@ def _road(road: Mapping[str, Any]) -> Iterator[str]:
     if road["lacking"]:
         yield say("from {0}: entries that have not arrived: {1}", place, road["lacking"])
     if road["no_room_here"]:
-        yield say("{0}: {1}", place, _no_room(road["no_room_here"]))
+        yield say("{0}: {1}", place, _no_space(road["no_room_here"]))
     if road["no_room_there"]:
         yield say("{0} had NO ROOM for images and documents: {1}", place, road["no_room_there"])
     if road["untold"]:

@@ -72,17 +72,17 @@ def reader_at(node: OperatorPort, place: str, route: Route, known: Known) -> Vis
     return _reader_with(node, place, route, known, _note_of(node, place, route))
 
 
-async def first_annex(node: FilesOperatorPort, place: str, route: Route, room: int) -> Annex:
+async def first_annex(node: FilesOperatorPort, place: str, route: Route, space: int) -> Annex:
     """That of a parcel with whole logs.
 
     A neighbour that needed the logs, or that the county does not list, may sync by need by now. So
     it gets listings too, and takes whichever fits.
     """
-    note = _first_note(place) if room and _is_unknown_neighbour(node, place, route) else None
+    note = _first_note(place) if space and _is_unknown_neighbour(node, place, route) else None
     reader = _reader_with(node, place, route, NOTHING, note)
     if reader is None:
         return Annex(notes.own_note(node, ()))
-    return (await own_part_for(node, reader, room)).annex
+    return (await own_part_for(node, reader, space)).annex
 
 
 def _is_unknown_neighbour(node: OperatorPort, place: str, route: Route) -> bool:
@@ -148,18 +148,18 @@ async def ask_about_listings(node: OperatorPort, place: str, route: Route) -> No
 
 
 async def own_part_for(
-    node: FilesOperatorPort, reader: Visitor, room: int, requested: MissingFiles = ()
+    node: FilesOperatorPort, reader: Visitor, space: int, requested: MissingFiles = ()
 ) -> OwnPartParcel:
-    """What a village lacks of its own part, in about ``room`` bytes."""
+    """What a village lacks of its own part, in about ``space`` bytes."""
     desk = node.desk
     note = partial(desk.shared_logs.note_for_drive, present=[reader.place])
     await node.inner.ask(partial(FromDrive, take=note))
     received_ms = desk.sync_times.received_ms
     files = await list_files(node, reader.part, requested)
-    part_list = parts.PartList(node, [reader], Quota(room // 2))
+    part_list = parts.PartList(node, [reader], Quota(space // 2))
     raw = await part_list.make()
     want = due_to(node, reader, part_list)
-    found = await difference(node, [want], room - len(raw), room - len(raw))
+    found = await difference(node, [want], space - len(raw), space - len(raw))
     for county in desk.counties:
         found.spans.add(county, 0, 0)
     own = replace(notes.own_note(node, ()), anchors_from=tuple(part_list.anchors_from.values()))

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 from msgspec.structs import replace
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.app.drives.bundle_export import export_bundle, missing_files, room_for
+from p2pmed.app.drives.bundle_export import export_bundle, missing_files, space_for
 from p2pmed.app.drives.bundle_import import import_bundle
 from p2pmed.app.drives.carried_files import missing_by_record, shared_files
 from p2pmed.app.drives.contents import NOTHING, Known, known_here
@@ -80,7 +80,7 @@ from p2pmed.replica.county_sync.scope import EVERYWHERE, is_for_all
 from p2pmed.replica.transfer.bundle_frames import FileFrame
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import local_path
-from p2pmed.system.files import room
+from p2pmed.system.files import free_disk_bytes
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import FilesOperatorPort, OperatorPort
@@ -145,7 +145,7 @@ class Couriers:
             await self._anchored(theirs.ledger)
         await node.desk.give_way()
         path = await in_thread(_new_path, file, _number(name := node.desk.entropy.token(16)))
-        free = await in_thread(room, path.parent)
+        free = await in_thread(free_disk_bytes, path.parent)
         size_max = min(size or SHARE_MAX, free - free // SPARE) - END_BYTES
         is_abroad = self._is_in_another_county(to)  # it would execute and anchor our blocks
         part = None if is_abroad else await self._own_part(to, theirs, size_max)
@@ -164,7 +164,7 @@ class Couriers:
             spans=part.spans if part else None,
             first_only=first_only,
             files=due.items(),
-            size_max=size_max - room_for(len(annex)),
+            size_max=size_max - space_for(len(annex)),
             seal=packer.seal,
             tail=partial(packer.annex, annex),
         )
@@ -192,11 +192,11 @@ class Couriers:
         reader = reader_at(node, to, route, known)
         return await own_part_for(node, reader, size, route.lacking) if reader else None
 
-    async def _annex(self, to: str, part: OwnPartParcel | None, room: int) -> bytes:
-        """``room`` is for listings beside whole logs; another county gets none, and no request."""
+    async def _annex(self, to: str, part: OwnPartParcel | None, space: int) -> bytes:
+        """``space`` is for listings beside whole logs; another county gets none, and no request."""
         node, route = self._node, route_to(self._node.desk.disk, to)
-        annex = part.annex if part else await first_annex(node, to, route, room)
-        missing = await missing_by_record(node) if room and node.desk.syncs_by_need else ()
+        annex = part.annex if part else await first_annex(node, to, route, space)
+        missing = await missing_by_record(node) if space and node.desk.syncs_by_need else ()
         return signed(node, ANNEX, replace(annex, lacking=missing))
 
     async def _left_behind(

@@ -72,8 +72,8 @@ def _position(text: str | None) -> Position | None:
 
 
 def _fitting(store: Store, rows: Sequence[Row]) -> Sequence[Row]:
-    room = PAGE_MIB_MAX << 20
+    space = PAGE_MIB_MAX << 20
     for count, row in enumerate(rows):
-        if (room := room - store.size(row)) < 0:
+        if (space := space - store.size(row)) < 0:
             return rows[: max(count, 1)]
     return rows

@@ -469,12 +469,12 @@ class Server:
             except Question as question:
                 return await waits(self._node, call.body, question)
             responses = {number: {"response": result} for number, result in written.items()}
-        room = ANSWER_MIB_MAX * 2**20
+        space = ANSWER_MIB_MAX * 2**20
         for change in changes:
             if change.number not in responses:
                 await yield_to_loop()  # a long batch must not hold the loop
-                responses[change.number] = await self._entry(call, change, is_full=room <= 0)
-                room -= len(responses[change.number].get("resource", b""))
+                responses[change.number] = await self._entry(call, change, is_full=space <= 0)
+                space -= len(responses[change.number].get("resource", b""))
         result = [responses[change.number] for change in changes]
         return json_answer(sets.written(f"{kind}-response", result))
 

@@ -352,17 +352,17 @@ class Searching:
         """How many of these matches fit a page, at least one. Nothing is opened to tell, so what is
         left for the next page is not audited as read.
         """
-        room, count = PAGE_MIB_MAX << 20, 0
+        space, count = PAGE_MIB_MAX << 20, 0
         async for number in self._node.desk.paced(numbers):
-            room -= sum(map(self._store.size, self._store.index.table.rows([number])))
-            if room < 0:
+            space -= sum(map(self._store.size, self._store.index.table.rows([number])))
+            if space < 0:
                 return max(count, 1)
             count += 1
         return count
 
     async def _beside(self, search: Search, matches: Sequence[Given]) -> tuple[list[Given], bool]:
         """What the search includes beside its matches, each once; and whether some is left out."""
-        room = PAGE_MIB_MAX << 20
+        space = PAGE_MIB_MAX << 20
         seen = {(each.type, each.id) for each in matches}
         every: list[Given] = []
         latest: Sequence[Given] = matches
@@ -388,10 +388,10 @@ class Searching:
             new = {(row.type, row.id): row for row in rows if (row.type, row.id) not in seen}
             seen |= new.keys()
             rows = list(new.values())[: INCLUDED_MAX - len(every)]
-            rows = rows[: _within(map(self._store.size, rows), room) or int(not every)]
+            rows = rows[: _within(map(self._store.size, rows), space) or int(not every)]
             latest = await self._store.open(rows)
             every += latest
-            room -= sum(map(self._store.size, rows))
+            space -= sum(map(self._store.size, rows))
             if len(rows) < len(new):
                 return every, True
         return every, False
@@ -418,9 +418,9 @@ class Searching:
                         yield from self._store.index.table.referring(source, parameter.number, name)
 
 
-def _within(sizes: Iterable[int], room: int) -> int:
-    """How many of the first ``sizes`` fit into ``room``."""
-    return sum(1 for _ in takewhile(lambda total: total <= room, accumulate(sizes)))
+def _within(sizes: Iterable[int], space: int) -> int:
+    """How many of the first ``sizes`` fit into ``space``."""
+    return sum(1 for _ in takewhile(lambda total: total <= space, accumulate(sizes)))
 
 
 def _is_count(search: Search) -> bool:

@@ -25,7 +25,7 @@ from p2pmed.medical.exchange.intake.files import (
     is_being_written,
 )
 from p2pmed.medical.exchange.intake.held_messages import refusal_with_advice
-from p2pmed.medical.exchange.intake.receiver import NoRoom, NotKept, Receiver
+from p2pmed.medical.exchange.intake.receiver import NoSpace, NotKept, Receiver
 from p2pmed.medical.exchange.intake.sealed_files import SEALED, RefusedFile
 from p2pmed.medical.exchange.intake.store import Source
 from p2pmed.sentences import say
@@ -88,7 +88,7 @@ class Folders:
                     fault = fault or (_CUT_OFF if now[path].is_stalled else "")
                 except FileNotFoundError:
                     continue
-                except NoRoom as error:
+                except NoSpace as error:
                     fault = refusal_with_advice(error)
                 except OSError as error:
                     fault = _READ_ONLY if error.errno == errno.EROFS else refusal_with_advice(error)
@@ -126,7 +126,7 @@ class Folders:
         await in_thread(partial(_delete, path, file.state, source))
 
     async def _read(self, path: Path, source: Source, file: _Watched, *, is_cut: bool) -> None:
-        """Queue a file's remaining messages. Raises ``NoRoom``, ``NoHl7`` or ``OSError``."""
+        """Queue a file's remaining messages. Raises ``NoSpace``, ``NoHl7`` or ``OSError``."""
         skipped, nameless, last = file.stored, 0, list[bytes]()
         async with aclosing(batches_in(path)) as batches:
             async for batch in batches:

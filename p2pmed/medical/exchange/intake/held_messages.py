@@ -110,7 +110,7 @@ class MessageHolder:
             lines=(name,),
         )
         own = self._store.id_of(message)
-        if not self._store.has_room_for_refused(len(raw), is_other=False):
+        if not self._store.has_space_for_refused(len(raw), is_other=False):
             raw = msgspec.msgpack.encode(RefusedFile(folder=file.folder))
             message = replace(message, raw=raw, why=f"{TOO_MANY}; {kept}", lines=())
         await seal_file(self._node, path, file, self._store.id_of(message), own)
@@ -125,7 +125,7 @@ class MessageHolder:
         node, raw = self._node, raw[: MESSAGE_BYTES_MAX + 1]
         is_other = isinstance(error, Unwanted) and len(raw) <= MESSAGE_BYTES_MAX
         gravity, lines = Gravity.OTHER if is_other else Gravity.UNCOMPARED, tuple[str, ...]()
-        if not self._store.has_room_for_refused(len(raw), is_other=is_other):
+        if not self._store.has_space_for_refused(len(raw), is_other=is_other):
             return False
         person = await node.desk.by_size(len(raw), person_in, raw, source)
         message = Message(

@@ -49,7 +49,7 @@ FRAME_MESSAGES_MAX: Final = 5_000
 log = logging.getLogger("p2pmed.medical")
 
 
-class NoRoom(Unwanted):
+class NoSpace(Unwanted):
     """The queue is full; the sender should try again."""
 
 
@@ -57,9 +57,9 @@ class NotKept(InvalidTransaction):
     """The error for an invalid message that is dropped because the review queue is full."""
 
 
-def no_room() -> NoRoom:
+def no_room() -> NoSpace:
     """Build the error that refuses a message because the queue is full."""
-    return NoRoom(TOO_MANY, hint="see `p2pmed import waiting`")
+    return NoSpace(TOO_MANY, hint="see `p2pmed import waiting`")
 
 
 class Receiver:
@@ -100,11 +100,11 @@ class Receiver:
     ) -> list[InvalidTransaction]:
         """Queue HL7 v2 messages on disk for import, and return the errors of rejected ones.
 
-        With a ``refusal`` all are refused. Raises ``NoRoom``.
+        With a ``refusal`` all are refused. Raises ``NoSpace``.
         Those are kept for review.
         """
         desk, errors = self._node.desk, list[InvalidTransaction]()
-        if raws and not self._store.has_room(sum(map(len, raws))):
+        if raws and not self._store.has_space(sum(map(len, raws))):
             raise no_room()
         async for raw in desk.paced((each for whole in raws for each in by_person(whole)), 8):
             try:
@@ -169,9 +169,9 @@ class Receiver:
             return []
         try:
             if len(raws) > FRAME_MESSAGES_MAX:
-                raise NoRoom(say("too many messages in one frame"), hint="send it in parts")
+                raise NoSpace(say("too many messages in one frame"), hint="send it in parts")
             errors = await self.queue(raws, source)
-        except NoRoom as error:
+        except NoSpace as error:
             self.note(source, error)
             errors = [error]
         code = "A" if not errors else "R" if isinstance(errors[0], Unwanted) else "E"

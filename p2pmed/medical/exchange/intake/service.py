@@ -288,7 +288,7 @@ class Intake:
 
     async def _import_one(self, raw: bytes, source: Source, filing: Filing) -> bool:
         message = await self._receiver.checked(raw, source)
-        if not self._store.has_room(len(raw)):
+        if not self._store.has_space(len(raw)):
             raise no_room()
         async with self._importing:
             return await self._file(message, filing)
@@ -492,7 +492,7 @@ class Intake:
 
         Of a document about several people, the parts that raise no question are imported.
         """
-        if len(raw) > HELD_BYTES_MAX or not self._store.has_room(len(raw)):
+        if len(raw) > HELD_BYTES_MAX or not self._store.has_space(len(raw)):
             return False
         now = self._node.desk.now_ms()
         message = Message(format="fhir", source=name, raw=raw, came_ms=now, answers=answers)

@@ -231,7 +231,7 @@ class Store:
         raw = msgspec.msgpack.encode(source) if source else None
         SOURCES.put(self._node.desk.disk, name.encode(), raw)
 
-    def has_room(self, size: int) -> bool:
+    def has_space(self, size: int) -> bool:
         """Whether another message of this size fits."""
         if self._waiting is None:
             sizes = [each.size for _, each in self.waiting()]
@@ -239,7 +239,7 @@ class Store:
         count, held = self._waiting
         return count + self.queued < MESSAGES_MAX and held + self._queued_bytes + size <= BYTES_MAX
 
-    def has_room_for_refused(self, size: int, *, is_other: bool) -> bool:
+    def has_space_for_refused(self, size: int, *, is_other: bool) -> bool:
         """Whether the review queue has space for one more rejected message of this size.
 
         ``is_other`` marks a message of an unsupported type, which has a quota of its own.
@@ -247,7 +247,7 @@ class Store:
         if self._refused is None:
             headers = (each for _, each in self.waiting() if each.is_refused)
             self._refused = Counter(each.gravity is Gravity.OTHER for each in headers)
-        return self._refused[is_other] < REFUSED_MAX and self.has_room(size)
+        return self._refused[is_other] < REFUSED_MAX and self.has_space(size)
 
     def recount(self) -> None:
         """Forget the cached counts of waiting messages, after rows were deleted."""

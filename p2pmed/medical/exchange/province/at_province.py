@@ -290,11 +290,11 @@ class ProvinceBooks:
 
     def _entries(self, report: Report) -> tuple[list[bytes], bool]:
         """What the county lacks, as far as one letter takes it; whether there is more."""
-        has, room = {each.log_key: each.end for each in report.logs}, FULL_BYTES
+        has, space = {each.log_key: each.end for each in report.logs}, FULL_BYTES
         found: list[bytes] = []
         for log_key, end in logs_of_authorities(self._node):
             for entry in self._node.desk.logs.entries(log_key, has.get(log_key, 0), end):
-                if (room := room - len(entry.raw)) < 0:
+                if (space := space - len(entry.raw)) < 0:
                     return found, True
                 found.append(entry.raw)
         return found, False

@@ -132,8 +132,8 @@ class ResourceDescription(Redacted, kw_only=True):
         """
         marks = ", ".join((*self.marks, *more))
         tail = one_line(f"[{marks}]") if marks else ""
-        room = length - sum(len(part) + 1 for part in (before, tail) if part)
-        middle = _fitted(self.what, one_line(self.value), max(room, 0))
+        space = length - sum(len(part) + 1 for part in (before, tail) if part)
+        middle = _fitted(self.what, one_line(self.value), max(space, 0))
         return " ".join(filter(None, (before, middle, tail)))
 
 
@@ -391,13 +391,13 @@ def _ingredients(members: Mapping[str, Any]) -> str:
 # --- one line ---------------------------------------------------------------------------------
 
 
-def _fitted(what: str, value: str, room: int) -> str:
-    """The words and the value in ``room`` characters, the value whole if that can be."""
+def _fitted(what: str, value: str, space: int) -> str:
+    """The words and the value in ``space`` characters, the value whole if that can be."""
     whole = f"{what}: {value}" if what and value else what or value
-    if len(whole) > room and what and value:
-        left = max(room - len(value) - 2, WORDS_CHARS_MIN, room // 6)
-        return _cut(f"{_cut(what, left)}: {value}", room)
-    return _cut(whole, room)
+    if len(whole) > space and what and value:
+        left = max(space - len(value) - 2, WORDS_CHARS_MIN, space // 6)
+        return _cut(f"{_cut(what, left)}: {value}", space)
+    return _cut(whole, space)
 
 
 def _cut(text: str, length: int) -> str:

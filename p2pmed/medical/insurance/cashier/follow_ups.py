@@ -125,13 +125,13 @@ class ReceiptNow:
             )
         lines = self._blank()
         for at, amount in amounts.items():
-            more, room = amount - self.lines[at].paid, self._room(at)
-            lines[at] = replace(lines[at], paid=more, due=room if more > 0 else None)
+            more, space = amount - self.lines[at].paid, self._price_margin(at)
+            lines[at] = replace(lines[at], paid=more, due=space if more > 0 else None)
         if any(each.paid for each in lines):
             found.append(self._receipt(AMOUNT, lines, method or self.method))
         return found
 
-    def _room(self, at: int) -> int | None:
+    def _price_margin(self, at: int) -> int | None:
         """How much more a line may cost by its list price."""
         first, now = self._first.lines[at], self.lines[at]
         if first.due is None or not first.quantity:

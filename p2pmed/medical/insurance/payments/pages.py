@@ -78,16 +78,16 @@ def add_payments(site: Site) -> None:
         called = vocabulary("orders", language).heading
         return await download([[*map(called, head)], *rows], language, "payments", "csv")
 
-    room = partial(add_storeroom_page, site, scan="")
+    space = partial(add_storeroom_page, site, scan="")
     paying = [
         OperationButton("payments.pay", _pay),
         OperationButton("payments.confirm"),
         OperationButton("payments.fail", _fail),
         OperationButton("payments.account", number="account"),
     ]
-    room("/payments", "payments.html", paying, showing(_owed), readers="payments.owed")
+    space("/payments", "payments.html", paying, showing(_owed), readers="payments.owed")
     matching = [OperationButton("payments.match", _match), OperationButton("payments.unmatch")]
-    room(
+    space(
         "/payments/bank", "payments_bank.html", matching, showing(_books), readers="payments.books"
     )
     sealing = [
@@ -96,7 +96,7 @@ def add_payments(site: Site) -> None:
         OperationButton("payments.check", _check),
         OperationButton("payments.attest"),
     ]
-    room(
+    space(
         "/payments/quarters",
         "payments_quarters.html",
         sealing,

@@ -108,7 +108,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.attachments.context import AttachmentsContext
 
 
-ROOM_STEP_BYTES: Final = 64 * 1024 * 1024
+SPACE_STEP_BYTES: Final = 64 * 1024 * 1024
 """Room asked for at a time where nobody knows how long a source is."""
 
 WRITE_BYTES: Final = 1024 * 1024
@@ -229,7 +229,7 @@ class Attachments:
         parts: Spread,
         report: Progress,
     ) -> tuple[bytes, ...]:
-        room = 0
+        space = 0
         async for block in source:
             if not isinstance(block, bytes | bytearray | memoryview):  # a file in text mode
                 raise wrong_type("source", say("bytes are needed"), block)
@@ -239,9 +239,11 @@ class Attachments:
                     say("an attachment longer than {0} bytes", ATTACHMENT_BYTES_MAX),
                     code="too-long",
                 )
-            if writer.size > room:
-                room = max(total, writer.size + (0 if total else ROOM_STEP_BYTES))
-                await self._make_room(parts.count * parts.size(min(room, ATTACHMENT_BYTES_MAX)))
+            if writer.size > space:
+                space = max(total, writer.size + (0 if total else SPACE_STEP_BYTES))
+                await self._free_up_space(
+                    parts.count * parts.size(min(space, ATTACHMENT_BYTES_MAX))
+                )
             while writer.is_full:
                 await in_thread(writer.flush)
                 report(writer.size, total)
@@ -251,10 +253,10 @@ class Attachments:
         report(writer.size, writer.size)
         return files
 
-    async def _make_room(self, size: int) -> None:
+    async def _free_up_space(self, size: int) -> None:
         """For ``size`` sealed bytes."""
         needed = stored_bytes(size)
-        await self._node.ask_files(lambda request: events.MakeRoom(request, needed))
+        await self._node.ask_files(lambda request: events.FreeUpSpace(request, needed))
 
     @counts_as("attach_file", turn=TurnMode.NONE)
     async def attach(
@@ -352,7 +354,7 @@ class Attachments:
         check_coder()
         await self._fetch(link)
         for file in lost:
-            await self._make_room(layout.size)
+            await self._free_up_space(layout.size)
             place, label = layout.files.index(file), self._node.desk.entropy.token(32)
             await in_thread(remake, self._shelf, layout, place, label)
             self._node.desk.announce_files(events.Added(file, layout.size))
@@ -439,7 +441,7 @@ class Attachments:
 
         async def fetch(file: bytes) -> None:
             if file not in self._engine.held:
-                await self._make_room(layout.size)
+                await self._free_up_space(layout.size)
                 await self._node.ask_files(
                     lambda requested: events.Fetch(requested, file, layout.size)
                 )

@@ -160,9 +160,9 @@ class AttachmentWriter:
     def flush(self, *, last: bool = False) -> None:
         """Blocking: seal and write a batch of whole chunks, and the rest if it is the ``last``."""
         file = self._file = self._file or self._create()
-        room = BATCH_CHUNKS * PLAIN_BYTES
-        batch = bytes(self._waiting[:room])
-        del self._waiting[:room]
+        space = BATCH_CHUNKS * PLAIN_BYTES
+        batch = bytes(self._waiting[:space])
+        del self._waiting[:space]
         self.sha1.update(batch)
         for at in range(0, len(batch), PLAIN_BYTES):
             assert last or at + PLAIN_BYTES <= len(batch)

@@ -162,15 +162,15 @@ class Search:
         votes = await self._votes(query, by_view=by_view and not unread)
         ranked = sorted(sorted(votes), key=votes.__getitem__, reverse=True)
         strong = sum(vote > WEIGHT[Field.WORD] for vote in votes.values())
-        room, opener = min(OPENED_MAX, strong + WEAK_OPENED_MAX), self._node.opener
+        space, opener = min(OPENED_MAX, strong + WEAK_OPENED_MAX), self._node.opener
         begun = opener.beyond_views() if by_view else opener.unlocked_patients()
         if unread:
             unread = await views.refresh(NAMES, patience_s=MOMENT_S if ranked else PATIENCE_S)
         if by_view:
-            begun += islice(beginning_so(views, query.begun), room + limit + 1)
-            if len(begun) > room + limit:  # a common name: the page is full anyway
-                room = min(room, strong + limit)
-        opened = ranked[:room]
+            begun += islice(beginning_so(views, query.begun), space + limit + 1)
+            if len(begun) > space + limit:  # a common name: the page is full anyway
+                space = min(space, strong + limit)
+        opened = ranked[:space]
         begun = [patient for patient in begun if patient not in opened]
         candidates = opened + begun[:limit]
         fits = await self._fits_in_view(query, candidates)
@@ -182,7 +182,7 @@ class Search:
             if score
         ]
         found.sort(key=lambda one: (-one.score, one.patient))
-        more = len(ranked) > room or len(begun) > limit or len(found) > limit
+        more = len(ranked) > space or len(begun) > limit or len(found) > limit
         return FoundPatients(
             patients=tuple(await shown(self._node, found[:limit])),
             closed=len(closed.intersection(opened)),

@@ -59,13 +59,13 @@ def copy_drafts(
     node: RecordAccess, subject: bytes, key: CategoryKey, copies: Iterable[EntryCopy]
 ) -> list[Draft]:
     """The notes with ``copies``, under a pseudonym or a quote's name."""
-    batches, room = list[list[EntryCopy]](), 0
+    batches, space = list[list[EntryCopy]](), 0
     for copy in filter(fits_a_note, copies if node.desk.knows(NOTE, 1) else ()):
-        if (size := len(codec.encode(copy))) > room:
+        if (size := len(codec.encode(copy))) > space:
             batches.append([])
-            room = NOTE_BYTES_MAX
+            space = NOTE_BYTES_MAX
         batches[-1].append(copy)
-        room -= size
+        space -= size
     return [
         case_note(node, subject, _own_key(key), COPIES_TYPE, _Copies(tuple(each)))
         for each in batches

@@ -41,8 +41,8 @@ class ReaderNames:
         self._minute = 0
         node.sessions._at_lock.extend((self._agreed.clear, self._names_shown.clear))
 
-    def notes(self, patients: Iterable[bytes], actor: bytes, room: int) -> list[Note]:
-        """A note for each other place that registered one of ``patients``, in ``room`` tags."""
+    def notes(self, patients: Iterable[bytes], actor: bytes, space: int) -> list[Note]:
+        """A note for each other place that registered one of ``patients``, in ``space`` tags."""
         if not actor or not (places := self._other_homes(patients)):
             return []
         if not (name := self._node.sessions._device_staff.names().get(actor)):
@@ -51,7 +51,7 @@ class ReaderNames:
         raw += bytes(-len(raw) % NOTE_STEP)
         own = box_id(self._node.keys.box_public)
         keys = filter(None, (self._key(own, each, actor) for each in self._keys_at(places)))
-        return [(key, raw) for key in keys][: max(0, room) * NOTE_STEP // len(raw)]
+        return [(key, raw) for key in keys][: max(0, space) * NOTE_STEP // len(raw)]
 
     def take(self, entry: Entry, body: AuditSearch) -> None:
         """Remember the name in another place's audit entry, if it is told to this clinic."""

@@ -377,10 +377,16 @@ class _Page:
 
     def _broken(self, text: str, size: float, indent: float) -> list[str]:
         """``text`` in lines that fit: at a space, or before any character of another script."""
-        room, lines, line, width, space = self._right - self._paper.margin - indent, [], "", 0.0, -1
+        capacity, lines, line, width, space = (
+            self._right - self._paper.margin - indent,
+            [],
+            "",
+            0.0,
+            -1,
+        )
         for char in text:
-            width += self._room(char, size)
-            if width > room and line:
+            width += self._character_width(char, size)
+            if width > capacity and line:
                 cut = space if space > 0 else len(line)
                 while (
                     space <= 0
@@ -390,7 +396,7 @@ class _Page:
                     cut -= 1
                 lines.append(line[:cut].rstrip())
                 line, space = line[cut:].lstrip(), -1
-                width = sum(self._room(each, size) for each in line + char)
+                width = sum(self._character_width(each, size) for each in line + char)
             line += char
             is_begun = len(line) > len(f"{MARK} ·  ") or not line.endswith(("· ", "·  "))
             if (char == " " and is_begun) or ord(char) > 0x2E80:  # a lone bullet reads as a blank
@@ -410,7 +416,7 @@ class _Page:
                 runs.append((shown, font))
         return runs
 
-    def _room(self, char: str, size: float) -> float:
+    def _character_width(self, char: str, size: float) -> float:
         """The width of one character; an Arabic letter is measured unjoined."""
         return sum(self._width(run, font, size) for run, font in self._runs(char))
 

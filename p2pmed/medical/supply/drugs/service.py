@@ -557,7 +557,7 @@ class Drugs:
             receipt, held = await self._held_back(records, dispensing, warning, device=device)
         pack, body = Pack(gtin=code.gtin, serial=code.serial), dispensing.body
         receipt = receipt or await self._write_at_once(patient, dispensing, records)
-        await self._desk.held_back.make_room()
+        await self._desk.held_back.free_up_space()
         return HandedOut(
             receipt=receipt,
             died=dead,
@@ -622,7 +622,7 @@ class Drugs:
         Raises as ``dispense``, and ``Conflict`` if the ledger refuses the pack.
         """
         await hold_resource(to_the_end=True)  # the shelf
-        await self._desk.held_back.make_room()
+        await self._desk.held_back.free_up_space()
         code = read_code(self._desk, scan, needed=("serial",))
         arguments = _DispenseArguments(
             drug, because, second, happened, encounter=encounter, ordered=ordered

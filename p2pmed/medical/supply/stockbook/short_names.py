@@ -31,8 +31,8 @@ def short_names(name: str, code: str = "", *, with_code: bool = False) -> Iterat
     """Yield ways to shorten a name, the best first. None keeps half of a number."""
     mark = f" ({code[:20] or code_for(name)[-6:]})"
     for end in (mark,) if with_code else (*_endings(name), mark):
-        room = NAME_CHARS_MAX - len(end)
-        start = name[:room] if len(name) <= room else name[: max(room - 1, 0)]
+        space = NAME_CHARS_MAX - len(end)
+        start = name[:space] if len(name) <= space else name[: max(space - 1, 0)]
         if start != name:
             start = re.sub(r"[\d.,/ ]*$", "", start) + "…"
         if len(start + end) <= NAME_CHARS_MAX:

@@ -256,11 +256,11 @@ class AnchorRounds(Component):
     def _plan(self, effects: StepEffects, home: LocalLedger) -> list[Anchor]:
         """The anchors of one round, each planned on the state that those before it leave."""
         machine = self.machine.under(home.chain.rules) or self.machine
-        layer, anchors, room = Layer(home.chain.state), list[Anchor](), ENTRIES_PER_ANCHOR_MAX
+        layer, anchors, space = Layer(home.chain.state), list[Anchor](), ENTRIES_PER_ANCHOR_MAX
 
         # A mesh that has merged comes before the blocks of the one that took it in.
         for ledger in sorted(self._due, key=lambda at: not closed_into(self._chains.epoch(at))):
-            if room <= 0 or len(anchors) == ROUND_VILLAGES_MAX:
+            if space <= 0 or len(anchors) == ROUND_VILLAGES_MAX:
                 self._is_behind = True
                 break
             if self._awaits_predecessor(ledger, home) or not self._is_next_ordered(ledger, layer):
@@ -281,7 +281,7 @@ class AnchorRounds(Component):
                 continue
             anchors.append(anchor)
             covered = range(anchor.start + 1, anchor.height + 1)
-            room -= sum(
+            space -= sum(
                 b.summary.count for at in covered if (b := self.village_blocks.body(ledger, at))
             )
             if closed_into(self._chains.epoch(ledger)) and anchor.height < height:

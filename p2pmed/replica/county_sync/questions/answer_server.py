@@ -442,8 +442,8 @@ class Answering:
 
 def _missing(lookup: CountyLookup, has: bytes) -> Iterator[bytes]:
     """The transactions that the asker does not hold, the short ones first, as many as fit."""
-    size, room = signed_answers.SHORT_ID_BYTES, signed_answers.ENTRIES_BYTES_MAX
+    size, space = signed_answers.SHORT_ID_BYTES, signed_answers.ENTRIES_BYTES_MAX
     held = {has[at : at + size] for at in range(0, len(has), size)}
     for entry in sorted(lookup.entries.values(), key=lambda each: len(each.raw)):
-        if entry.id[:size] not in held and (room := room - len(entry.raw)) >= 0:
+        if entry.id[:size] not in held and (space := space - len(entry.raw)) >= 0:
             yield entry.raw

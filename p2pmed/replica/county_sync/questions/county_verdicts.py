@@ -59,14 +59,14 @@ _MALFORMED: Final = cbor.encode([Rejection.MALFORMED.value, b""])
 def look_up_verdicts(lookup: Lookup, arguments: Sequence[bytes]) -> None:
     """Each argument is a log (48) and a seq (8): the refusals from there on, and their end."""
     assert isinstance(lookup, CountyLookup)
-    logs, ledgers, room = lookup.basics.logs, lookup.basics.ledgers, READ_MAX
+    logs, ledgers, space = lookup.basics.logs, lookup.basics.ledgers, READ_MAX
     for each in arguments:
         log_key, start = LogKey.from_bytes(each), int.from_bytes(each[48:56])
         if log_key.incarnation == _REVIVED:
             _look_up_revived(lookup, log_key, start)
             continue
-        end = max(start, min(logs.next_seq(log_key), start + room))
-        room, reached = room - (end - start), end
+        end = max(start, min(logs.next_seq(log_key), start + space))
+        space, reached = space - (end - start), end
         for entry in logs.undropped(log_key, start, end):
             verdict = ledgers.final_verdict(entry)
             waits = ledgers.home is not None and is_lapsed(ledgers.home.chain.state, entry.id)

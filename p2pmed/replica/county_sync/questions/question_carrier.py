@@ -135,18 +135,18 @@ class Questions(Component):
 
     def note_county(self, effects: StepEffects) -> None:
         """Remember that the county answers questions."""
-        if not self.has_met_county and self.has_room:
+        if not self.has_met_county and self.has_space:
             self._world.disk.stage(Space.LOCAL, _ANSWERS, b"")
             effects.staged = True
 
     @property
-    def has_room(self) -> bool:
+    def has_space(self) -> bool:
         """Whether the disk can take a question and its answer."""
         return not getattr(self._world.disk, "low", False)
 
     def ask(self, effects: StepEffects, thing: Thing) -> None:
         """Open a question, and send it if there is a line."""
-        if self.has_room:
+        if self.has_space:
             effects.staged = True
             self._send(effects, self._kept_answers.note(thing, self._world.clock.wall_ms()))
 
@@ -289,7 +289,7 @@ class Questions(Component):
         statement = codec.decode(payload, Statement)
         self.note_county(effects)
         kept = self._kept_answers.asking(statement.question)
-        if kept is None or not self.has_room or statement.ledger not in self._watches:
+        if kept is None or not self.has_space or statement.ledger not in self._watches:
             return None
         if not self._kept_answers.take(kept, statement, answer.content, answer.entries):
             return None
