@@ -905,7 +905,8 @@ SLEEPING_LOOPS = {
         medical/public_health/feedback/service:keep medical/public_health/outbreaks/service:keep
         medical/public_health/reactions/upkeep:keep medical/runtime/arrivals:keep
         medical/runtime/views/service:keep medical/supply/medicines/upkeep:keep
-        app/staff/endings:_watch node/admin/meshes:_announce_signed app/health/reports:keep_reporting
+        app/staff/endings:_watch node/admin/meshes:_announce_signed
+        app/health/reports:keep_reporting
         node/home/retention:keep_pruning node/machines/binding:_renew
     """,
 }

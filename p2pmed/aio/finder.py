@@ -197,7 +197,7 @@ class Finder:
                         self._links.moved(lost)
                         self._sockets.follow(interfaces)
                         self._advertise()
-                self._tell(beacon.Stirred())
+                self._notify_beacon(beacon.Stirred())
                 self._dialling.put(events.NetworkMoved())
             await sleep_about(max(0, self._surroundings.deadline - self._clock.now()) / 1_000)
 
@@ -231,7 +231,7 @@ class Finder:
                 self._typed[address] = 0
         self._processes[peer] = start
         self._dialling.put(events.Connected(peer, address, start, far))
-        self._tell(beacon.PeersCounted(len(self._links.peers)))
+        self._notify_beacon(beacon.PeersCounted(len(self._links.peers)))
 
     def disconnected(self, peer: bytes, reason: str = "") -> None:
         """It is gone. Its goodbye is kept for people, unless it is one of every day."""
@@ -242,7 +242,7 @@ class Finder:
         # A peer for which we are too old would say so again at each call.
         must_rest = self._links.cause_at(address) is Cause.STALLS or reason.endswith(TOO_OLD)
         self._dialling.put(events.Disconnected(peer, must_rest))
-        self._tell(beacon.PeersCounted(len(self._links.peers)))
+        self._notify_beacon(beacon.PeersCounted(len(self._links.peers)))
 
     def dial_failed(self, address: str, reason: str, peer: bytes | None) -> None:
         """A dial brought no channel."""
@@ -298,7 +298,7 @@ class Finder:
         self._advertise()
         if online:
             self._dialling.put(events.NetworkMoved())
-            self._tell(beacon.Stirred())
+            self._notify_beacon(beacon.Stirred())
 
     def _advertise(self) -> None:
         if self._mdns is not None:
@@ -351,13 +351,13 @@ class Finder:
 
     # --- hints ------------------------------------------------------------------------------
 
-    def _tell(self, event: beacon.BeaconingEvent) -> None:
+    def _notify_beacon(self, event: beacon.BeaconingEvent) -> None:
         if self._shouting is not None:
             self._shouting.put(event)
 
     def _on_datagram(self, raw: bytes, host: str, reply_port: int) -> None:
         if len(raw) == beacon.BEACON_BYTES:
-            self._tell(beacon.BeaconReceived(raw, host, reply_port))
+            self._notify_beacon(beacon.BeaconReceived(raw, host, reply_port))
 
     def _on_beacon(self, effect: beacon.BeaconingEffect) -> None:
         match effect:

@@ -81,7 +81,7 @@ class Mdns:
         self._browser: AsyncServiceBrowser | None = None
         self._listener: _Listener | None = None
         self._wanted: tuple[Interface, ...] = ()
-        self._told: tuple[Interface, ...] = ()
+        self._published: tuple[Interface, ...] = ()
         """Whose addresses were last announced."""
         self._current: tuple[Interface, ...] = ()
         """Of the wanted ones, those that work."""
@@ -144,7 +144,7 @@ class Mdns:
             await self._silence()
             return
         where = ", ".join(_ipv4(interfaces))
-        if _replaced(self._told, interfaces):
+        if _replaced(self._published, interfaces):
             await self._silence()  # what was joined on the old interface is gone with it
         try:
             if self._zeroconf is None:
@@ -185,20 +185,20 @@ class Mdns:
         if self._port:
             info = self._info(interfaces)
             await (await self._zeroconf.async_register_service(info, cooperating_responders=True))
-        self._told = interfaces
+        self._published = interfaces
 
     async def _move(self, interfaces: tuple[Interface, ...]) -> None:
         assert self._zeroconf is not None
         await self._zeroconf.async_update_interfaces(interfaces=_ipv4(interfaces))
-        if interfaces != self._told and self._port:
+        if interfaces != self._published and self._port:
             await (await self._zeroconf.async_update_service(self._info(interfaces)))
-        self._told = interfaces
+        self._published = interfaces
 
     async def _announce_again(self) -> None:
         if self._zeroconf is None or not self._current or not self._port:
             return
         try:
-            await (await self._zeroconf.async_update_service(self._info(self._told)))
+            await (await self._zeroconf.async_update_service(self._info(self._published)))
         except Exception as error:
             self._status = f"cannot announce: {_why(error)}"
             log.info("cannot announce: %s", type(error).__name__)
@@ -213,7 +213,7 @@ class Mdns:
         for task in list(self._resolving.values()):
             task.cancel()
         self._resolving.clear()
-        self._told = self._current = ()
+        self._published = self._current = ()
         if self._zeroconf is None:
             return
         if self._listener is not None:

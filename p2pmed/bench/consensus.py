@@ -51,7 +51,7 @@ async def _measured(
         await mesh.nodes[0].ask("finality", seconds=0.001, clients=1, batch=1)
         alone = await mesh.nodes[0].ask("finality", seconds=half, clients=1, batch=1)
         before, start = await mesh.cpu_s(), await _heights(mesh)
-        loaded = await mesh.query_all(
+        loaded = await mesh.ask_all(
             "finality", seconds=size.load_s, clients=size.clients, batch=size.batch
         )
         cpu_s = await mesh.cpu_s() - before
@@ -127,7 +127,7 @@ async def _recovery(mesh: Village, seconds: float) -> list[float]:
     """
     found = []
     for _ in range(min(KILLS_MAX, (len(mesh.nodes) - 1) // 3 or 1)):
-        reported = await mesh.query_all("status")
+        reported = await mesh.ask_all("status")
         leader = next((i for i, status in enumerate(reported) if status["leads"]), 1)
         killed = mesh.nodes[leader]
         watcher = mesh.nodes[0 if leader else 1]
@@ -150,4 +150,4 @@ def longest_silence(ended: Sequence[float], since: float) -> float:
 
 
 async def _heights(mesh: Village) -> list[int]:
-    return [status["height"] for status in await mesh.query_all("status")]
+    return [status["height"] for status in await mesh.ask_all("status")]

@@ -26,14 +26,14 @@ async def gossip_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchResu
         connect_s = mesh.connect_s
         idle = await _idle_bytes(mesh, size.idle_s)
         delays = await _delays(mesh, size)
-        start = await mesh.query_all("status")
+        start = await mesh.ask_all("status")
         entries = start[0]["entries"] + nodes * each
         before = await mesh.cpu_s()
-        filling = mesh.query_all("fill", total=each, batch=size.batch, clients=size.clients)
+        filling = mesh.ask_all("fill", total=each, batch=size.batch, clients=size.clients)
         filled = await filling
-        stored = await mesh.query_all("stored", entries=entries, seconds=120.0)
+        stored = await mesh.ask_all("stored", entries=entries, seconds=120.0)
         cpu_s = await mesh.cpu_s() - before
-        payloads = sum(status["payloads"] for status in await mesh.query_all("status"))
+        payloads = sum(status["payloads"] for status in await mesh.ask_all("status"))
         payloads -= sum(status["payloads"] for status in start)
         bulk = await _bulk(mesh, entries)
     deliveries = nodes * (nodes - 1) * each
@@ -94,13 +94,13 @@ def _about_channels(
 
 async def _delays(mesh: Village, size: SuiteSize) -> list[float]:
     """From the submission of one entry at a time until each other node told of it: ms."""
-    await mesh.query_all("listen")
+    await mesh.ask_all("listen")
     dripped = await mesh.nodes[0].ask("drip", total=40, pause_s=size.load_s / 80)
     await asyncio.sleep(0.2)
     begun = {(author, seq): at for author, seq, at in dripped["begun"]}
     return [
         (at - begun[author, seq]) * 1_000
-        for received in (await mesh.query_all("heard"))[1:]
+        for received in (await mesh.ask_all("heard"))[1:]
         for author, seq, at in received["arrivals"]
         if (author, seq) in begun
     ]
@@ -109,18 +109,18 @@ async def _delays(mesh: Village, size: SuiteSize) -> list[float]:
 async def _idle_bytes(mesh: Village, seconds: float) -> float:
     """What a node without work sends and receives in a second: the median of all."""
     entries = 2 * len(mesh.nodes)  # an opening and a patient each
-    await mesh.query_all("stored", entries=entries, seconds=60.0)
+    await mesh.ask_all("stored", entries=entries, seconds=60.0)
     await asyncio.sleep(1.0 + len(mesh.nodes) / 2)  # two pings each, until all know that they agree
-    before = await mesh.query_all("status")
+    before = await mesh.ask_all("status")
     await asyncio.sleep(seconds)
-    after = await mesh.query_all("status")
+    after = await mesh.ask_all("status")
     moved = [b["tcp_bytes"] - a["tcp_bytes"] for a, b in zip(before, after, strict=True)]
     return median_of([each / seconds for each in moved])
 
 
 async def _bulk(mesh: Village, entries: int) -> list[tuple[float, str]]:
     """A new node fetches all that the others hold: transactions and megabytes a second."""
-    ports = [status["port"] for status in await mesh.query_all("status")]
+    ports = [status["port"] for status in await mesh.ask_all("status")]
     node = await mesh.open(mesh.home())
     began = time.monotonic()
     for port in ports:
@@ -136,9 +136,9 @@ async def idle_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchResult
     nodes = size.nodes
     async with village(machine.folder / "idle", nodes, engine="bft") as mesh:
         await asyncio.sleep(1.0)
-        before = await mesh.query_all("status")
+        before = await mesh.ask_all("status")
         await asyncio.sleep(size.idle_s)
-        after = await mesh.query_all("status")
+        after = await mesh.ask_all("status")
     seconds = size.idle_s
 
     def each(name: str) -> list[float]:

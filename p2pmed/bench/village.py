@@ -173,7 +173,7 @@ class Village:
         self._grown += homes
         await self._start(homes, None)
         if not self._metered:
-            await self.query_all("register")
+            await self.ask_all("register")
 
     async def restart(self, card: Card) -> None:
         """End all nodes, and start them again, each on a simulated card of its own."""
@@ -188,14 +188,14 @@ class Village:
     async def settle(self) -> None:
         """Wait until all nodes hold the same number of entries, and all of these are final."""
         end = time.monotonic() + SETTLED_S
-        while len({n for each in await self.query_all("progress") for n in each.values()}) > 1:
+        while len({n for each in await self.ask_all("progress") for n in each.values()}) > 1:
             if time.monotonic() > end:
                 raise P2pmedError("the nodes that were to be measured do not come together")
             await asyncio.sleep(SETTLE_S)
 
     async def connect(self) -> None:
         """Let every node dial those before it; wait until all see each other."""
-        ports = [status["port"] for status in await self.query_all("status")]
+        ports = [status["port"] for status in await self.ask_all("status")]
         began = time.monotonic()
         for index, node in enumerate(self.nodes):
             for port in ports[:index]:
@@ -206,7 +206,7 @@ class Village:
 
     async def found(self, engine: str) -> None:
         """Found one ledger of all."""
-        keys = [status["key"] for status in await self.query_all("status")]
+        keys = [status["key"] for status in await self.ask_all("status")]
         await self.until(lambda status: len(set(keys) - {status["key"], *status["in_sight"]}) == 0)
         await self.nodes[0].ask("found", members=keys, engine=engine)
         await self.until(lambda status: status["ledger"] is not None)
@@ -214,18 +214,18 @@ class Village:
     async def until(self, question: Any) -> None:
         """Wait until every node's status answers ``question`` with yes."""
         end = time.monotonic() + WAIT_S + NODE_S * len(self.nodes)
-        while not all(question(status) for status in await self.query_all("status")):
+        while not all(question(status) for status in await self.ask_all("status")):
             if time.monotonic() > end:
                 raise P2pmedError("the nodes that were to be measured do not come together")
             await asyncio.sleep(LOOK_S)
 
-    async def query_all(self, do: str, **arguments: Any) -> list[dict[str, Any]]:
+    async def ask_all(self, do: str, **arguments: Any) -> list[dict[str, Any]]:
         """Everybody's answer, in the order of the nodes."""
         return list(await asyncio.gather(*(node.ask(do, **arguments) for node in self.nodes)))
 
     async def cpu_s(self) -> float:
         """Processor time that all nodes have used so far."""
-        return float(sum(status["cpu_s"] for status in await self.query_all("status")))
+        return float(sum(status["cpu_s"] for status in await self.ask_all("status")))
 
     async def kill(self, node: Process) -> None:
         """Kill one node, which stays away."""

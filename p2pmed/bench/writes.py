@@ -52,7 +52,7 @@ async def _lone(machine: BenchMachine, size: SuiteSize, engine: str, nodes: int)
     folder = machine.folder / f"lone-{engine}-{nodes}"
     async with village(folder, nodes, engine=engine, metered=True) as mesh:
         await mesh.nodes[0].ask("register")
-        await mesh.query_all("make_views", of_records=False)
+        await mesh.ask_all("make_views", of_records=False)
         before = await _quiet(mesh)
         for _ in range(size.lone):
             await mesh.nodes[0].ask("lone")
@@ -155,7 +155,7 @@ async def _clinic(machine: BenchMachine, size: SuiteSize, name: str) -> AsyncIte
     async with village(machine.folder / name, size.nodes, engine="bft", metered=True) as mesh:
         await mesh.nodes[0].ask("import_people", patients=size.residents)
         await mesh.settle()
-        await mesh.query_all("make_views", of_records=False)
+        await mesh.ask_all("make_views", of_records=False)
         await mesh.nodes[0].ask("make_views")
         yield mesh
 
@@ -163,10 +163,10 @@ async def _clinic(machine: BenchMachine, size: SuiteSize, name: str) -> AsyncIte
 async def _quiet(mesh: Village) -> Counts:
     """Everybody's counters, once all is final and nobody writes any more."""
     await mesh.settle()
-    await mesh.query_all("save_views")
+    await mesh.ask_all("save_views")
     before = None
     while True:
-        now = await mesh.query_all("written")
+        now = await mesh.ask_all("written")
         if before == (before := [each["files"] for each in now]):
             return now
         await asyncio.sleep(QUIET_S)

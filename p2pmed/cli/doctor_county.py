@@ -163,7 +163,7 @@ def check_store(patient: Patient) -> Iterator[Line]:
             yield Line("store", WARN, says, "p2pmed store connect; or delete the folder `stored`")
         return
     Extra.S3.require()
-    from p2pmed.county import store_backups as seats
+    from p2pmed.county import store_backups as servers
     from p2pmed.county.store_keeping import OWED
     from p2pmed.county.store_shelf import files_in, marks_in
     from p2pmed.storage.shelf import FOLDER, NAMED, PART, held_in

@@ -47,7 +47,7 @@ from p2pmed.limits import AUTHOR_LOGS_MAX, BLOCK_BYTES_MAX, INCARNATIONS_MAX
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space, get_all, rows_under
 
-__all__ = ["REVISED", "AuthorLogs", "Lane"]
+__all__ = ["REVISED", "AuthorLog", "AuthorLogs"]
 
 BRANCHES_WANTED_MAX: Final = 64
 """Branches that blocks order and that are not here, asked for at once."""

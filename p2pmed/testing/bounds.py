@@ -144,7 +144,8 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         replica.logs.forks.Forks _answered
         replica.county_sync.whole_logs.extracts.ExtractServer _requests
         replica.county_sync.whole_logs.filters.FilterServer _villages
-        replica.county_sync.whole_logs.filters.FilterClient _requested _is_listing _silent_peers neighbours
+        replica.county_sync.whole_logs.filters.FilterClient _requested _is_listing _silent_peers
+        replica.county_sync.whole_logs.filters.FilterClient neighbours
         replica.county_sync.copies.copy_client.CopyClient _sources
         replica.county_sync.copies.copy_keeper.CopyKeeper _passed_over
         replica.county_sync.copies.copy_server.CopyServer _requests
@@ -418,7 +419,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (READERS_MAX, "consensus.reads.ReadBarriers _requested _waiting"),
     (PEERS_MAX, "replica.ordering.rule_outlines.RuleOutlines _requests _awaited _halted"),
     (DELAYED_MAX, "replica.network.dispatch.Dispatcher _delayed[]"),
-    (HALTED_PEERS_MAX, "replica.ordering.rule_outlines.RuleOutlines _lacking"),
+    (HALTED_PEERS_MAX, "replica.ordering.rule_outlines.RuleOutlines _halted_peers"),
     (COMMANDS_MAX, "replica.ordering.rule_outlines.RuleOutlines _missing _announced"),
     (AUTHOR_LOGS_MAX, "replica.network.reconciliation.Reconciliation _due"),
     (AUTHOR_LOGS_MAX, "replica.county_sync.whole_logs.extracts.ExtractClient _known"),
@@ -466,7 +467,8 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (PEERS_MAX + 1, "replica.membership.validators.Validators _announced_at"),
     (
         RECEIVED_MAX,
-        "medical.runtime.erasure.Shredding _erased _confirmations _confirmations[] _sweeps _put_off",
+        "medical.runtime.erasure.Shredding _erased _sweeps _put_off\n"
+        "medical.runtime.erasure.Shredding _confirmations _confirmations[]",
     ),
     (subjects.KNOWN_MAX, "replica.logs.subject_index.Subjects _parts"),
     (urgent_entries.AHEAD_MAX, "replica.county_sync.urgent_entries.Urgent _ahead"),

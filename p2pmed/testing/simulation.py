@@ -35,7 +35,7 @@ from p2pmed.identity.enrolment import make_request, open_request
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.registry import Kind, Registry
-from p2pmed.ledger.author_log import logs_beside, rows_of
+from p2pmed.ledger.log import logs_beside, rows_of
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.block_order import bodies_of, ordering_of
 from p2pmed.ledger.copies import COPY_ROW
@@ -528,10 +528,10 @@ class Simulation:
                 return
             node.wake_at = None
             due = node.replica.deadline
-            operations = due is not None and due <= self.agenda.now
-            if operations:
+            is_due = due is not None and due <= self.agenda.now
+            if is_due:
                 self._step(node, DeadlineReached())
-            if not operations or self.agenda.now < node.paused_until:
+            if not is_due or self.agenda.now < node.paused_until:
                 self._arm(node)  # else the step did
 
         due_at = max(deadline, node.paused_until)
@@ -859,11 +859,9 @@ class Simulation:
             self.violated("nothing final is lost", node.name)
         self.oracle.heights[node.name, ledger] = height
         for at in range(self.truths.height(ledger) + 1, height + 1):
-            self._check_unreported(node, replica, ledger, at)
+            self._check_silent(node, replica, ledger, at)
 
-    def _check_unreported(
-        self, node: SimNode, replica: Replica, ledger: bytes, height: int
-    ) -> None:
+    def _check_silent(self, node: SimNode, replica: Replica, ledger: bytes, height: int) -> None:
         """Take note of a block that became final as the power failed everywhere: nobody said so."""
         stored = node.disk.durable_block(ledger, height)
         if stored is None:
@@ -927,11 +925,9 @@ class Simulation:
 
     def _check_gaps(self, node: SimNode) -> None:
         """Each place of a log holds an entry or its stub, whether or not anybody reads it."""
-        for author_log in node.core.logs:
-            if None in rows_of(node.disk, author_log, 0, author_log.next_seq):
-                self.violated(
-                    "no log has a gap", f"{node.name}: {author_log.key.author.hex()[:12]}"
-                )
+        for log in node.core.logs:
+            if None in rows_of(node.disk, log, 0, log.next_seq):
+                self.violated("no log has a gap", f"{node.name}: {log.key.author.hex()[:12]}")
 
     def _check_order(self, ledger: bytes) -> None:
         """Whose log came first made no difference to what honest devices wrote.
@@ -940,10 +936,10 @@ class Simulation:
         at a county of everybody, for there it waits.
         """
         homes = [n for n in self.nodes if n.home is not None and n.home.ledger == ledger]
-        runs = {node.key for node in homes}
+        residents = {node.key for node in homes}
         county = any(n.replica and ledger in n.replica.anchoring.watches for n in homes)
         for entry in self.truths.too_early(ledger):
-            if (county or entry.author in runs) and entry.author not in self.suspects:
+            if (county or entry.author in residents) and entry.author not in self.suspects:
                 text = f"{entry.kind} {entry.id.hex()[:12]} before what it refers to"
                 self.violated("nothing is judged too early", text)
 
@@ -968,11 +964,7 @@ class Simulation:
         """
         honest = [node for node in self.nodes if self._honest(node)]
         ups = [node.replica for node in honest if node.replica is not None]
-        if any(
-            author_log.next_seq != author_log.durable_next
-            for replica in ups
-            for author_log in replica.logs
-        ):
+        if any(log.next_seq != log.durable_next for replica in ups for log in replica.logs):
             return False  # something is being flushed
         if any(node.flushing for node in honest if node.up):
             return False  # what is decided is said to be final once it is durable
@@ -987,9 +979,7 @@ class Simulation:
             if replica.home is None:
                 continue
             chain = replica.home.chain
-            if any(
-                chain.ordered_next(author_log) < next_seq for author_log, next_seq in frontiers[0]
-            ):
+            if any(chain.ordered_next(log) < next_seq for log, next_seq in frontiers[0]):
                 return False
             state = (chain.height, chain.state_root)
             if states.setdefault(chain.ledger, state) != state:

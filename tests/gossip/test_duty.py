@@ -100,7 +100,7 @@ def test_agreeing_unasked_takes_no_place_beyond_the_last() -> None:
     told = views.neighbor(TELLER, Neighbor(Wish.AGREE, 0), now)
     assert told == [SendMessage(TELLER, Disconnect(Parting.LEAVING), control=True)]
     assert TELLER not in views.active
-    views._ask(TELLER, Wish.URGE, now)
+    views._send_request(TELLER, Wish.URGE, now)
     (left,) = views.neighbor(TELLER, Neighbor(Wish.AGREE, 0), now)
     assert isinstance(left, SendMessage)
     assert left.peer in riders

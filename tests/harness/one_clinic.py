@@ -40,7 +40,7 @@ class Laptops:
             await self._meet(*nodes)
             for each in nodes:
                 await each.facility.settle()
-                await each.consent.key_rotator.run()
+                await each.consent.turning.run()
             if before == list(map(_written, nodes)):
                 return
 

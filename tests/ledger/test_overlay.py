@@ -163,7 +163,7 @@ def test_references_to_nothing_make_no_later_look_dearer(monkeypatch: pytest.Mon
             liar.write(refs=tuple(next(nothings).to_bytes(32, "big") for _ in range(REFS_MAX)))
         )
     overlay.state()
-    assert len(overlay._lacking) <= 600 + REFS_MAX
+    assert len(overlay._missing) <= 600 + REFS_MAX
     asked: list[bytes] = []
     place = node.logs.place
     monkeypatch.setattr(node.logs, "place", lambda name: asked.append(name) or place(name))

@@ -75,7 +75,7 @@ def test_a_signed_entry_is_the_entry_others_read(body: list[Any]) -> None:
     """Every field, and every type within the body: two nodes execute the same thing."""
     signed = _sign(_envelope(body))
     opened = open_entry(signed.raw, network=NETWORK)
-    for name in ("id", "lane", "raw", "signature", "to_be_signed", "envelope"):
+    for name in ("id", "log_key", "raw", "signature", "to_be_signed", "envelope"):
         assert getattr(signed, name) == getattr(opened, name)
     assert _shape(signed.envelope.body) == _shape(opened.envelope.body)
     assert type(signed.envelope.refs) is type(opened.envelope.refs)

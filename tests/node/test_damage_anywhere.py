@@ -84,7 +84,7 @@ async def test_a_rescue_of_a_whole_file_keeps_every_row(tmp_path):
             disk.stage(Space.LOCAL, bytes([step % 43]), os.urandom(59 * step) if step % 5 else None)
             await disk.commit()
         whole = [disk.scan(space, b"", END, limit=999) for space in spaces]
-        async with disk._turn:
+        async with disk._lock:
             left = cut_off(tmp_path / "node.db", tmp_path / "left.db")
     async with open_disk(rescue(left), create=False) as disk:
         assert [disk.scan(space, b"", END, limit=999) for space in spaces] == whole

@@ -370,7 +370,7 @@ async def test_a_kits_laptop_waits_for_its_records_and_then_is_the_lost_one(
     assert await summary_says(new, again) == [True, False]
     assert "Penicillin" not in str(await ask(new, "visits.inbox", patient=patient.hex()))
     count = len(grants(new.state(), patient))
-    await new.consent.key_rotator.run()
+    await new.consent.turning.run()
     ended = await new.consent.revoke(patient, grant.id)
     assert EPOCHS.get(new.state(), patient).recipients.count(box_id(old.keys.box_public)) == 0
     given = await new.consent.grant(patient, reader)
@@ -508,7 +508,7 @@ async def test_a_named_successor_gets_other_clinics_patients_and_its_facilitys_k
         await ask(office, "general.revoke", device="Mu")
         for node in (tam, desk):
             await exchange(network, office, node)
-            await node.consent.key_rotator.run()
+            await node.consent.turning.run()
         ours = (await enrolled(desk)).patient
         await exchange(network, tam, desk, new, office)
         assert "not_successor" in findings(new)
@@ -520,8 +520,8 @@ async def test_a_named_successor_gets_other_clinics_patients_and_its_facilitys_k
 
         for node in (tam, desk):
             await exchange(network, office, node)
-            await node.consent.key_rotator.run()
-            assert await node.consent.key_rotator.run() == 0
+            await node.consent.turning.run()
+            assert await node.consent.turning.run() == 0
         await answer(tam, theirs, {"text": "Latex"})
         await answer(desk, ours, {"text": "Latex"})
         await exchange(network, tam, desk, new)

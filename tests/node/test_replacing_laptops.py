@@ -55,7 +55,8 @@ async def test_one_act_revokes_both_and_its_kit_asks_for_the_words(county, lapto
         assert "not valid" in await typed("not the words")
         assert "another computer" in await typed(show_recovery_words(county.sessions.folder, WORDS))
         # as the paper of a replacement that the county never heard of
-        included = f"{encode_recovery_words(bytes(range(32)))}-{show_recovery_words(old.sessions.folder, NURSE)}"
+        shown = show_recovery_words(old.sessions.folder, NURSE)
+        included = f"{encode_recovery_words(bytes(range(32)))}-{shown}"
         assert "write down these words" in await typed(included)
     async with open_node(run.home, passphrase=NURSE, network=False) as node:
         await node.sessions.unlock(NURSE)

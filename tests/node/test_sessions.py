@@ -176,7 +176,7 @@ async def test_a_vault_of_its_own_does_the_same_work(opened: Open) -> None:
     patient, _ = await node.patients.register(person("Wang"))
     await node.patients.add(note("one"), patient=patient)
     assert len(await node.timelines.of(patient)) == 2
-    child = node.sessions._vault._ask.__self__  # type: ignore[attr-defined]
+    child = node.sessions._vault._call_vault.__self__  # type: ignore[attr-defined]
     assert child.process.poll() is None
     node.sessions.lock()
     assert child.process.returncode is not None

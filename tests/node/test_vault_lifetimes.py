@@ -40,7 +40,7 @@ async def test_a_wrong_passphrase_leaves_no_vault_behind(clinic):
 
 
 def kill(vault):
-    process = vault._ask.__self__.process
+    process = vault._call_vault.__self__.process
     process.kill()
     process.wait()
 

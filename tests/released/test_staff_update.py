@@ -80,13 +80,13 @@ class Clinic:
             await self.laptops[name].do(*step)
         await self.sync()
 
-    async def query_all(self, *step):
+    async def ask_all(self, *step):
         """Each laptop's answer about each of its accounts."""
         found = {at: await each.do(*step) for at, each in self.laptops.items()}
         return {(at, name): told for at, some in found.items() for name, told in some.items()}
 
     async def rights(self):
-        return await self.query_all("rights", PATIENTS[0])
+        return await self.ask_all("rights", PATIENTS[0])
 
     async def check_colleagues(self, *families):
         """Each laptop treats one of these; all then read them, and the patients of 0.8.0."""
@@ -161,10 +161,10 @@ async def test_what_0_8_decided_is_not_decided_again(environment, tmp_path):
         del roles["East", "Zaw"]
         roles |= {(at, "Lin"): ["prescriber"] for at in ("East", "West")}
         roles["West", "Kyi"] = ["nurse"]
-        assert await clinic.query_all("roles") == roles
+        assert await clinic.ask_all("roles") == roles
         await clinic.set_up(environment(), "Later")
         await clinic.take(("Later", "ask"), ("East", "admit", "Later"))
-        assert await clinic.query_all("roles") == roles | {("Later", "Tun"): STAFF["Later"]["Tun"]}
+        assert await clinic.ask_all("roles") == roles | {("Later", "Tun"): STAFF["Later"]["Tun"]}
         assert await east.questions() == (["Aye"], ["Zaw"])
 
 
@@ -173,10 +173,10 @@ async def test_all_roles_are_the_same_beside_0_9_which_stores_them_as_none(envir
         clinic = Clinic(tmp_path, stack)
         east, west = [await clinic.set_up(environment("0.9.0"), e) for e in ("East", "West")]
         await clinic.take(("East", "found"), ("West", "ask"), ("East", "admit", "West"))
-        before, asked = await clinic.query_all("roles"), await east.questions()
+        before, asked = await clinic.ask_all("roles"), await east.questions()
         await clinic.start(environment(), "East")  # each sync waits until nobody writes any more
-        assert (await clinic.query_all("roles"), await east.questions()) == (before, asked)
+        assert (await clinic.ask_all("roles"), await east.questions()) == (before, asked)
         await clinic.take(("East", "role", "Lin", *EVERY_ROLE), ("West", "role", "Aye"))
         everything = {(at, name): [] for at in clinic.laptops for name in ("Lin", "Aye")}
-        assert await clinic.query_all("roles") == before | everything
+        assert await clinic.ask_all("roles") == before | everything
         assert await east.questions() == await west.questions() == ([], [])

@@ -192,7 +192,7 @@ def test_what_was_erased_on_a_word_that_a_block_refuses_comes_back() -> None:
     marked = [entry for entry in hasty.replica.logs.about(patient) if entry.mark]
     assert marked
     assert not any(entry.is_blank for entry in marked)
-    assert not hasty.replica.erasures._heard
+    assert not hasty.replica.erasures._confirmations
 
 
 def long_record(simulation, workload, node):
@@ -293,7 +293,7 @@ def test_a_key_that_a_peer_kept_is_not_taken_back(is_whole: bool) -> None:
     shred(simulation, clinic, patient, [] if is_whole else [name])
     simulation.run_for(2_000)
     erasures, peer = clinic.replica.erasures, bytes(32)
-    erasures.key_backfill._asked[peer] = b""
+    erasures.key_backfill._requested[peer] = b""
     erasures.key_backfill.take(
         StepEffects(simulation.agenda.now), peer, LooseKeys(keys=((name, kept.loose),))
     )

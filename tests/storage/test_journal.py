@@ -88,7 +88,7 @@ async def test_every_reader_sees_the_same_rows_through_folds_and_merges(tmp_path
             levels |= {run % runs.LEVELS for run in disk._rows.runs}
             if step % 16:
                 continue
-            async with disk._turn:
+            async with disk._lock:
                 left = cut_off(path, tmp_path / f"{step}.db")
             with read_disk(path) as beside:
                 assert_reads(beside, model, dice)

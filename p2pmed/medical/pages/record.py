@@ -158,7 +158,7 @@ def _referrals(site: Site, person: OpenedPatient) -> list[Referral]:
 
 async def _called_off(site: Site, person: OpenedPatient) -> set[bytes]:
     """The appointments that no longer hold, though their visits' entries still name their days."""
-    statuses = await site.node.charts._standings(person.opened)
+    statuses = await site.node.charts._record_statuses(person.opened)
     booked = (item.id for item, _ in person.records() if item.kind == "Appointment")
     return {each for each in booked if each in statuses and statuses[each].status == "cancelled"}
 

@@ -132,19 +132,21 @@ class ClinicLanguage(Language):
                 said = self.record_types.get(english, english)
             case "listed":
                 said = self.medicine(english)
-                said = self._words.pgettext(NAME, english) if said == english else said
+                said = self._translations.pgettext(NAME, english) if said == english else said
             case "complaint":
                 said = self.complaint(english)
-                said = self._words.pgettext(CARE, english) if said == english else said
+                said = self._translations.pgettext(CARE, english) if said == english else said
             case "sign":
-                said = self._words.pgettext(CARE, english)
+                said = self._translations.pgettext(CARE, english)
                 said = self._complaint(english) if said == english else said
             case "result":
                 is_ours = any(english in each for each in usual_clinic_values().tests.values())
-                said = self.gettext(english) if is_ours else self._words.pgettext(CARE, english)
+                said = (
+                    self.gettext(english) if is_ours else self._translations.pgettext(CARE, english)
+                )
             case "record":
                 values = (in_words(each, self) for each in term.values)
-                said = self._words.pgettext(RECORD, term.english).format(*values)
+                said = self._translations.pgettext(RECORD, term.english).format(*values)
             case "choice":
                 said = self.choice(english)
             case "illness":
@@ -235,7 +237,7 @@ class ClinicLanguage(Language):
         ``is_sure``: it is no vaccine of that name, so the catalogue comes first, and a vaccine's
         translation is not taken.
         """
-        is_vaccine = self._words.pgettext(NAME, label) != label
+        is_vaccine = self._translations.pgettext(NAME, label) != label
         said = label if is_sure and is_vaccine else self.gettext(label)
         if (said == label or is_sure) and self.is_translated:
             return _illness_names(self.code).get(label, said)
@@ -255,7 +257,7 @@ class ClinicLanguage(Language):
         """A name in the clinic's tables, or of a kind of entry; typed words stay as they are."""
         if not (self.is_translated and text):
             return text
-        said = _medicine_names(self.code, self._country).get(text) or self._words.pgettext(
+        said = _medicine_names(self.code, self._country).get(text) or self._translations.pgettext(
             RECORD, text
         )
         return _illness_names(self.code).get(text, text) if said == text else said
@@ -285,7 +287,7 @@ class ClinicLanguage(Language):
         return {own: words for own, words in pairs if said.count(own) == 1 and own not in every}
 
     def _complaint(self, text: str) -> str:
-        said = self._words.pgettext(COMPLAINT, text)
+        said = self._translations.pgettext(COMPLAINT, text)
         return said if said != text else self.medicine(text)
 
     def _said_as(self, kind: str, text: str) -> str:

@@ -123,7 +123,8 @@ def _recovered_at(node: OperatorPort, validators: Iterable[bytes]) -> str:
     is_ahead = all(e.genesis.predecessor_height < core.home.chain.height for e in successors)
     rewind, again = ("rewind=True", ", which runs its later calls again") if is_ahead else ("", "")
     return (
-        f"the network was recovered without this node, and goes on at {names_of(node, validators)}: "
+        "the network was recovered without this node, and goes on at "
+        f"{names_of(node, validators)}: "
         f"call `await node.mesh.recover({rewind})` here to follow{again}; if that recovery was a "
         "mistake, switch those devices off"
     )

@@ -222,7 +222,7 @@ class DeviceNews(Component):
         )
 
     def _has_caught_up_with(self, peer: bytes) -> bool:
-        logs = filter(None, map(self._logs.log_key, self._filter_server.of_counties()))
+        logs = filter(None, map(self._logs.author_log, self._filter_server.of_counties()))
         growing = (e for e in logs if not e.frozen and not self._trust.is_revoked(e.key.author))
         announced = self._gossip.peer_next_seq
         return self.has_all_of(peer) and all(announced(peer, e.key) <= e.next_seq for e in growing)

@@ -398,7 +398,7 @@ class SyncTimes(Component):
 
     def _missing(self, peer: bytes) -> Iterator[Mark]:
         author_logs = {*self._gossip.scopes.wanted_by(peer), *self._shared_logs.told(peer)}
-        for log in filter(None, map(self._logs.log_key, sorted(author_logs))):
+        for log in filter(None, map(self._logs.author_log, sorted(author_logs))):
             if not log.frozen and self._gossip.peer_next_seq(peer, log.key) < log.next_seq:
                 yield mark(log.key, log.next_seq)
 

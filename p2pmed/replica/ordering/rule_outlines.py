@@ -94,7 +94,7 @@ class RuleOutlines(Component):
         """How often each peer that has not answered may still be asked."""
         self._awaited: dict[bytes, bytes] = {}
         """By peer: the rules for which it was asked last, until it answers."""
-        self._lacking: dict[bytes, int] = {}
+        self._halted_peers: dict[bytes, int] = {}
         """The peers that lack the sought rules too, each with its height."""
         self._halted: dict[bytes, tuple[bytes, Instant]] = {}
         """By peer: the rules at which it is halted, and until when that is believed."""
@@ -173,7 +173,7 @@ class RuleOutlines(Component):
     def _awaited_laptops(self, home: LocalLedger) -> list[bytes]:
         """The validators, and followers heard lately, that have not said they lack the rules."""
         laptops = (*nodes_of(home.epoch), *self._ledgers.rule_upgrades.followers_seen())
-        return [each for each in laptops if each != self._me and each not in self._lacking]
+        return [each for each in laptops if each != self._me and each not in self._halted_peers]
 
     @property
     def may_leave(self) -> bool:
@@ -196,7 +196,7 @@ class RuleOutlines(Component):
         unordered = (
             entry
             for log in self._logs
-            if log.key.author in (self._me, *self._lacking)
+            if log.key.author in (self._me, *self._halted_peers)
             for entry in self._logs.entries(log.key, home.chain.ordered_next(log.key), log.next_seq)
         )
         if outlines.application_types(own) or self._missing_types(home):
@@ -209,14 +209,19 @@ class RuleOutlines(Component):
 
         Where a validator may be faulty, the others do not follow one alone: a person must choose.
         """
-        validators, heights = nodes_of(home.epoch), {**self._lacking, self._me: home.chain.height}
+        validators, heights = (
+            nodes_of(home.epoch),
+            {**self._halted_peers, self._me: home.chain.height},
+        )
         if home.epoch.liars or self._awaited_laptops(home):
             return False
         return max(validators, key=heights.__getitem__) == self._me
 
     def lacks_rules(self, device: bytes) -> bool:
         """Whether a device is halted at the home's rules, as this one is."""
-        return self._without_rules() is not None and (device == self._me or device in self._lacking)
+        return self._without_rules() is not None and (
+            device == self._me or device in self._halted_peers
+        )
 
     def _without_rules(self) -> LocalLedger | None:
         home = self._ledgers.home
@@ -250,7 +255,8 @@ class RuleOutlines(Component):
         if self._missing != self._announced:
             self._announced = self._missing
             if self._missing:
-                text = f"the network runs machines that this program lacks: {', '.join(self._announced)}"
+                machines = ", ".join(self._announced)
+                text = f"the network runs machines that this program lacks: {machines}"
                 effects.notify(events.Alarm("machine_missing", (), text))
         if (home := self._without_rules()) is None or self._is_resuming:
             return
@@ -271,7 +277,7 @@ class RuleOutlines(Component):
         """Ask a new peer too."""
         if self._without_rules():
             self._requests[up.peer], self._request_at = REQUESTS_MAX, effects.now
-            self._lacking.pop(up.peer, None)  # after a restart it may have followed further
+            self._halted_peers.pop(up.peer, None)  # after a restart it may have followed further
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """It will not answer."""
@@ -328,11 +334,11 @@ class RuleOutlines(Component):
             self._adopt(answer.rules, [answer.commands])
             return
         self._requests.pop(peer, None)
-        self._lacking.pop(peer, None)
+        self._halted_peers.pop(peer, None)
         if self._note_rebuilt(self._adopt(answer.rules, [answer.commands])):
             self._resume(effects, home)
-        elif answer.height is not None and len(self._lacking) < HALTED_PEERS_MAX:
-            self._lacking[peer] = answer.height
+        elif answer.height is not None and len(self._halted_peers) < HALTED_PEERS_MAX:
+            self._halted_peers[peer] = answer.height
             self._ledgers.succeed(effects)
 
     def halted_validators(self, now: Instant) -> list[bytes]:
@@ -354,7 +360,7 @@ class RuleOutlines(Component):
 
     def _rebuild_alone(self, home: LocalLedger) -> bool:
         """Try the stored outline and this program's; for 0.4.0's rules, guess from the state."""
-        self._sought, self._lacking = home.chain.rules, {}
+        self._sought, self._halted_peers = home.chain.rules, {}
         own = outlines.outline_of(self._registry)
         found = self._adopt(self._sought, [stored_outline(self._disk, self._sought).commands, own])
         is_county = found is None and self._scope.is_county

@@ -175,8 +175,8 @@ def _finish_with(bound_of: Any) -> Patch:
             voted = max(voted for _, voted in self._answers.values())
             bound = bound_of(current, voted)
             if bound:
-                self._journal.abstain(bound, self._told)
-                self._live.told = self._told
+                self._journal.abstain(bound, self._announced_decision)
+                self._live.told = self._announced_decision
                 self._ballots.abstain(bound)
             self._outbox.put(Recovered())
         self.phase = Phase.VOTING

@@ -80,7 +80,7 @@ class Bench:
             if greeting.phase is not Phase.VOTING:
                 effects += self.receive(seat, answer)
         pacemaker = self.engine._pacemaker
-        pacemaker._heard = [None] * len(pacemaker._heard)
+        pacemaker._last_seen = [None] * len(pacemaker._last_seen)
         pacemaker.rest()
         return effects
 

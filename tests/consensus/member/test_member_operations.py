@@ -130,9 +130,9 @@ def fetch_from_one_giver_with_losses():
 
 def test_a_lost_slice_is_asked_for_again(monkeypatch):
     fetch_from_one_giver_with_losses()
-    real = slices.SliceFetcher._ask
+    real = slices.SliceFetcher._send_request
     never_again = lambda self, sender, pull, now: pull.tries or real(self, sender, pull, now)  # noqa: E731
-    monkeypatch.setattr(slices.SliceFetcher, "_ask", never_again)
+    monkeypatch.setattr(slices.SliceFetcher, "_send_request", never_again)
     with pytest.raises(BrokenPromise, match="progress"):
         fetch_from_one_giver_with_losses()
 

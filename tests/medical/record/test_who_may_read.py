@@ -284,7 +284,7 @@ class World:
 
     async def check(self) -> None:
         await self.meet()
-        await self.mu.consent.key_rotator.run()
+        await self.mu.consent.turning.run()
         newest = (await self.mu.patients.add(RESULT, patient=self.patient)).id
         await self.meet()
         about = [e for e in self.mu.desk.about(self.patient) if not e.kind.startswith("audit.")]

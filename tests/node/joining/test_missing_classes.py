@@ -360,7 +360,7 @@ async def test_a_released_laptop_follows_without_a_vote_until_it_learns_the_rule
             assert [await each.add("n") for each in stores] == [1, 2, 3]
         monkeypatch.setattr(rule_outlines, "RETRY_MS", 200)
         with monkeypatch.context() as unanswered:
-            unanswered.setattr(RuleOutlines, "_ask", lambda *_, **__: None)
+            unanswered.setattr(RuleOutlines, "_send_request", lambda *_, **__: None)
             store, c = await net.start("c", Store), net.nodes["c"]
             async with asyncio.timeout(60):
                 assert await store.add("n") == 4
@@ -376,7 +376,7 @@ async def test_a_released_laptop_follows_without_a_vote_until_it_learns_the_rule
 
 
 async def test_a_validator_that_assumes_the_rules_is_no_part_of_a_quorum(tmp_path, monkeypatch):
-    monkeypatch.setattr(RuleOutlines, "_ask", lambda *_, **__: None)
+    monkeypatch.setattr(RuleOutlines, "_send_request", lambda *_, **__: None)
     log = uncalled()
     async with Network(tmp_path, engine="raft", seats=3) as net:
         with as_released(monkeypatch):

@@ -63,7 +63,7 @@ def test_an_answer_has_few_extracts_and_a_lost_line_is_not_answered(county, insu
     assert [*county.mu.core.component(ExtractServer).since("shan/lo", {})] == []
     server.receive(turn := county.turn(), peer, ExtractRequest("shan/none", ()))
     server.peer_down(turn, peer)
-    assert peer not in server._asks
+    assert peer not in server._requests
 
 
 @pytest.fixture

@@ -258,7 +258,7 @@ def test_killing_the_child_locks(monkeypatch: pytest.MonkeyPatch) -> None:
     """A vault whose process died answers ``Locked``, for ever, and at once."""
     made = spawn()
     begin(made)
-    child = made._ask.__self__  # type: ignore[attr-defined]
+    child = made._call_vault.__self__  # type: ignore[attr-defined]
     child.process.kill()
     for _ in range(2):
         with pytest.raises(Locked, match="gone"):
@@ -271,7 +271,7 @@ def test_ending_ends_the_process() -> None:
     """After ``end`` the kernel has no such process any more."""
     made = spawn()
     begin(made)
-    pid = made._ask.__self__.process.pid  # type: ignore[attr-defined]
+    pid = made._call_vault.__self__.process.pid  # type: ignore[attr-defined]
     made.end()
     assert not Path(f"/proc/{pid}").exists()
 
@@ -320,7 +320,7 @@ def test_the_child_is_shielded() -> None:
     """Its core limit is nothing, and only root may look at its memory."""
     made = spawn()
     begin(made)
-    pid = made._ask.__self__.process.pid  # type: ignore[attr-defined]
+    pid = made._call_vault.__self__.process.pid  # type: ignore[attr-defined]
     limits = Path(f"/proc/{pid}/limits").read_text()
     line = next(line for line in limits.splitlines() if line.startswith("Max core file size"))
     made.end()
@@ -349,7 +349,7 @@ def test_a_session_says_whether_its_memory_is_locked() -> None:
     """What the vault's process achieved, as the kernel tells it of that process."""
     made = spawn()
     begun = begin(made)
-    pid = made._ask.__self__.process.pid  # type: ignore[attr-defined]
+    pid = made._call_vault.__self__.process.pid  # type: ignore[attr-defined]
     lines = Path(f"/proc/{pid}/status").read_text().splitlines()
     locked_kib = next(int(line.split()[1]) for line in lines if line.startswith("VmLck"))
     made.end()

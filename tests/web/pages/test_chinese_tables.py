@@ -86,7 +86,7 @@ def test_a_refusal_quotes_a_column_in_chinese_unless_the_file_calls_it_so():
 
 def test_no_word_of_a_column_has_two_meanings():
     for sheet in SHEETS.values():
-        for words in vocabulary(sheet.vocabulary, "zh")._words.values():
+        for words in vocabulary(sheet.vocabulary, "zh")._terms.values():
             assert len({*words.values()}) == len(words), words
 
 

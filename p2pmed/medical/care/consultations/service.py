@@ -493,7 +493,7 @@ class Consultations:
         self, patient: bytes, consult: bytes, case: CaseKeys, answer: Reply, actor: bytes
     ) -> list[Draft]:
         check_body(answer)
-        if await self._node.consent.key_rotator.before_writing(patient, self._wrapping(consult)):
+        if await self._node.consent.turning.before_writing(patient, self._wrapping(consult)):
             case = self._keys(consult)
         decided = await self._island.decide(patient, answer, _words_of(answer))
         if decided.category is None:  # an answer is as restricted as its question

@@ -510,12 +510,12 @@ class _Calculation:
             if 2 * number >= ROUNDS_MAX:  # a circle may take several rounds
                 pairs = zip(self._every, were_asked, strict=True)
                 turned |= {id(each) for each, was in pairs if each.is_asked != was}
-        key_rotator = [each for each in self._every if id(each) in turned & self._given]
-        if not key_rotator:
+        turning = [each for each in self._every if id(each) in turned & self._given]
+        if not turning:
             raise Invalid(
                 "the form is faulty: its conditions and calculations depend on each other"
             )
-        for each in key_rotator:
+        for each in turning:
             each.is_contradicted = True
             for owner in _owners(each):
                 owner.is_asked = True

@@ -186,7 +186,7 @@ class CorrectionWatch:
         async with self._lock:  # else two tasks would both send it
             with node.sessions.unattended(), node.opener.lasting():
                 drafts = await due_addenda(node, key[:16], key[16:], row.place)
-                if drafts and await node.consent.key_rotator.before_writing(key[:16]):
+                if drafts and await node.consent.turning.before_writing(key[:16]):
                     drafts = await due_addenda(node, key[:16], key[16:], row.place)
                 if drafts:
                     await node.desk.write_by_itself(drafts)

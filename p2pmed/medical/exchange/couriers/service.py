@@ -271,12 +271,9 @@ class Couriers:
         validators = (
             [desk.describe(validator).place for validator in nodes_of(each)] for each in epochs
         )
-        counties = [[at for at in validators if at is not None] for validators in validators]
+        counties = [[at for at in voters if at is not None] for voters in validators]
         ours = [
-            at
-            for validators in counties
-            if any(place_covers(e, here) for e in validators)
-            for at in validators
+            at for voters in counties if any(place_covers(e, here) for e in voters) for at in voters
         ]
         if not ours or any(place_covers(each, place) for each in ours):
             return False

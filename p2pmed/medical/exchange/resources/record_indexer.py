@@ -131,7 +131,7 @@ async def read_statuses(
     if not node.resources.table.open_ended(patient):
         return None
     opened = await node.charts._open_for_view(patient, is_announced=is_announced)
-    standings = await node.charts._standings(opened)
+    standings = await node.charts._record_statuses(opened)
     until = await node.charts._next_change(opened, standings)
     await pause()
     table = node.resources.table

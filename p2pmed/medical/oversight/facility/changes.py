@@ -72,7 +72,7 @@ async def decide(node: FacilitiesContext, change: WaitingChange, *, agrees: bool
             await node.submit_drafts([decision(node, each, agrees=agrees)])
             await node.catch_up()
     if agrees and change.patient and isinstance(_body_of(node, change), AccessGrant):
-        await node.consent.key_rotator.after_agreed_grant(change.patient, change.change)
+        await node.consent.turning.after_agreed_grant(change.patient, change.change)
 
 
 def _body_of(node: FacilitiesContext, change: WaitingChange) -> Any:

@@ -214,7 +214,7 @@ class Facilities:
                 hint="do this on one of the clinic's computers",
             )
         if device in clinic.left:  # a second press, or one that was cut short
-            await node.consent.key_rotator.run()
+            await node.consent.turning.run()
             return await self._after_put_out()
         if device not in self._holders():
             raise (NotFound if member(node.state(), device) is None else Conflict)(

@@ -865,7 +865,7 @@ class Cards:
         """Ask a patient's key holders to approve a replacement card."""
         return await self.custodians.request(patient, reason=reason)
 
-    @act(ANYBODY, name="requests", words=asked)
+    @act(ANYBODY, name="requests", words=request_lines)
     def asked(self) -> ShareRequests:
         """List requests to approve the replacement of lost cards."""
         found = self.custodians.asked()

@@ -152,7 +152,7 @@ class Consent:
         """Restricted categories that this device has, and its facility lacks."""
         self.pharmacy_keys = PharmacyKeys(node)
         """The clinic's keys that a pharmacy of the same place holds."""
-        self.key_rotator = KeyRotator(node)
+        self.turning = KeyRotator(node)
         """Late records, sealed again."""
         self.passphrases = Passphrases(node)
         """The patient's own, on any category."""
@@ -233,7 +233,7 @@ class Consent:
         receipt = (await self._node.submit_drafts([draft]))[-1]
         # After a loss or a put-out, only her card may be able to change her keys.
         if by is not None and exposed_keys(self._node.desk).has_newest_keys(patient):
-            await self.key_rotator.turn(patient)
+            await self.turning.turn(patient)
         return receipt
 
     def _box_key(self, reader: bytes) -> bytes:

@@ -78,7 +78,7 @@ async def _status_given(node: RegistrationContext, target: bytes, raw: bytes) ->
         return ""
     with reads_to("select"):
         opened = await node.charts._open(subject_of(node, target))
-    status = (await node.charts._standings(opened)).get(target)
+    status = (await node.charts._record_statuses(opened)).get(target)
     return status.status if status else ""
 
 

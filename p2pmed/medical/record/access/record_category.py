@@ -91,7 +91,7 @@ async def decide_each(
     A resource that is already decided keeps its category. Keys that are due are rotated first.
     """
     async for who in node.desk.paced(dict.fromkeys(who for who, _ in written), 16):
-        await node.consent.key_rotator.before_writing(who)
+        await node.consent.turning.before_writing(who)
     written = await _with_origins(node, written)
     decided, heirs = await _by_content(node, written, beside), dict[bytes, list[int]]()
     for at, (who, given) in enumerate(written):
@@ -239,7 +239,7 @@ async def decide_entry[ContentsT](
     restricted words in force. ``inherited`` is asked only if neither restricts the entry.
     ``patient`` is empty if the writer does not know whom it is about.
     """
-    await node.consent.key_rotator.before_writing(patient)
+    await node.consent.turning.before_writing(patient)
     words = await node.restricted.for_writer(patient) if patient else RestrictedWords()
     with words.in_force():
         by_typed = typed(contents)

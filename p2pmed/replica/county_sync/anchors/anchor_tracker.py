@@ -224,11 +224,11 @@ class VillageBlocks:
         for seal in self._chains.seals(ledger, self._chains.height(ledger)):
             header = seal.block.header
             for tip in decode_body(seal.block.content, limit=BLOCK_CONTENT_BYTES_MAX).tips:
-                validators = self._chains.epochs(ledger)
-                validators = validators is not None and tip.author in nodes_of(
-                    validators.at(header.height)
+                epochs = self._chains.epochs(ledger)
+                is_validator = epochs is not None and tip.author in nodes_of(
+                    epochs.at(header.height)
                 )
-                whole &= not validators or self._logs.next_seq(tip.log_key) > tip.seq
+                whole &= not is_validator or self._logs.next_seq(tip.log_key) > tip.seq
                 start = first_seq(self._disk, ledger, tip)
                 entries = self._logs.undropped(tip.log_key, start, tip.seq + 1)
                 requested = (_rules_requested(entry, ledger, header.epoch) for entry in entries)

@@ -160,7 +160,7 @@ async def test_a_birth_ends_only_the_antenatal_appointment(clinic, ago_days, ill
         opened = await node.charts._open(mother)
         [plan] = (record for record, e in opened.records if e["resourceType"] == "Appointment")
         return {
-            (await node.charts._standings(opened))[plan].status != "cancelled",
+            (await node.charts._record_statuses(opened))[plan].status != "cancelled",
             last_plan(await node.visits._agenda.of(mother)) is not None,
             'id="next"' in (page := await clinic.get(path)),
             ">cancelled<" not in page,

@@ -186,11 +186,11 @@ async def test_who_received_a_patient_can_close_the_referral_too(
     # The county cannot make keys for the others: who registered the patient does.
     kept = [key.key_id for key in village.opener.ring(patient)]
     await village.catch_up()
-    assert (county.consent.key_rotator.due(), village.consent.key_rotator.due()) == ([], [patient])
-    assert await village.consent.key_rotator.run() == 1
+    assert (county.consent.turning.due(), village.consent.turning.due()) == ([], [patient])
+    assert await village.consent.turning.run() == 1
     later = await village.patients.add(lab(patient, HBA1C))
     assert village.body(village.find(later.id)).sealed.key_id not in kept
-    assert village.consent.key_rotator.due() == []
+    assert village.consent.turning.due() == []
 
 
 async def test_results_come_back_to_the_village_and_to_nobody_else(

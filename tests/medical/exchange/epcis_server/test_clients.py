@@ -85,12 +85,12 @@ async def test_gs1_s_own_file_finds_no_violation(epcis: Any) -> None:
     try:
         await web.TCPSite(runner, "127.0.0.1", 0).start()
         dest = f"http://127.0.0.1:{runner.addresses[0][1]}/told"
-        await asyncio.to_thread(query_all, epcis.url.rstrip("/"), epcis.secret, dest)
+        await asyncio.to_thread(ask_all, epcis.url.rstrip("/"), epcis.secret, dest)
     finally:
         await runner.cleanup()
 
 
-def query_all(url: str, secret: str, dest: str) -> None:
+def ask_all(url: str, secret: str, dest: str) -> None:
     """Raises what the tester finds."""
     schema = schemathesis.openapi.from_dict(mended(json.loads(FILE.read_bytes())))
     schema.config.update(base_url=url)

@@ -327,7 +327,7 @@ async def test_no_list_waits_while_the_keys_change_after_a_theft(
     await nurse.views.refresh(NAMES)
     now = nurse.desk.now_ms()
     monkeypatch.setattr(nurse.opener, "now_ms", lambda: now)
-    assert await nurse.consent.key_rotator.run() == 1
+    assert await nurse.consent.turning.run() == 1
     queued = "SELECT count(*) FROM queued WHERE view = ?", (NAMES.name,)
     assert nurse.views.query(NAMES, *queued) == [(0,)]
     now += RENEWAL_MS

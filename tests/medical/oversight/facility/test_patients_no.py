@@ -131,7 +131,7 @@ async def test_a_later_grant_counts_on_one_side_of_a_put_out_only(laptops):
     await laptops.sync(a, b)
     await b.consent.treat(patient, card=await b.cards.open(card))
     await laptops.sync(a, b)
-    await a.consent.key_rotator.run()
+    await a.consent.turning.run()
     await laptops.sync(a, b)
     assert [any(await listed(each)) for each in (a, b)] == [False, True]
     assert [bool(each.opener.grants(patient)) for each in (a, b)] == [False, True]

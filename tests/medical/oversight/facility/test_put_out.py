@@ -224,7 +224,7 @@ async def test_of_two_keys_made_apart_the_clinic_uses_none_that_a_leaver_has(
         for at, each in enumerate((a, b))
     ]
     for each in a, b:  # as in the moment before their background work replaces both keys
-        each.consent.key_rotator.run = each.consent.key_rotator._renew = do_nothing
+        each.consent.turning.run = each.consent.turning._renew = do_nothing
     await meet(a, b)
     safe = a.desk.body(a.find(made[leaves_out].id)).public
     assert [clinic_of(each.desk).key for each in (a, b)] == [safe, safe]

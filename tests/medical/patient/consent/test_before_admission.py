@@ -98,7 +98,7 @@ async def test_a_waiting_laptop_makes_no_first_key_by_any_call(opened_at, meet):
         lambda: second.facility.admit(third.key),
         lambda: second.facility.refuse(first.key),
         lambda: second.facility.put_out(first.key),
-        second.consent.key_rotator.run,
+        second.consent.turning.run,
     ):
         with suppress(P2pmedError):
             await attempt()

@@ -423,7 +423,7 @@ async def test_a_hospital_that_never_saw_the_patient_asks_where_she_is_at_home(
     with pytest.raises(Denied):
         hospital.opener.ring(patient)
     await meet(desk, hospital)
-    assert desk.consent.key_rotator.due() == [patient]  # what was lent opens nothing written later
+    assert desk.consent.turning.due() == [patient]  # what was lent opens nothing written later
 
 
 @pytest.mark.parametrize("has_key", [False, True])

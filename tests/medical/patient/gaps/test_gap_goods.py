@@ -125,7 +125,9 @@ async def test_work_after_a_restore_counts_whichever_log_is_executed_first(place
         await ask(mu := await places.restore(mu), operation, **given)
     author_logs = Backlog.author_logs
     for reader, step in zip(readers, (1, -1), strict=True):
-        monkeypatch.setattr(Backlog, "lanes", lambda self, step=step: [*author_logs(self)][::step])
+        monkeypatch.setattr(
+            Backlog, "author_logs", lambda self, step=step: [*author_logs(self)][::step]
+        )
         await places.sync(mu, reader)
         reader.inner.core.overlay.restart()
         assert not reader.inner.core.overlay.refused()

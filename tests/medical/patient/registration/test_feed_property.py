@@ -369,7 +369,7 @@ async def _nobody_concerned(self, kind, subject, entry):
 @pytest.mark.parametrize(
     ("owner", "name", "fault", "judge"),
     [
-        (Charts, "_standings", _no_standings, "judge_chart"),
+        (Charts, "_record_statuses", _no_standings, "judge_chart"),
         (CurrentRecords, "concerned", _nobody_concerned, "judge"),
     ],
 )

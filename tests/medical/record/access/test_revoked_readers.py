@@ -56,9 +56,9 @@ async def test_a_revocation_ends_a_devices_grants_and_a_theft_what_it_passed_on(
         with pytest.raises(Denied, match="has been blocked"):
             await refused
 
-    assert await mu.consent.key_rotator.run() == 1
+    assert await mu.consent.turning.run() == 1
     assert [current_epoch(mu.state(), each) for each in (patient, other)] == [1, 0]
-    assert (rotation_due(mu.state(), patient), await mu.consent.key_rotator.run()) == (False, 0)
+    assert (rotation_due(mu.state(), patient), await mu.consent.turning.run()) == (False, 0)
 
 
 @pytest.mark.parametrize("way", ["record", "visit", "file"])
@@ -224,8 +224,8 @@ async def test_keys_that_a_thief_had_through_the_facility_change_without_a_write
     await meet(mu, stolen, county)
     await mu.consent.facility.publish()
     patient = await register(mu)
-    assert await mu.consent.key_rotator.run() == 0
+    assert await mu.consent.turning.run() == 0
     await county.submit(Revocation(stolen.key, EVERY_SERIAL, RevocationReason.KEY_COMPROMISED, ""))
     await meet(mu, county)
-    await mu.consent.key_rotator.run()
+    await mu.consent.turning.run()
     assert current_epoch(mu.state(), patient) == 1

@@ -81,7 +81,10 @@ class CurrentRecords:
         wanted = [each.id for each in opened.items if each.kind in self._types]
         if not wanted:
             return False
-        then, now = await charts._standings(opened, since), await charts._standings(opened)
+        then, now = (
+            await charts._record_statuses(opened, since),
+            await charts._record_statuses(opened),
+        )
         return any(then.get(each) != now.get(each) for each in wanted)
 
     async def _open(
@@ -101,7 +104,9 @@ class CurrentRecords:
         self, items: Sequence[TimelineItem], opened: OpenedChart | None
     ) -> tuple[CurrentRecord, ...]:
         node, day = self._node, today(self._node)
-        statuses = await node.charts._standings(opened) if opened and self._needs_chart else {}
+        statuses = (
+            await node.charts._record_statuses(opened) if opened and self._needs_chart else {}
+        )
         visits = dict[bytes, bytes]()
         if opened:
             origins, visits = chart.origins_of(opened), _visits_of(opened)

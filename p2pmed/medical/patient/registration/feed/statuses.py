@@ -40,7 +40,7 @@ class RecordStatusCache:
         if item.id not in self._known:
             with reads_to("select"), node.reader.nameless():
                 items = await node.timelines.of(item.patient, person=True, bundles=True)
-                found = await node.charts._standings(
+                found = await node.charts._record_statuses(
                     await node.charts._open_items(item.patient, items)
                 )
             node.sessions.must_be_open()  # a lock in between would look like closed records
