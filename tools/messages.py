@@ -55,7 +55,7 @@ from p2pmed.medical.supply.coldchain.loggers import LOGGER
 from p2pmed.medical.supply.medicines.starter import antigens
 from p2pmed.medical.supply.supplies import donation_checks
 from p2pmed.node.functions import functions
-from p2pmed.node.home.staff_files import DEFAULT_NAME
+from p2pmed.storage.staff_files import DEFAULT_NAME
 
 sys.path.append(str(Path(__file__).parent))
 

@@ -90,7 +90,7 @@ def ask_what_ended(parsed: argparse.Namespace, answer: Mapping[str, Any]) -> int
     from p2pmed.aio.clock import SystemClock
     from p2pmed.app.staff.endings import end_rights
     from p2pmed.app.staff.tokens import valid_tokens
-    from p2pmed.node.home.staff_files import every_staff
+    from p2pmed.storage.staff_files import every_staff
 
     if not can_be_called(parsed) or not (answer["valid_tokens"] or answer["valid_staff"][1:]):
         return 0
@@ -120,7 +120,7 @@ def _ended_lines(tokens: list[str], staff: list[str]) -> list[str]:
 
 
 def _rights_lines(answer: Mapping[str, Any]) -> list[str]:
-    from p2pmed.node.home.staff_files import DEFAULT_NAME
+    from p2pmed.storage.staff_files import DEFAULT_NAME
 
     if not answer["valid_tokens"] and answer["valid_staff"] == [DEFAULT_NAME]:
         return ["it opens with the passphrase that it had at the backup"]

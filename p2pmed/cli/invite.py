@@ -42,8 +42,8 @@ def add(commands: Any) -> None:
 def _invite(parsed: argparse.Namespace) -> int:
     """Print the secret with which programs join a network; a new folder begins one."""
     from p2pmed.node.home.setup import AUTHORITY_FILE
-    from p2pmed.node.joining.folders import is_vacant
     from p2pmed.node.joining.invitations import invite
+    from p2pmed.storage.home_folders import is_vacant
 
     if parsed.close:
         return _close(parsed)

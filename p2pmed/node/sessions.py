@@ -40,7 +40,6 @@ from p2pmed.errors import (
 from p2pmed.identity.key_stretching import USUAL, Cost
 from p2pmed.identity.persons import Countersignature
 from p2pmed.identity.staff import StaffFile
-from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.device_secret import is_device_secret
 from p2pmed.node.home.enrolled_people import begin_enrolled
 from p2pmed.node.home.last_backup import backed_up
@@ -50,6 +49,7 @@ from p2pmed.node.python_hints import for_its_caller
 from p2pmed.node.vaults import has_died
 from p2pmed.request import changed_request, current_request
 from p2pmed.sentences import say
+from p2pmed.storage import staff_files as files
 from p2pmed.system.memory import trim
 from p2pmed.system.sleep import slept_s, stood_by
 

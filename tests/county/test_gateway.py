@@ -16,8 +16,8 @@ from p2pmed.errors import ConfigError
 from p2pmed.identity.staff import open_staff
 from p2pmed.ledger.transaction import open_entry
 from p2pmed.medical.supply.medicines.rules import MedicineRecall
-from p2pmed.node.home.staff_files import every_staff, pepper_of
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
+from p2pmed.storage.staff_files import every_staff, pepper_of
 from p2pmed.testing.homes import PASSPHRASE
 from p2pmed.transport.proof import OLDEST_SERVED, VERSIONS
 

@@ -31,7 +31,7 @@ from p2pmed.errors import REQUEST_ERRORS
 from p2pmed.identity.staff import open_staff
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, load_keys, self_enrol
-from p2pmed.node.home.staff_files import every_staff, pepper_of
+from p2pmed.storage.staff_files import every_staff, pepper_of
 
 PASSPHRASE = "a row of canaries"
 COUNT = 1_000

@@ -44,8 +44,8 @@ from p2pmed.medical.record.records import (
     SealBinding,
     open_record,
 )
-from p2pmed.node.home.staff_files import every_staff, pepper_of
 from p2pmed.node.node import Node
+from p2pmed.storage.staff_files import every_staff, pepper_of
 
 RELEASE_DOMAIN = "release"
 _OTHER_PLACES = ("shan/tam", "shan/loi")

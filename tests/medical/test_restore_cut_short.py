@@ -6,7 +6,7 @@ from homes import PASSPHRASE
 
 from p2pmed import open_node
 from p2pmed.app.backup import backup_file
-from p2pmed.node.joining.folders import is_vacant
+from p2pmed.storage.home_folders import is_vacant
 
 
 async def test_a_restore_that_was_cut_short_is_repeated(make_home, tmp_path, monkeypatch):

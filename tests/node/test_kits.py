@@ -28,10 +28,10 @@ from p2pmed.medical.countries.adoption import country_at
 from p2pmed.mesh.competence import flags
 from p2pmed.mesh.membership import CredentialAdmit, is_revoked, member
 from p2pmed.mesh.qualifications import holders
-from p2pmed.node.home import staff_files
 from p2pmed.node.home.config import read_config
 from p2pmed.node.home.setup import load_keys, self_enrol
 from p2pmed.node.operations import Arguments, operation_of
+from p2pmed.storage import staff_files
 from p2pmed.testing import until
 from p2pmed.values import replace
 from tests.node.test_laptops import CLERK, WORDS, new_home

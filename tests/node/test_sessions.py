@@ -20,10 +20,10 @@ from p2pmed.functions.roles import EVERY_ROLE
 from p2pmed.identity.key_stretching import CHEAP
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.node import sessions as sessions_module
-from p2pmed.node.home import staff_files
 from p2pmed.node.home.setup import create_network, init_home, load_keys, self_enrol
-from p2pmed.node.home.staff_files import PIN_TRIES_MAX, every_staff, file_of, forget_tries, next_try
 from p2pmed.node.node import Node, open_node
+from p2pmed.storage import staff_files
+from p2pmed.storage.staff_files import PIN_TRIES_MAX, every_staff, file_of, forget_tries, next_try
 from p2pmed.testing.homes import until
 
 PASSPHRASE = "for these tests only"

@@ -74,9 +74,7 @@ from p2pmed.node.home.last_backup import MADE
 from p2pmed.node.home.recovery_words import SHOWN_MARK
 from p2pmed.node.home.restore_gap import lost_since, mark_lost_since, time_in
 from p2pmed.node.home.setup import RETIRED_FILE
-from p2pmed.node.home.staff_files import ENVELOPE, every_staff, pack_staff, unpack_staff
 from p2pmed.node.hosting.bundled import LOADED_WORKS
-from p2pmed.node.joining.folders import SITE, delete, is_vacant
 from p2pmed.replica.maintenance.damage import open_notes
 from p2pmed.sentences import say
 from p2pmed.storage.files import (
@@ -91,6 +89,7 @@ from p2pmed.storage.files import (
     write_refused,
 )
 from p2pmed.storage.home import DATABASE, HomeFile, ReadOnlyDisk, lock_home
+from p2pmed.storage.home_folders import SITE, delete, is_vacant
 from p2pmed.storage.journal import as_first_schema
 from p2pmed.storage.new_file import keep_file, refuse_existing
 from p2pmed.storage.reader import Reader
@@ -104,6 +103,7 @@ from p2pmed.storage.schema import (
     read_only_uri,
     storage_error,
 )
+from p2pmed.storage.staff_files import ENVELOPE, every_staff, pack_staff, unpack_staff
 from p2pmed.system.files import (
     PartFile,
     flush_file,

@@ -27,9 +27,9 @@ from p2pmed.functions.staff_list import (
     twin_key,
 )
 from p2pmed.identity.staff import StaffFile, read_staff
-from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.enrolled_people import enrolled_at
 from p2pmed.sentences import say
+from p2pmed.storage import staff_files as files
 from p2pmed.values import replace
 from p2pmed.wire import codec
 

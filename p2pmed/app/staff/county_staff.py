@@ -29,9 +29,9 @@ from p2pmed.identity.staff import (
     read_staff,
     with_passphrase,
 )
-from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.enrolled_people import enrolled_at, keep_enrolled
 from p2pmed.node.home.setup import load_keys, seal_secret
+from p2pmed.storage import staff_files as files
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.storage.home import HomeFile
 from p2pmed.wire import codec

@@ -34,8 +34,8 @@ from p2pmed.identity import chosen_secrets
 from p2pmed.identity.persons import Countersignature
 from p2pmed.identity.staff import StaffFile
 from p2pmed.node.admin.lookup import open_person
-from p2pmed.node.home import staff_files as files
 from p2pmed.node.roles import allowed
+from p2pmed.storage import staff_files as files
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:

@@ -23,8 +23,8 @@ from p2pmed.app.staff.tokens import drop_tokens
 from p2pmed.errors import INPUT_ERRORS, P2pmedError, StorageError
 from p2pmed.ledger.drafts import Draft
 from p2pmed.mesh.ended_rights import ENDINGS, AuditEnding, mark_of
-from p2pmed.node.home import staff_files
 from p2pmed.node.home.enrolled_people import enrolled_at, keep_enrolled
+from p2pmed.storage import staff_files
 from p2pmed.storage.files import read_file, replace_file
 
 if TYPE_CHECKING:

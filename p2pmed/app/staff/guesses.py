@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import Final
 
 from p2pmed.errors import INPUT_ERRORS, Locked
-from p2pmed.node.home import staff_files
 from p2pmed.sentences import say, sentence_of
+from p2pmed.storage import staff_files
 
 FREE_TRIES: Final = 10
 WAIT_S: Final = 60

@@ -17,9 +17,9 @@ from p2pmed.app.staff.device_port import staff_of
 from p2pmed.app.staff.security_log import SecurityEvent
 from p2pmed.errors import Conflict, Denied, Invalid, StorageError
 from p2pmed.functions.staff_list import person_of
-from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.enrolled_people import enrolled_at, keep_enrolled
 from p2pmed.sentences import say
+from p2pmed.storage import staff_files as files
 from p2pmed.wire.text import is_printable
 
 if TYPE_CHECKING:

@@ -33,13 +33,13 @@ from p2pmed.identity.key_stretching import CHEAP, USUAL, Cost
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.keystore import open_keystore
 from p2pmed.identity.staff import StaffFile, make_staff, open_staff, read_staff, with_passphrase
-from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.device_secret import is_device_secret
 from p2pmed.node.home.setup import load_keys, seal_secret
-from p2pmed.node.home.staff_files import ENVELOPE
 from p2pmed.sentences import say
+from p2pmed.storage import staff_files as files
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.storage.home import HomeFile, lock_home
+from p2pmed.storage.staff_files import ENVELOPE
 from p2pmed.wire.typed_codes import read_base32
 
 if TYPE_CHECKING:

@@ -25,10 +25,10 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, StaffRole, covered_by
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.key_stretching import CHARS_MAX
-from p2pmed.node.home import staff_files as files
 from p2pmed.node.roles import require
 from p2pmed.node.status.status_types import SessionStatus
 from p2pmed.request import current_request
+from p2pmed.storage import staff_files as files
 from p2pmed.values import Value
 
 if TYPE_CHECKING:

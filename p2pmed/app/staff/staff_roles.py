@@ -15,8 +15,8 @@ import msgspec
 
 from p2pmed.errors import Conflict, StorageError
 from p2pmed.functions.roles import EVERY_ROLE, NO_ROLE, HeldRoles, StaffRole
-from p2pmed.node.home import staff_files
 from p2pmed.sentences import say
+from p2pmed.storage import staff_files
 from p2pmed.storage.files import read_file, replace_file
 
 if TYPE_CHECKING:

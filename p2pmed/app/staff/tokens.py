@@ -32,10 +32,10 @@ from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.key_stretching import CHARS_MAX
 from p2pmed.node.functions import functions
-from p2pmed.node.home import staff_files
 from p2pmed.node.roles import require_some_role
 from p2pmed.request import FHIR, OpenRequest, changed_request, current_request, opening
 from p2pmed.sentences import say
+from p2pmed.storage import staff_files
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.values import Value, replace
 

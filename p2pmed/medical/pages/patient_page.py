@@ -48,8 +48,8 @@ from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY, Category
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.supply.drugs.answers import CheckedPack
-from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.sentences import join_sentences
+from p2pmed.storage.staff_files import DEFAULT_NAME
 from p2pmed.system.local_time import local_datetime
 from p2pmed.values import Value
 

@@ -39,10 +39,10 @@ from p2pmed.medical.pages.menu import MENU
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.switches import Switches
 from p2pmed.medical.patient.consent.earlier.rights import earlier_advice
-from p2pmed.node.home.staff_files import ENVELOPE
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.node.roles import has_no_role
 from p2pmed.storage.files import read_file
+from p2pmed.storage.staff_files import ENVELOPE
 from p2pmed.system.drives import HOLDERS, label, mounted_drives, share_a_disk
 from p2pmed.system.processes import start
 from p2pmed.values import asdict

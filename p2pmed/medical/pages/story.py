@@ -51,8 +51,8 @@ from p2pmed.medical.patient.timelines.items import TimelineItem
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.origins import is_dose, origin_in
 from p2pmed.medical.record.timeline import TimelineMark
-from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.sentences import say
+from p2pmed.storage.staff_files import DEFAULT_NAME
 from p2pmed.system.local_time import local_datetime
 from p2pmed.values import Redacted, Value, replace
 

@@ -18,8 +18,8 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.identity.staff import StaffFile
 from p2pmed.medical.record.patients import GRANTS
 from p2pmed.mesh.qualifications import qualifications
-from p2pmed.node.home.staff_files import ENVELOPE
 from p2pmed.sentences import join_sentences, say, say_count
+from p2pmed.storage.staff_files import ENVELOPE
 from p2pmed.values import Value
 
 if TYPE_CHECKING:

@@ -21,8 +21,8 @@ from typing import Final
 from p2pmed.errors import ConfigError, Locked, NotFound
 from p2pmed.identity.sealing import box_id, box_public
 from p2pmed.identity.staff import BOXES_MAX, OpenedStaff, open_staff, with_boxes
-from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.setup import device_of
+from p2pmed.storage import staff_files as files
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.storage.home import lock_home
 from p2pmed.wire.hashing import digest

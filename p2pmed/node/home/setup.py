@@ -36,10 +36,10 @@ from p2pmed.identity.roots import RetirementSigned, with_statement
 from p2pmed.node.home.config import Config, write_config
 from p2pmed.node.home.device_secret import is_device_secret, read_device_secret
 from p2pmed.node.home.enrolled_people import begin_enrolled
-from p2pmed.node.home.staff_files import create_staff
 from p2pmed.sentences import say
 from p2pmed.storage.files import FILE_BYTES_MAX, make_folder, read_file, replace_file
 from p2pmed.storage.home import HomeFile, create_home, lock_home, read_home, write_home
+from p2pmed.storage.staff_files import create_staff
 from p2pmed.wire import codec
 
 PLUG: Final = "plug the stick in, open it once, and see with `df -h` where it is"

@@ -88,7 +88,7 @@ class Adoptions:
 
     async def adopt(self, text: str, name: str, port: int) -> Path:
         """Make the homes for the village of an invitation, and run them if the node is running."""
-        from p2pmed.node.joining.folders import delete
+        from p2pmed.storage.home_folders import delete
 
         async with self._adopting:
             made = await in_thread(self._make, text, name, port)

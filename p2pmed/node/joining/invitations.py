@@ -43,7 +43,6 @@ from p2pmed.node.home.setup import (
     seal_secret,
 )
 from p2pmed.node.joining import issuing_keys, recent_keys
-from p2pmed.node.joining.folders import building, delete, is_vacant
 from p2pmed.node.joining.issuing_keys import own_credential
 from p2pmed.node.joining.mesh_settlement import ANYBODY, Village, belong, own_village
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
@@ -58,6 +57,7 @@ from p2pmed.storage.files import (
     replace_file,
 )
 from p2pmed.storage.home import HomeFile, write_home
+from p2pmed.storage.home_folders import building, delete, is_vacant
 from p2pmed.values import Redacted
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire

@@ -28,7 +28,6 @@ from p2pmed.node.home.config import DEFAULT_PORT, Config, read_config
 from p2pmed.node.home.options import KEEP_DAYS, MAX_MB, HostingOptions, Options
 from p2pmed.node.home.recovery_words import take_over
 from p2pmed.node.joining import invitations, mesh_settlement, recent_keys
-from p2pmed.node.joining.folders import is_vacant
 from p2pmed.node.joining.invitations import JOINING, Invitation
 from p2pmed.node.joining.issuing_keys import own_credential
 from p2pmed.node.joining.mesh_settlement import ANYBODY, Village, is_refused, loyal, own_village
@@ -38,6 +37,7 @@ from p2pmed.replica.ordering.rule_outlines import RuleOutlines
 from p2pmed.sentences import say
 from p2pmed.storage.files import replace_file
 from p2pmed.storage.home import HomeFile, read_home
+from p2pmed.storage.home_folders import is_vacant
 from p2pmed.system.files import flush_folder
 from p2pmed.values import asdict
 from p2pmed.wire import codec

@@ -7,7 +7,6 @@ from homes import PASSPHRASE
 
 from p2pmed.errors import ConfigError
 from p2pmed.identity.staff import open_staff
-from p2pmed.node.home import staff_files
 from p2pmed.node.home.recovery_words import (
     encode_recovery_words,
     read_words,
@@ -16,6 +15,7 @@ from p2pmed.node.home.recovery_words import (
     were_words_shown,
 )
 from p2pmed.node.home.setup import load_keys
+from p2pmed.storage import staff_files
 
 
 def test_a_slip_of_the_pen_or_a_missing_group_is_noticed():

@@ -17,8 +17,8 @@ from p2pmed.errors import Closed, ConfigError, Conflict, Denied, Invalid, Locked
 from p2pmed.functions.roles import EVERY_ROLE, StaffRole
 from p2pmed.mesh.ended_rights import ENDINGS
 from p2pmed.node import sessions as module
-from p2pmed.node.home import staff_files
 from p2pmed.node.sessions import Sessions
+from p2pmed.storage import staff_files
 from p2pmed.testing import until
 from tests.node.access.staffed import NEW_WORDS, PIN, WORDS, is_durable, key_of, logged
 

@@ -25,7 +25,8 @@ from p2pmed.mesh import message_ids
 from p2pmed.mesh.own_machine import SLOTS
 from p2pmed.mesh.posts import POST
 from p2pmed.node.home import options
-from p2pmed.node.joining import folders, invitations, join
+from p2pmed.node.joining import invitations, join
+from p2pmed.storage import home_folders
 from p2pmed.testing import PASSPHRASE, local_network, until
 from p2pmed.wire import cbor
 from p2pmed.wire.hashing import digest
@@ -450,13 +451,13 @@ async def test_a_power_cut_in_a_first_join_spoils_nothing(tmp_path: Path) -> Non
     text = p2pmed.invite(tmp_path / "a")
     invitations.newcomer_home(tmp_path / "b", invitations.read_invitation(text), "", None)
     (tmp_path / "b" / "node.db").write_bytes(b"torn")
-    (tmp_path / "c" / folders.SITE / "home").mkdir(parents=True)
+    (tmp_path / "c" / home_folders.SITE / "home").mkdir(parents=True)
     (tmp_path / "c" / "chain").write_bytes(b"moved before the cut")
     async with joined(tmp_path / "a", text) as a:
         for name in "bc":
             async with joined(tmp_path / name, text, near=[a]) as node:
                 assert (await node.neighbours.first()).name == "a"
-            assert not (tmp_path / name / folders.SITE).exists()
+            assert not (tmp_path / name / home_folders.SITE).exists()
 
 
 async def test_a_home_is_made_inside_its_folder(tmp_path: Path) -> None:

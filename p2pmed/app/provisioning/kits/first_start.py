@@ -32,8 +32,6 @@ from p2pmed.identity.sealing import box_id, box_public
 from p2pmed.node.home import setup
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.recovery_words import read_secrets, take_over
-from p2pmed.node.home.staff_files import own_name
-from p2pmed.node.joining.folders import building
 from p2pmed.node.joining.invitations import village_at
 from p2pmed.node.joining.issuing_keys import own_credential
 from p2pmed.node.joining.mesh_settlement import (
@@ -49,6 +47,8 @@ from p2pmed.node.node import open_node
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.sentences import say
 from p2pmed.storage.files import read_file, replace_file
+from p2pmed.storage.home_folders import building
+from p2pmed.storage.staff_files import own_name
 from p2pmed.system.files import flush_folder
 from p2pmed.values import Redacted, replace
 from p2pmed.wire import codec

@@ -25,15 +25,16 @@ from p2pmed.errors import ConfigError, Conflict
 from p2pmed.identity import chosen_secrets
 from p2pmed.identity.credentials import Role
 from p2pmed.identity.enrolment import Request, request_from_text
-from p2pmed.node.home import setup, staff_files
+from p2pmed.node.home import setup
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.recovery_words import show_recovery_words
 from p2pmed.node.joining import issuing_keys, mesh_settlement
-from p2pmed.node.joining.folders import building, delete, is_vacant
 from p2pmed.node.node import open_node
 from p2pmed.sentences import say
+from p2pmed.storage import staff_files
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.storage.home import HomeFile
+from p2pmed.storage.home_folders import building, delete, is_vacant
 from p2pmed.system import drives
 from p2pmed.system.files import flush_folder
 from p2pmed.values import replace

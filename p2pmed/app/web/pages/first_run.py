@@ -39,9 +39,9 @@ from p2pmed.errors import INPUT_ERRORS, Invalid, Locked, NotFound, P2pmedError, 
 from p2pmed.functions.calendars import Calendar
 from p2pmed.identity.chosen_secrets import check
 from p2pmed.node.home.setup import PLUG
-from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.node.hosting.bundled import countries
 from p2pmed.storage.named_files import uploaded
+from p2pmed.storage.staff_files import DEFAULT_NAME
 from p2pmed.system.drives import HOLDERS, mounted_drives, share_a_disk
 from p2pmed.system.local_time import local_datetime
 

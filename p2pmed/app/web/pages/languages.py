@@ -23,8 +23,8 @@ from p2pmed.app.web.pages.punctuation import HAN, in_chinese
 from p2pmed.app.web.pages.staff_wording import FIELD_NAMES, FOR_STAFF, LABELS
 from p2pmed.functions.calendars import Calendar, calendar_day
 from p2pmed.kinds.registry import TRANSACTION
-from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.sentences import WITH_ID, Sentence, Term, in_words, sentence_of, severity_of
+from p2pmed.storage.staff_files import DEFAULT_NAME
 from p2pmed.system.local_time import local_datetime
 from p2pmed.wire.typed_codes import spell_number
 

@@ -52,10 +52,10 @@ from p2pmed.functions.roles import ANYBODY, CARE, EVERY_ROLE, StaffRole, StaffRo
 from p2pmed.ledger.partly import partly
 from p2pmed.node.application import first
 from p2pmed.node.functions import functions, not_offered
-from p2pmed.node.home.staff_files import ENVELOPE
 from p2pmed.node.roles import allowed, has_no_role, has_role, own_roles, require_role
 from p2pmed.node.writing.repeats import note_change
 from p2pmed.request import PATIENTS_PAGE, OpenRequest, Shown, changed_request, opening
+from p2pmed.storage.staff_files import ENVELOPE
 from p2pmed.values import Value
 
 if TYPE_CHECKING:

@@ -23,8 +23,8 @@ from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference
-from p2pmed.node.home.staff_files import ENVELOPE
 from p2pmed.sentences import say
+from p2pmed.storage.staff_files import ENVELOPE
 
 LISTED_MAX: Final = 100
 USUAL_STEPS: Final = ("incision", "count", "complication", "closure")

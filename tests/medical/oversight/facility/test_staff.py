@@ -18,7 +18,7 @@ from p2pmed.functions.roles import EVERY_ROLE, StaffRole
 from p2pmed.medical.oversight.facility.answers import clinic_lines
 from p2pmed.medical.oversight.facility.staff import ClinicStaff
 from p2pmed.node.home.setup import load_keys
-from p2pmed.node.home.staff_files import every_staff
+from p2pmed.storage.staff_files import every_staff
 
 WORDS = "seven quiet river stones"
 NURSE, PRESCRIBER = (StaffRole.NURSE,), (StaffRole.PRESCRIBER,)
