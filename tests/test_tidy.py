@@ -132,7 +132,7 @@ def services() -> frozenset[str]:
     medical = (path for path in modules() if package_of(path) == "medical" and not is_page(path))
     inside = {module_of(path): path for path in medical}
     contexts = {name for name in inside if name.endswith(("context", ".ports", ".node_types"))}
-    contexts.add("p2pmed.functions.ports")
+    contexts |= {"p2pmed.functions.ports", "p2pmed.node.ports"}
     found = {*contexts, "p2pmed.functions.upkeep", *HANDED}
     found |= {
         name
@@ -371,14 +371,12 @@ def test_pure_modules_import_nothing_of_the_world(path: Path) -> None:
 WHOLE = {
     "status/node_status": "it is what ``Node.status`` returns",
     "control/control_server": "it serves the operations",
-    "desk": "it carries the desk out",
+    "admin/meshes": "it gives a program the county's nodes in adopted villages",
     "hosting/services": "it makes the contexts that stand for a node",
-    "joining/adoption": "it opens and closes a county's nodes in adopted villages",
     "joining/join": "it opens and closes a node",
+    "joining/node_thread": "it opens and closes a node",
     "lifecycle/assembly": "it makes one from its home",
     "lifecycle/connection": "it opens and closes a node",
-    "lifecycle/internals": "it is what a node is made of",
-    "lifecycle/news": "it wakes the services that wait for news",
     "lifecycle/node_run": "it starts and stops a node",
     "node": "it is the node",
     "operations": "a face calls any service of a node",
@@ -890,7 +888,7 @@ SLEEPING_LOOPS = {
     """,
     "it waits for a pause in the changes, or makes one": """
         functions/upkeep:_lull app/drives/exchange:_answered node/machines/county_rows:_send_rows
-        medical/exchange/epcis_server/subscriptions:_tell
+        medical/exchange/epcis_server/subscriptions:_notify
         medical/exchange/fhir_server/subscriptions:_follow
         medical/runtime/views/log_follower:commit_much
     """,

@@ -74,7 +74,7 @@ if TYPE_CHECKING:
         StartOver,
     )
     from p2pmed.medical.patient.registration.record_follower import Followed
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
     from p2pmed.medical.ports import Records
     from p2pmed.medical.public_health.feedback.slips import Tick
     from p2pmed.medical.public_health.outbreaks.alerts import AlertStage

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.fhir.secrecy import RestrictedWords
     from p2pmed.medical.patient.closing.answers import StillRead
     from p2pmed.medical.patient.search.answers import RecordsFound
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
     from p2pmed.medical.record.access.colleague_notes import PlainNote
     from p2pmed.medical.record.access.patient_keys import UnlockedKeys
     from p2pmed.medical.record.access.recall_contacts import KeptBill

@@ -35,7 +35,7 @@ from p2pmed.identity.enrolment import make_request, open_request
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.registry import Kind, Registry
-from p2pmed.ledger.log import logs_beside, rows_of
+from p2pmed.ledger.author_log import logs_beside, rows_of
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.block_order import bodies_of, ordering_of
 from p2pmed.ledger.copies import COPY_ROW

@@ -23,7 +23,7 @@ from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.chart import HANDED_OUT
 from p2pmed.medical.patient.disputes.service import Dispute
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.supply.medicines.lots.booking_numbers import booking_of
 

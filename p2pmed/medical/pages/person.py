@@ -25,7 +25,7 @@ from p2pmed.medical.pages.allergies import DISAGREES, Allergies, allergies
 from p2pmed.medical.pages.current_facts import is_listed, repeated_diagnosis
 from p2pmed.medical.patient.chart import GONE, BarReason, Chart, days_of, spoken_age
 from p2pmed.medical.patient.chart.service import OpenedChart
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.record.access.refused_work import RefusedWork, refused_of
 from p2pmed.medical.record.cards import CardKind, fallback_number
 from p2pmed.medical.record.keys.keyring import Category

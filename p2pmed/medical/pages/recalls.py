@@ -9,7 +9,7 @@ from typing import Final
 from p2pmed.app.web.pages.seen_notices import unseen
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.node_types import Node
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.supply.drugs import devices_among, is_recalled, is_sale
 from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls, doubt_text

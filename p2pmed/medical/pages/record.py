@@ -60,7 +60,7 @@ from p2pmed.medical.pages.story import (
 from p2pmed.medical.pages.treat import ask_for_card, card_shown, is_stranger
 from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
 from p2pmed.medical.patient.chart import EndReason
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.patient.timelines.record_summaries import read_together
 from p2pmed.medical.record.attachments import Link
 from p2pmed.sentences import say

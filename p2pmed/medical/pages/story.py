@@ -46,8 +46,8 @@ from p2pmed.medical.pages.pictures import Picture, pictures
 from p2pmed.medical.patient.chart import origins_of, sources
 from p2pmed.medical.patient.chart.measurements import repeat_times
 from p2pmed.medical.patient.chart.medicines import MEDICINE, ends_treatment, is_stop
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.patient.timelines.changed_details import with_changes
-from p2pmed.medical.patient.timelines.items import TimelineItem
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.origins import is_dose, origin_in
 from p2pmed.medical.record.timeline import TimelineMark

@@ -22,7 +22,7 @@ from p2pmed.medical.supply.medicines.dispensed_lots import lots_in
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.messages.context import MessagesContext
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 NAMES_AHEAD: Final = 4
 """Unused names that are watched. A writer takes the first that it knows to be free."""

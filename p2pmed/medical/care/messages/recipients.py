@@ -30,7 +30,7 @@ from p2pmed.values import Redacted, replace
 if TYPE_CHECKING:
     from p2pmed.medical.care.messages.context import MessagesContext
     from p2pmed.medical.care.prescriptions import Fill
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 LOT_DAYS: Final = 365
 """Who got a medicine longer ago is not called after a recall."""

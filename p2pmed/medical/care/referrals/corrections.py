@@ -54,7 +54,7 @@ from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.referrals.context import ReferralsContext
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 PRESCRIBED: Final = "MedicationRequest"
 _WITHHELD: Final = QuoteUpdate(EntryOutcome.WITHHELD, (), "")

@@ -23,7 +23,7 @@ from p2pmed.mesh.colleagues import is_at
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.referrals.context import ReferralsContext
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 _CATEGORIES: Final = (Category.GENERAL, Category.MEDICATION, *SENSITIVE)
 

@@ -22,7 +22,7 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import BarReason
 from p2pmed.medical.patient.chart.chart_builder import grounds_in
 from p2pmed.medical.patient.chart.service import OpenedChart
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.patient.timelines.record_summaries import describe_items, describe_together
 from p2pmed.medical.record.access.addenda import QuotedEntry, line_digest
 from p2pmed.medical.record.access.lent_records import record_keys

@@ -57,7 +57,7 @@ from p2pmed.medical.pages.story import Happening, moment_of, story, story_entrie
 from p2pmed.medical.patient.chart import GONE, BarReason, chart_of, sources
 from p2pmed.medical.patient.chart.inheritance import COMPLAINT
 from p2pmed.medical.patient.chart.measurements import repeat_times
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.patient.timelines.record_summaries import describe_together
 from p2pmed.medical.record.access.addenda import with_fates
 from p2pmed.medical.record.access.parties import is_own_place

@@ -18,7 +18,7 @@ from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart.service import OpenedChart
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 GivenResult: TypeAlias = Quantity | int | float | Decimal | str
 

@@ -45,7 +45,7 @@ from p2pmed.values import Redacted, replace
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
     from p2pmed.medical.patient.chart.service import OpenedChart
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 
 class Given(Redacted, kw_only=True):

@@ -31,7 +31,7 @@ from p2pmed.medical.patient.importing.filed_records import (
 from p2pmed.medical.patient.importing.journal import Imported, ImportJournal, Row
 from p2pmed.medical.patient.importing.mentions import own_name
 from p2pmed.medical.patient.importing.way_back import WayBack, Withdrawals
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.patient.timelines.service import AMENDED
 from p2pmed.medical.record.access.refiled_categories import as_refiled, current_category
 from p2pmed.medical.record.access.returned_records import returned_entry

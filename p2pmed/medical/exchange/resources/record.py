@@ -21,7 +21,7 @@ from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 DELETED: Final = "deleted"
 """The reason of a retraction that a client asked for by DELETE."""

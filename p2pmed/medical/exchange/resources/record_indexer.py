@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.context import Records
     from p2pmed.medical.exchange.resources.index import Index
     from p2pmed.medical.patient.chart.service import Charts
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
     from p2pmed.medical.patient.timelines.service import Timelines
 
     class _ReadingContext(Records, Protocol):

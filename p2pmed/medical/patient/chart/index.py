@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.chart import Chart
     from p2pmed.medical.patient.chart.context import ChartsContext
     from p2pmed.medical.patient.chart.service import OpenedChart
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 PSEUDONYM_BYTES: Final = 16
 _LAST: Final = b"\xff" * 64

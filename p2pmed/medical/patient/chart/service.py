@@ -52,7 +52,7 @@ from p2pmed.medical.patient.chart.statuses import CHARTED, DATED, statuses_of, u
 from p2pmed.medical.patient.chart.treatments import supply_days
 from p2pmed.medical.patient.chart.writing_order import positions_of
 from p2pmed.medical.patient.search.uncompared_patients import earlier_namesakes
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.patient.timelines.record_summaries import Said, said_of
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, is_taken_over

@@ -6,7 +6,7 @@ from enum import StrEnum
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.notes import NotedAnswer
-from p2pmed.medical.patient.closing import formatters
+from p2pmed.medical.patient.closing.formatters import remedy
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.values import Moment, Redacted
 
@@ -69,7 +69,7 @@ class StillRead(Redacted, kw_only=True):
     @property
     def advice(self) -> str:
         """Who still reads it and what to do, as a sentence."""
-        return formatters.remedy(self.remedy, self.place)
+        return remedy(self.remedy, self.place)
 
 
 class Refiled(Written, kw_only=True):

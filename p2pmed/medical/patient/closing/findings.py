@@ -18,7 +18,7 @@ from p2pmed.medical.record.records import all_versions, first_version
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 SOURCES: Final = FINDINGS | {
     *("CarePlan", "DeviceRequest", "ImmunizationRecommendation", "MedicationRequest"),

@@ -25,7 +25,7 @@ from p2pmed.medical.record.policy import SENSITIVE
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.closing.context import ClosingContext
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
     from p2pmed.medical.record.arriving_resources import Arriving
 
 type Ending = tuple[bytes, Category]

@@ -20,7 +20,7 @@ from p2pmed.medical.patient.chart.complaints import (
 from p2pmed.medical.record.origins import VISIT_ID, event_in
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 
 class SplitEntry(NamedTuple):

@@ -102,7 +102,7 @@ from p2pmed.values import Moment, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.closing.context import ClosingContext
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 TEXTS_MAX: Final = 200
 PREVIEW_CHARS_MAX: Final = 65_536

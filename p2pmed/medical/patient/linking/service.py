@@ -83,7 +83,7 @@ from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.linking.context import LinkingContext
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 SLICE = 16
 SUBMIT_AT_ONCE = 128

@@ -75,7 +75,7 @@ from p2pmed.medical.patient.search import PersonFound
 from p2pmed.medical.patient.search.details import AT_ONCE, SLICE, listed_details
 from p2pmed.medical.patient.search.namesakes import must_have_own_number
 from p2pmed.medical.patient.search.uncompared_patients import note_if_uncompared
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.colleague_notes import submit_if_noted, submit_noted
 from p2pmed.medical.record.access.gap_cautions import note_answers

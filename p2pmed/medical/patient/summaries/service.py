@@ -31,7 +31,7 @@ from p2pmed.medical.patient.summaries.ips_profile import profile_faults
 from p2pmed.medical.patient.summaries.summary import Summary, assemble
 from p2pmed.medical.patient.summaries.summary_code import code_of, described, parse_code, print_code
 from p2pmed.medical.patient.summaries.summary_parts import Kept, Maker
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.patient.timelines.record_summaries import ALONE, came_with
 from p2pmed.medical.patient.timelines.service import for_paper
 from p2pmed.medical.record.erasure_rules import is_erased

@@ -14,7 +14,7 @@ from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 
 def with_finished_visits(items: list[TimelineItem]) -> list[TimelineItem]:

@@ -16,8 +16,8 @@ from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
     from p2pmed.medical.patient.timelines.context import TimelinesContext
-    from p2pmed.medical.patient.timelines.items import TimelineItem
 
 
 class Then:

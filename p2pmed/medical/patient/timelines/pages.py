@@ -14,7 +14,7 @@ from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.story import history, story_entries
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 MINUTE_MS: Final = 60_000
 MOMENTS_MAX: Final = 1_000

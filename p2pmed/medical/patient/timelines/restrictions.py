@@ -44,8 +44,8 @@ if TYPE_CHECKING:
     from p2pmed.medical.access_context import RecordAccess
     from p2pmed.medical.catalogue.medicines import MedicineCodes
     from p2pmed.medical.patient.chart import Heir, OrderHistory
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
     from p2pmed.medical.patient.timelines.context import TimelinesContext
-    from p2pmed.medical.patient.timelines.items import TimelineItem
 
 AT_ONCE: Final = 64
 ENTRY_BYTES: Final = 512

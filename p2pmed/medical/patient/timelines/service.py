@@ -35,9 +35,8 @@ from p2pmed.medical.fhir.display.long_texts import long_texts
 from p2pmed.medical.fhir.labels import NARROWEST
 from p2pmed.medical.fhir.resources import occurred_ms, shown_day
 from p2pmed.medical.patient.timelines import formatters
-from p2pmed.medical.patient.timelines.answers import RecordRow, ShownRecord, Timeline
+from p2pmed.medical.patient.timelines.answers import RecordRow, ShownRecord, Timeline, TimelineItem
 from p2pmed.medical.patient.timelines.check_ins import with_finished_visits
-from p2pmed.medical.patient.timelines.items import TimelineItem
 from p2pmed.medical.patient.timelines.known_then import Then
 from p2pmed.medical.patient.timelines.outside_entries import Apart
 from p2pmed.medical.patient.timelines.record_summaries import describe_items, read_together

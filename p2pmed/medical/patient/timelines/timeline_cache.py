@@ -31,7 +31,7 @@ from p2pmed.medical.record.timeline import TimelineMark
 
 if TYPE_CHECKING:
     from p2pmed.medical.access_context import RecordAccess
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 T = TypeVar("T")
 PEOPLE_MAX: Final = 8

@@ -27,7 +27,7 @@ from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 DEVICE_UNIT: Final = "device"
 """The unit that marks a product as a device. A contraceptive "implant" is a medicine."""

@@ -18,7 +18,7 @@ from p2pmed.medical.supply.medicines.fhir import unanswered
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart.service import OpenedChart
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
 
 
 def doses_under(opened: OpenedChart, parts: Iterable[TimelineItem]) -> list[TimelineItem]:

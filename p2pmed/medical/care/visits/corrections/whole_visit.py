@@ -42,7 +42,7 @@ from p2pmed.medical.patient.chart import GONE, moment_of, orders_of, origins_of
 from p2pmed.medical.patient.chart.earlier.guessed_origins import is_prescribed_at
 from p2pmed.medical.patient.chart.medicines import MEDICINE
 from p2pmed.medical.patient.chart.service import OpenedChart
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.record.access.record_batch import RecordBatch, must_be_short
 from p2pmed.medical.record.access.refiled_categories import as_refiled
 from p2pmed.medical.record.access.returned_records import SENT_BACK

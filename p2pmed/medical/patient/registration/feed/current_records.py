@@ -17,7 +17,7 @@ from p2pmed.medical.patient.registration.feed import cases
 from p2pmed.medical.patient.registration.feed.events import CurrentRecord, PatientChanged
 from p2pmed.medical.patient.registration.feed.owners import Owners, undone_by
 from p2pmed.medical.patient.registration.feed.stream import own_places
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.record.access.grant_times import grant_times
 from p2pmed.medical.record.access.medicine_list import is_list_awaited, is_list_closed
 from p2pmed.medical.record.consent import grants

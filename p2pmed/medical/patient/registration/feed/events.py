@@ -6,7 +6,7 @@ from typing import TypeAlias
 
 from p2pmed.medical.patient.chart import Standing
 from p2pmed.medical.patient.chart.answers import PatientChart
-from p2pmed.medical.patient.timelines.items import TimelineItem
+from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.values import Redacted
 
 

@@ -13,7 +13,7 @@ from p2pmed.values import replace
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart import Standing
     from p2pmed.medical.patient.registration.context import RegistrationContext
-    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
     from p2pmed.node.lifecycle.news import Unread
 
 KEPT_MAX: Final = 65_536
