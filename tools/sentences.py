@@ -94,6 +94,8 @@ def _trees() -> list[tuple[Path, ast.Module]]:
     paths = [path for folder in SAID_IN for path in sorted((PACKAGE / folder).rglob("*.py"))]
     paths = [path for path in paths if not BETWEEN_PEERS.search(path.as_posix())]
     paths.append(PACKAGE / "wire/compressed_tables.py")  # it refuses a person's table
+    paths += [PACKAGE / "storage/home_folders.py", PACKAGE / "storage/staff_files.py"]
+    paths.remove(PACKAGE / "functions/receipts.py")  # only a program waits for a receipt
     return [(path, ast.parse(path.read_text(encoding="utf-8"))) for path in paths]
 
 

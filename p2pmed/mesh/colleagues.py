@@ -56,7 +56,7 @@ DEVICES_MAX: Final = 64
 _Devices: TypeAlias = Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=DEVICES_MAX)]
 
 
-class FacilityRequest(Wire):
+class FacilityAsk(Wire):
     """``facility.ask``: the author wants to belong to the clinic at ``place``."""
 
     place: Text

@@ -46,7 +46,7 @@ def signed_thing(state: Readable, signer: bytes, subject: bytes = b"") -> Thing:
     return Thing(subject=subject, signer=signer, kept_at=known.place if known else "")
 
 
-class CountyRequest(Wire):
+class CountyAsk(Wire):
     """``county.ask``: the subject was shown here; send the logs that speak of it."""
 
     signer: _Signer
@@ -62,7 +62,7 @@ class CountyRequestRow(Newest):
     asked: TimeMs
     log: bytes
     seq: Count
-    body: CountyRequest
+    body: CountyAsk
 
 
 _REQUESTS: Final = Table("county_ask", CountyRequestRow, b"Cq")
@@ -111,20 +111,20 @@ def _request_openings(state: Readable, first: bytes, at_ms: int | None) -> Itera
             yield Opening((first + rest)[:16], _ANYWHERE, row.place, holds=True)
 
 
-def _check(act: Act[CountyRequest], view: View) -> Checked:
+def _check(act: Act[CountyAsk], view: View) -> Checked:
     return None if len(act.entry.envelope.subject) == 16 else Rejection.MALFORMED
 
 
 @transaction(
     COUNTY_REQUEST,
-    CountyRequest,
+    CountyAsk,
     _check,
     concerns=Concerns(opens=_request_openings),
     ordered=False,
     since=7,
     traits=(Trait.AUTOMATIC, NotSealed.PUBLIC),
 )
-def _record_request(act: Act[CountyRequest], view: View) -> None:
+def _record_request(act: Act[CountyAsk], view: View) -> None:
     """Refused unless it has a subject, which need not be known yet."""
     entry, said, place = act.entry, act.entry.envelope, act.member.place
     row = CountyRequestRow(

@@ -54,7 +54,7 @@ class GapAnswer(Wire):
     """The answers that its author knew, so that no clock decides."""
 
 
-class GapRequested(Wire):
+class GapAsked(Wire):
     """``gap.asked``: as ``patient.asked``, which would tell everybody that she was named."""
 
     gap: Bytes16
@@ -71,7 +71,7 @@ class AnswerRow(Wire):
 
 
 _ANSWERS: Final = Table("gap_answer", AnswerRow, b"yA")
-_GAP_REQUESTS: Final = Table("gap_asked", GapRequested, b"yQ")
+_GAP_REQUESTS: Final = Table("gap_asked", GapAsked, b"yQ")
 """Key of both: the gap's id (16) + the transaction's id (32)."""
 
 
@@ -147,14 +147,14 @@ def _answer(act: Act[GapAnswer], view: View) -> None:
 
 @transaction(
     "gap.asked",
-    GapRequested,
+    GapAsked,
     no_patient,
     ordered=False,
     roles=CARE_ROLES,
     since=11,
     traits=(Trait.UPKEEP,),
 )
-def _record_request(act: Act[GapRequested], view: View) -> None:
+def _record_request(act: Act[GapAsked], view: View) -> None:
     """It names no patient."""
     _GAP_REQUESTS.put(view, act.body, act.body.gap, act.entry.id)
 

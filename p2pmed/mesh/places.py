@@ -42,7 +42,7 @@ class CountyPlaces(Wire):
     places: Annotated[tuple[Listed, ...], msgspec.Meta(min_length=1, max_length=PLACES_MAX)]
 
 
-class PlaceRequest(Wire):
+class PlaceAsk(Wire):
     """``place.ask``: this place and the author's are to get each other's logs for a year."""
 
     place: Text
@@ -187,11 +187,11 @@ def _list(act: Act[CountyPlaces], view: View) -> None:
 
 @_transaction(
     "place.ask",
-    PlaceRequest,
+    PlaceAsk,
     no_patient,
     concerns=Concerns(reach=EntryReach.INVOLVED, to=lambda body: body.place),
 )
-def _record_request(act: Act[PlaceRequest], view: View) -> None:
+def _record_request(act: Act[PlaceAsk], view: View) -> None:
     """It names no patient, changes no row, and gives no key or right."""
 
 

@@ -66,7 +66,7 @@ class ProgramRuns(Wire):
         return "" if is_printable(self.version) else "version: not one line of text"
 
 
-class ProgramUpdateSlot(Wire):
+class ProgramTurn(Wire):
     """``program.turn``: the author, which has a seat, is about to restart."""
 
     epoch: Count
@@ -148,7 +148,7 @@ def _runs(act: Act[ProgramRuns], view: View) -> None:
         _UPDATE_SLOTS.delete(view)
 
 
-def _check_slot(act: Act[ProgramUpdateSlot], view: View) -> Checked:
+def _check_slot(act: Act[ProgramTurn], view: View) -> Checked:
     epoch = epoch_for(act, view, act.body.epoch)
     if isinstance(epoch, Rejection):
         return epoch
@@ -158,8 +158,8 @@ def _check_slot(act: Act[ProgramUpdateSlot], view: View) -> Checked:
     return SlotTaken.TURN_TAKEN if holder not in (b"", act.entry.author) else None
 
 
-@_transaction("program.turn", ProgramUpdateSlot, _check_slot, local=True, refusals=SlotTaken)
-def _take_slot(act: Act[ProgramUpdateSlot], view: View) -> None:
+@_transaction("program.turn", ProgramTurn, _check_slot, local=True, refusals=SlotTaken)
+def _take_slot(act: Act[ProgramTurn], view: View) -> None:
     """Refused `turn_taken` while another device is being updated, for half an hour at most;
     `seat_unknown` without a seat; `epoch_stale`, `change_pending`.
     """

@@ -27,7 +27,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Layer, Readable
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import EntryWant
-from p2pmed.mesh.county_requests import COUNTY_REQUEST, CountyRequest, last_request, signed_thing
+from p2pmed.mesh.county_requests import COUNTY_REQUEST, CountyAsk, last_request, signed_thing
 from p2pmed.mesh.gap_answers import (
     ANY_PAPER,
     GAP_ANSWER,
@@ -37,7 +37,7 @@ from p2pmed.mesh.gap_answers import (
     may_answer,
 )
 from p2pmed.mesh.membership import MEMBERS
-from p2pmed.mesh.places import PlaceRequest, last_listed_ms
+from p2pmed.mesh.places import PlaceAsk, last_listed_ms
 from p2pmed.mesh.questions import RESULT, question_of
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.replica.county_sync.copies.need_mode import TAKES_LISTINGS, listings_thing
@@ -174,7 +174,7 @@ class CountyQuestions:
     async def fetch_devices(self, place: str) -> None:
         """Have the county send a listed place's devices; wait if it is on the line."""
         desk = self._desk
-        await desk.write_by_itself([Draft(body=PlaceRequest(place))])
+        await desk.write_by_itself([Draft(body=PlaceAsk(place))])
         if desk.scope.counties():
             await self._until(lambda: any(e.place == place for _, e in MEMBERS.scan(desk.state())))
             await desk.catch_up()
@@ -248,7 +248,7 @@ class CountyQuestions:
             return
         with suppress(P2pmedError):  # a full disk, say
             await self._write(
-                [Draft(body=CountyRequest(thing.signer, thing.keys, again), subject=name)]
+                [Draft(body=CountyAsk(thing.signer, thing.keys, again), subject=name)]
             )
         last = last_request(desk.state(), name, scope.own_place, again=again)
         if last is not None and scope.held and desk.has_peers:

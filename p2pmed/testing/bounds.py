@@ -184,7 +184,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (
         AUTHOR_LOGS_MAX,
         """
-        gossip.antientropy._FrontierExchange lanes snapshot
+        gossip.antientropy._FrontierExchange author_logs snapshot
         gossip.broadcast.Broadcast _grown
         gossip.frontier.Clipped authors shown
         gossip.frontier.LogTable numbers

@@ -15,7 +15,7 @@ KEYS = """
 AccessDelegate.grantee_key AccessDelegate.sign_key AccessGrant.grantee_key
 AccessRequest.requester_key ArbiterOffer.box AttachmentDrop.added_by Attestation.insurer
 CardIssue.card_key CardRequest.requester_key CaseOpen.counts CaseOpen.reviewers
-CertificateNotice.device Commission.maker Countersignature.signer CountyRequest.signer
+CertificateNotice.device Commission.maker Countersignature.signer CountyAsk.signer
 CredentialAdmit.device CredentialLost.device DeviceLastSeen.device DeviceSucceed.device
 DeviceSucceed.successor EmergencyKey.public EvidenceSettle.device FacilityAdmit.device
 FacilityExpel.device FacilityKeep.leaving FacilityKeep.lost FacilityKeep.staying FacilityKey.public

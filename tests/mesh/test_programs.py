@@ -5,10 +5,10 @@ from __future__ import annotations
 from toy_mesh import PRESENT, Mesh, device
 
 from p2pmed.mesh import programs
-from p2pmed.mesh.programs import SLICE_MS, ProgramRuns, ProgramUpdateSlot, turn_of, version_of
+from p2pmed.mesh.programs import SLICE_MS, ProgramRuns, ProgramTurn, turn_of, version_of
 
 RULES = {**PRESENT, **{kind.body: kind for kind in programs.KINDS}}
-TURN = ProgramUpdateSlot(epoch=0)
+TURN = ProgramTurn(epoch=0)
 
 
 def test_one_seat_at_a_time_is_updated() -> None:
@@ -40,4 +40,4 @@ def test_a_device_without_a_seat_has_no_turn() -> None:
     """Nobody waits for it; and a turn of another epoch is out of date."""
     mesh = Mesh(3, rules=RULES)
     assert mesh.say(9, TURN) == "seat_unknown"
-    assert mesh.say(1, ProgramUpdateSlot(epoch=1)) == "epoch_stale"
+    assert mesh.say(1, ProgramTurn(epoch=1)) == "epoch_stale"

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from p2pmed.node.ports import NodePort
 
 
-class ValidatorPost(Value, kw_only=True):
+class Seat(Value, kw_only=True):
     """A device's seat in one mesh."""
 
     mesh: str
@@ -46,7 +46,7 @@ class Holdings(Value, kw_only=True):
     """Of loose goods, at a place where nobody else keeps stock."""
     claims: int = 0
     """Its own that are open."""
-    seats: tuple[ValidatorPost, ...]
+    seats: tuple[Seat, ...]
     last_entry: Moment | None
     """When the newest of its entries that are here was written, by its clock."""
     not_here: int | None
@@ -74,9 +74,7 @@ async def holdings_of(node: NodePort, device: bytes) -> Holdings:
         epoch, founding = core.chains.epoch(ledger), core.chains.founding(ledger)
         if epoch and founding and not closed_into(epoch) and device in nodes_of(epoch):
             others = sum(n != device and not is_barred(node.state(), n) for n in nodes_of(epoch))
-            validators.append(
-                ValidatorPost(mesh=founding.genesis.name, others=others, quorum=epoch.quorum)
-            )
+            validators.append(Seat(mesh=founding.genesis.name, others=others, quorum=epoch.quorum))
     logs = [log for log in core.logs if log.key.author == device and log.next_seq]
     last = [entry for log in logs if (entry := core.logs.entry(log.key, log.next_seq - 1))]
     ahead = (core.gossip.peer_next_seq(device, log.key) - log.next_seq for log in logs)

@@ -16,7 +16,7 @@ from p2pmed.exports import running_version
 from p2pmed.identity.keys import short_id
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.programs import ProgramRuns, ProgramUpdateSlot, SlotTaken, turn_of, version_of
+from p2pmed.mesh.programs import ProgramRuns, ProgramTurn, SlotTaken, turn_of, version_of
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -83,7 +83,7 @@ def _votes(node: NodePort, home: LocalLedger) -> bool:
 
 async def _final_verdict(node: Writing, epoch: int, patience_s: float) -> str:
     """The verdict once it is final; empty if it is not in time."""
-    receipt = await node.submit(ProgramUpdateSlot(epoch=epoch))
+    receipt = await node.submit(ProgramTurn(epoch=epoch))
     try:
         place = await receipt.decided(timeout=min(FINAL_S, max(1.0, patience_s)))
     except TimeoutError:

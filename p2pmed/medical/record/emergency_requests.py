@@ -45,7 +45,7 @@ GIVEN_BYTES_MAX: Final = 32 * 1024
 NAME_CHARS_MAX: Final = 64
 
 
-class EmergencyRequest(Wire):
+class EmergencyAsk(Wire):
     """``emergency.ask``: one person wants to open the subject's record, and looks for a second."""
 
     reason: Reason
@@ -113,7 +113,7 @@ def _fault(act: Act[Any], view: View, word: Countersignature, message: bytes) ->
     return qualification_fault(view, word.signer, EMERGENCY_SCOPE, now, place=act.member.place)
 
 
-def _check_request(act: Act[EmergencyRequest], view: View) -> Rejection | None:
+def _check_request(act: Act[EmergencyAsk], view: View) -> Rejection | None:
     if fault := about_patient(act, view):
         return fault
     body, entry = act.body, act.entry
@@ -134,9 +134,9 @@ def _request_openings(state: Readable, first: bytes, at_ms: int | None) -> Itera
 
 
 @_transaction(
-    "emergency.ask", EmergencyRequest, _check_request, concerns=Concerns(opens=_request_openings)
+    "emergency.ask", EmergencyAsk, _check_request, concerns=Concerns(opens=_request_openings)
 )
-def _record_request(act: Act[EmergencyRequest], view: View) -> None:
+def _record_request(act: Act[EmergencyAsk], view: View) -> None:
     """Refused unless a person signed it who is qualified for emergencies then, and it ends within
     four hours.
     """

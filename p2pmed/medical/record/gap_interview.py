@@ -36,7 +36,7 @@ class GapQuestion(StrEnum):
     MEDICINES = "medicines"
 
 
-class PatientInterviewed(Wire):
+class PatientAsked(Wire):
     """``patient.asked``: the subject was asked about what these gaps may have lost."""
 
     gaps: Annotated[
@@ -51,7 +51,7 @@ class PatientInterviewed(Wire):
         check_optional_id("answer", self.answer)
 
 
-_INTERVIEWS: Final = Table("patient_asked", PatientInterviewed, b"pQ")
+_INTERVIEWS: Final = Table("patient_asked", PatientAsked, b"pQ")
 """Key: pseudonym (16) + the transaction's id (32)."""
 
 
@@ -71,10 +71,8 @@ def gaps_asked_about(
     return [gap for gap, about in question.items() if wanted <= about]
 
 
-@transaction(
-    INTERVIEW, PatientInterviewed, about_patient, ordered=False, roles=CARE_ROLES, since=10
-)
-def _record_interview(act: Act[PatientInterviewed], view: View) -> None:
+@transaction(INTERVIEW, PatientAsked, about_patient, ordered=False, roles=CARE_ROLES, since=10)
+def _record_interview(act: Act[PatientAsked], view: View) -> None:
     """Refused unless the patient is registered."""
     _INTERVIEWS.put(view, act.body, act.entry.envelope.subject, act.entry.id)
 

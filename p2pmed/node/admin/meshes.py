@@ -26,7 +26,7 @@ from p2pmed.mesh.elections import VALIDATORS_DEFAULT, MeshBallot, MeshElect
 from p2pmed.mesh.ledger_merge import MeshAdmit, MeshClose
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.motions import motions, voices_missing
-from p2pmed.mesh.places import PlaceRequest
+from p2pmed.mesh.places import PlaceAsk
 from p2pmed.mesh.rule_changes import MeshRules, ready_for
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave
 from p2pmed.mesh.seats import nodes_of, supervises
@@ -299,7 +299,7 @@ class Meshes:
         desk = self._node.desk
         if (place := desk.facility(place)) not in desk.places():
             raise NotFound(say("no place is called {0}", repr(place[:40])))
-        return await desk.submit(PlaceRequest(place))
+        return await desk.submit(PlaceAsk(place))
 
     def _known(self, text: str, *, hint: str) -> bytes:
         wanted = text.lower()

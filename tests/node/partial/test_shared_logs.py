@@ -7,7 +7,7 @@ import pytest
 from p2pmed.gossip.events import LeavesOut
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.mesh import county_requests
-from p2pmed.mesh.county_requests import REQUEST_MS, CountyRequest
+from p2pmed.mesh.county_requests import REQUEST_MS, CountyAsk
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.places import listed as listed_places
 from p2pmed.replica.components import make_shared_logs
@@ -166,7 +166,7 @@ def test_an_ask_for_logs_counts_as_answered_once_those_logs_are_here(county):
     mu, tam = county.mu, county.tam
     county.publish(tam, subject=PATIENT)
     last = county.publish(tam)
-    ask = county.publish(mu, CountyRequest(tam.key, (), False), PATIENT)
+    ask = county.publish(mu, CountyAsk(tam.key, (), False), PATIENT)
     county.until(lambda: mu.core.scope.answered(ask.log_key) > ask.seq)
     assert mu.core.logs.find(last.id), "what withdraws a paper need not name it"
     county.run(100)
@@ -191,7 +191,7 @@ def test_only_the_marks_of_a_county_or_of_the_own_place_answer_an_ask(county):
 
 def test_an_ask_needs_a_subject_and_runs_out(county):
     mu, office = county.mu, county.office
-    ask = county.publish(mu, CountyRequest(county.tam.key, (), False), PATIENT)
+    ask = county.publish(mu, CountyAsk(county.tam.key, (), False), PATIENT)
     state, end = office.home.chain.state, ask.envelope.wall + REQUEST_MS
     assert county_requests.last_request(state, PATIENT, "shan/mu", again=False).seq == ask.seq
     assert county_requests.last_request(state, PATIENT, "shan/mu", again=True) is None
@@ -200,7 +200,7 @@ def test_an_ask_needs_a_subject_and_runs_out(county):
     assert not county_requests.has_requested(state, PATIENT, "shan/tam", end - 1)
     assert county_requests.requested_sources(state, PATIENT, end - 1) == [county.tam.key]
     assert county_requests.requested_sources(state, PATIENT, end) is None
-    nameless = county.publish(mu, CountyRequest(b"", (), False))
+    nameless = county.publish(mu, CountyAsk(b"", (), False))
     assert office.home.chain.verdict_of(nameless).code == "malformed"
     assert list(county_requests.names_in([b"k" * 32, (b"short", [b"i" * 32]), 7])) == [
         b"k" * 32,
@@ -269,13 +269,13 @@ def test_a_peer_is_served_once_it_leaves_logs_out_or_asks_for_some(county):
     core.leaves_out(county.turn(), LeavesOut(mu.key, frozenset({county.tam.key})))
     assert core.deadline is not None
     core.peer_down(county.turn(), mu.key)
-    county.publish(mu, CountyRequest(b"", (), False), PATIENT)
+    county.publish(mu, CountyAsk(b"", (), False), PATIENT)
     assert core.deadline is not None
 
 
 def test_a_patient_whose_ask_has_run_out_is_forgotten(county):
     ask, drives = (
-        county.publish(county.mu, CountyRequest(b"", (), False), PATIENT),
+        county.publish(county.mu, CountyAsk(b"", (), False), PATIENT),
         for_drives(county),
     )
     list(drives.look_at_all())

@@ -15,12 +15,12 @@ from p2pmed.replica.attachments.eviction import keep_proof
 from p2pmed.replica.attachments.messages import (
     CHANGES_MAX,
     PAGE_FILES_MAX,
-    AskBytes,
-    AskKeep,
-    AskShelf,
     AttachmentMessage,
     FileBytes,
     Keep,
+    RequestBytes,
+    RequestKeep,
+    RequestShelf,
     ShelfHead,
     ShelfPage,
 )
@@ -43,13 +43,13 @@ ATTEMPT = b"\x0e" * 16
 MESSAGES: dict[str, AttachmentMessage] = {
     "shelf head": ShelfHead(2, b"\x11" * 32, 1_000_000, True, (A,), (C,)),
     "shelf head of an empty node": ShelfHead(0, bytes(32), 0, False, (), ()),
-    "ask shelf": AskShelf(b""),
-    "ask shelf after one": AskShelf(A),
+    "ask shelf": RequestShelf(b""),
+    "ask shelf after one": RequestShelf(A),
     "shelf page": ShelfPage((A, B), True),
-    "ask bytes": AskBytes(NAME, 65_536, 16_384),
+    "ask bytes": RequestBytes(NAME, 65_536, 16_384),
     "file bytes": FileBytes(NAME, 65_536, b"some bytes"),
     "file bytes of who has none": FileBytes(NAME, 0, b""),
-    "ask keep": AskKeep(NAME, ATTEMPT, 1),
+    "ask keep": RequestKeep(NAME, ATTEMPT, 1),
     "keep": Keep(NAME, ATTEMPT, keep_proof(ATTEMPT, CHUNKS[1])),
     "no keep": Keep(NAME, ATTEMPT, b""),
 }

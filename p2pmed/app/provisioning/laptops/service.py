@@ -50,7 +50,7 @@ Clerk: TypeAlias = Annotated[
 ]
 
 
-class ApplyingLaptop(Value, kw_only=True):
+class Asking(Value, kw_only=True):
     """The laptop that asks. Its own words, until the first code was typed."""
 
     name: str
@@ -74,7 +74,7 @@ class Enrolling(Value, kw_only=True):
     """Until it closes by itself."""
     addresses: tuple[str, ...] = ()
     """To be typed at a laptop that does not find this one."""
-    asking: ApplyingLaptop | None = None
+    asking: Asking | None = None
     added: tuple[str, ...] = ()
     """Since it was last opened: each laptop's name and village."""
     villages: tuple[str, ...] = ()
@@ -178,7 +178,7 @@ class Laptops:
         exchange, requesting = window.current(_now()), None
         if exchange and exchange.request and exchange.stage is not Stage.COMMITTED:
             request = exchange.request
-            requesting = ApplyingLaptop(
+            requesting = Asking(
                 name=request.name,
                 roles=request.roles,
                 code=exchange.code,

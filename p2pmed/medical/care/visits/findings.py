@@ -11,9 +11,14 @@ from decimal import Decimal
 from typing import Final
 
 from p2pmed.errors import InvalidArgument
-from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits.measurements.number_checks import Question
-from p2pmed.medical.care.visits.resources import VisitSubject
+from p2pmed.medical.care.visits.resources import (
+    VisitSubject,
+    condition,
+    encounter,
+    lab_test,
+    last_period,
+)
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.care.visits.value import ClinicVisit, LabTest, VisitDiagnosis
 from p2pmed.medical.catalogue import (
@@ -60,11 +65,11 @@ class Findings(Redacted):
         uncoded = (text for text, each in reasons.items() if each.waits and self.diagnoses)
         free = [text for text in uncoded if not about.secret_of(text)]
         problems = (*(each for text, each in reasons.items() if text not in free), *self.diagnoses)
-        found = [fhir.condition(about, each) for each in problems]
-        found += (fhir.lab_test(about, each) for each in (*self.tests, *self.closed))
-        found += [fhir.last_period(about, self.period)] if self.period else []
+        found = [condition(about, each) for each in problems]
+        found += (lab_test(about, each) for each in (*self.tests, *self.closed))
+        found += [last_period(about, self.period)] if self.period else []
         if free:
-            found.append(fhir.encounter(about, status="finished", start=about.at, reasons=free))
+            found.append(encounter(about, status="finished", start=about.at, reasons=free))
         return found
 
 

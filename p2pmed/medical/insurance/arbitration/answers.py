@@ -86,7 +86,7 @@ class Evidence(Redacted, kw_only=True):
     """What was paid with it, in minor units."""
 
 
-class PanelArbiter(Redacted, kw_only=True):
+class Seat(Redacted, kw_only=True):
     """An arbiter of a panel. How others voted is shown once the panel has decided."""
 
     name: str
@@ -108,7 +108,7 @@ class Panel(Redacted, kw_only=True):
     """When it was seated."""
     appeal: bool
     """Whether it hears an appeal."""
-    seats: tuple[PanelArbiter, ...]
+    seats: tuple[Seat, ...]
 
 
 class Decision(Redacted, kw_only=True):

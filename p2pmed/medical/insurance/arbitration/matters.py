@@ -23,7 +23,7 @@ from p2pmed.medical.insurance.arbitration.answers import (
     DisputeLine,
     Evidence,
     Panel,
-    PanelArbiter,
+    Seat,
     Stage,
 )
 from p2pmed.medical.insurance.arbitration.file import ARBITER, ENDED, OFFICE, DisputeFile
@@ -387,7 +387,7 @@ def _panel(node: ArbitrationContext, file: DisputeFile, panel: StepRow) -> Panel
     is_decided, seats = file.outcome_of(panel) is not None, []
     for person in panel.people:
         offer, (name, vote) = ARBITERS.get(node.state(), person), votes.get(person, (b"", None))
-        seat = PanelArbiter(name=offer.name if offer else "?", voted=vote is not None)
+        seat = Seat(name=offer.name if offer else "?", voted=vote is not None)
         if vote and is_decided:
             is_shown = _reads(node.desk, file) and not is_withheld(node, file, name, vote)
             reasons = vote.reasons if is_shown else ""

@@ -121,7 +121,7 @@ class SchemePremium(Wire):
     receipt: Code
 
 
-class SchemeStatus(Wire):
+class SchemeStanding(Wire):
     """``scheme.standing``: the insurer accepts an underpaid policy from a day, or ends one."""
 
     family: Bytes16
@@ -264,7 +264,7 @@ class PremiumRow(Fact[SchemePremium]):
     """Key: family + id."""
 
 
-class SchemeStatusRow(Fact[SchemeStatus]):
+class SchemeStatusRow(Fact[SchemeStanding]):
     """Key: family + id."""
 
 
@@ -577,7 +577,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         traits=(SealedFor.FACILITY,),
     ),
     _kind("premium", SchemePremium, _premium, _BOTH, _OF_PARTY, concerns=_OF_FAMILY),
-    _kind("standing", SchemeStatus, _kept(STATUS_ROWS), INSURERS, _OF_INSURER),
+    _kind("standing", SchemeStanding, _kept(STATUS_ROWS), INSURERS, _OF_INSURER),
     _kind(
         "claim",
         SchemeClaim,

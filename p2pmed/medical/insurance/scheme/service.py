@@ -75,7 +75,7 @@ from p2pmed.medical.insurance.scheme.rules import (
     SchemeProduct,
     SchemeReport,
     SchemeSettle,
-    SchemeStatus,
+    SchemeStanding,
     SchemeWithdraw,
 )
 from p2pmed.medical.insurance.scheme.scheme_keys import as_lent
@@ -483,14 +483,14 @@ class Scheme:
     async def accept(self, policy: PolicyName) -> Enrolled:
         """Start a policy's cover today, although its premium is not paid in full."""
         family, found = self._insuring.insured_here(policy)
-        body = SchemeStatus(family.id, found.id, self._insuring.day(None), ends=False)
+        body = SchemeStanding(family.id, found.id, self._insuring.day(None), ends=False)
         return self._insuring.enrolled(await self._insuring.write(body, found.id), family, found.id)
 
     @act(ADMINISTRATOR, example="5d01", words=formatters.enrolled)
     async def end(self, policy: PolicyName) -> Enrolled:
         """End a policy after today."""
         family, found = self._insuring.insured_here(policy)
-        body = SchemeStatus(family.id, found.id, self._insuring.day(None), ends=True)
+        body = SchemeStanding(family.id, found.id, self._insuring.day(None), ends=True)
         return self._insuring.enrolled(await self._insuring.write(body, found.id), family, found.id)
 
     @act(ADMINISTRATOR, example="5d01 100.00 QK71X2", words=formatters.enrolled)

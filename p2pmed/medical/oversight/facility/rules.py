@@ -28,7 +28,7 @@ from p2pmed.mesh.colleagues import (
     REQUESTS,
     SINCE,
     Admission,
-    FacilityRequest,
+    FacilityAsk,
     Joined,
     NamedClinic,
     admitted_by,
@@ -117,13 +117,13 @@ def may_move(who: Member, admitter: Member) -> bool:
 
 @_transaction(
     FACILITY_REQUEST,
-    FacilityRequest,
+    FacilityAsk,
     no_patient,
     urgent=always_urgent,
     concerns=Concerns(to=lambda body: body.place),
     title="request to join a clinic",
 )
-def _record_request(act: Act[FacilityRequest], view: View) -> None:
+def _record_request(act: Act[FacilityAsk], view: View) -> None:
     """It names no patient, and gives no key or right. A device's newest request counts."""
     row = NamedClinic(act.entry.envelope.hlc, act.entry.id, act.body.place)
     put_newest(REQUESTS, view, row, act.entry.author)

@@ -49,7 +49,7 @@ from p2pmed.medical.record.keys.fresh_secrets import FRESH
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.keys.lost_keys import granted_to
 from p2pmed.medical.record.traits import SealedFor
-from p2pmed.mesh.colleagues import REQUESTS, FacilityRequest, is_dropped
+from p2pmed.mesh.colleagues import REQUESTS, FacilityAsk, is_dropped
 from p2pmed.mesh.departures import CHANGES, points
 from p2pmed.mesh.expulsions import EXPEL
 from p2pmed.mesh.membership import device_names, member
@@ -137,14 +137,14 @@ class Facilities:
         is_there = place == own_place(desk) and is_admitted
         if not is_there and not (is_asked and named_clinic(desk, desk.key) == place):
             self._must_be_free_for(place)
-            await self._write(FacilityRequest(place))
+            await self._write(FacilityAsk(place))
             await self._staff.applicants.send_own()
         return await self.show()
 
     @act(ADMINISTRATOR, does="Withdraw", words=clinic_lines, reads_to="list")
     async def withdraw(self) -> ClinicComputers:
         """Withdraw this computer's request to join a clinic."""
-        await self._write(FacilityRequest(""))
+        await self._write(FacilityAsk(""))
         return await self.show()
 
     @act(
@@ -408,7 +408,7 @@ class Facilities:
             for each in waiting_at(desk, me.place)
         )
 
-    async def _write(self, body: FacilityRequest) -> None:
+    async def _write(self, body: FacilityAsk) -> None:
         self._desk.must_know([body])
         await self._node.submit(body)
         await self._node.catch_up()

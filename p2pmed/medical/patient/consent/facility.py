@@ -36,7 +36,7 @@ from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.policy import Audience, Policy
 from p2pmed.mesh.colleagues import (
     FACILITY_REQUEST,
-    FacilityRequest,
+    FacilityAsk,
     are_one_facility,
     has_admission,
     is_dropped,
@@ -149,7 +149,7 @@ class Facility:
         device was not given. A laptop that waits for admission asks for that, and makes no key.
         """
         if self._would_admit_itself():
-            return await self._node.submit(FacilityRequest(self.place))
+            return await self._node.submit(FacilityAsk(self.place))
         pharmacies = pharmacies_beside_clinic(self._node.state(), self.place)
         chosen = self.usual_holders() if devices is None else list(devices)
         named = [e for e in chosen if e in pharmacies or is_refused(self._node.state(), e)]

@@ -24,7 +24,7 @@ from p2pmed.medical.record.emergency_requests import (
     EMERGENCY_REQUESTS,
     PARTIAL_DOMAIN,
     PARTIALS_MAX,
-    EmergencyRequest,
+    EmergencyAsk,
     EmergencyRequestRow,
     EmergencySecond,
     Given,
@@ -86,7 +86,7 @@ class EmergencyRequests:
         await self._node.catch_up()
         wanted, until = self._node.emergency.terms(categories, for_ms)
         message = open_digest(patient, self._node.key, reason, wanted, until)
-        body = EmergencyRequest(
+        body = EmergencyAsk(
             reason=reason,
             categories=wanted,
             until=until,
@@ -190,7 +190,7 @@ class EmergencyRequests:
         entries = [node.find(name) for name in (request, requested.row.second) if name]
         bodies = [node.body(entry) for entry in entries if entry is not None]
         match bodies:
-            case [EmergencyRequest(first=first), EmergencySecond(second=second, given=wrapped)]:
+            case [EmergencyAsk(first=first), EmergencySecond(second=second, given=wrapped)]:
                 pass
             case _:
                 raise Conflict(

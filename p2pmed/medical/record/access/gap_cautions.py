@@ -21,11 +21,11 @@ from p2pmed.medical.record.gap_interview import (
     GAPS_MAX,
     INTERVIEW,
     GapQuestion,
-    PatientInterviewed,
+    PatientAsked,
     gaps_asked_about,
 )
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.mesh.gap_answers import GAP_ANSWER, GapRequested
+from p2pmed.mesh.gap_answers import GAP_ANSWER, GapAsked
 
 if TYPE_CHECKING:
     from p2pmed.medical.access_context import RecordAccess
@@ -75,7 +75,7 @@ def _in_the_clear(
 ) -> list[Draft]:
     if not gaps:
         return []
-    body = PatientInterviewed(tuple(gaps[:GAPS_MAX]), about, answer)
+    body = PatientAsked(tuple(gaps[:GAPS_MAX]), about, answer)
     return [Draft(body=body, subject=patient, refs=lookups.refs(node, patient))]
 
 
@@ -109,16 +109,16 @@ async def note_beside_record(
 
 def _asked_marks(
     node: RecordAccess, patient: bytes, questions: Sequence[GapQuestion]
-) -> dict[tuple[str, int], GapRequested]:
+) -> dict[tuple[str, int], GapAsked]:
     """For each gap that names patients, by place and end: the marks that say she was asked."""
     found = {}
     for end, gap in _named_gaps(node, patient).items() if node.desk.knows(GAP_ANSWER, 1) else ():
         if marks := [e for q in questions for e in marks_of(node, patient, gap.id, q).values()]:
-            found[end] = GapRequested(gap.id, tuple(marks))
+            found[end] = GapAsked(gap.id, tuple(marks))
     return found
 
 
-def _disguised(marks: Mapping[tuple[str, int], GapRequested]) -> list[tuple[str, int]]:
+def _disguised(marks: Mapping[tuple[str, int], GapAsked]) -> list[tuple[str, int]]:
     """The marks in the place of gaps, for a ``patient.asked``."""
     return [(mark.hex(), 0) for each in marks.values() for mark in each.marks]
 

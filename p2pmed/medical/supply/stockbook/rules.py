@@ -30,7 +30,7 @@ from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.medical.supply import shops
 from p2pmed.medical.supply.shops import facility_of
-from p2pmed.medical.supply.stockbook.norms import KINDS
+from p2pmed.medical.supply.stockbook.norms import KINDS as NORM_KINDS
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, Count, OptionalId, Wire
 from p2pmed.wire.hashing import digest
@@ -697,7 +697,7 @@ def _packs(act: Act[StockPacks], view: View) -> None:
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (
-    *KINDS,
+    *NORM_KINDS,
     _move,
     _count,
     _undo,

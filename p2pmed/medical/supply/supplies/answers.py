@@ -9,8 +9,8 @@ from p2pmed.values import Value
 
 __all__ = [
     "Allocated",
+    "Asking",
     "Decided",
-    "DonationRequest",
     "Followed",
     "Gift",
     "Gifts",
@@ -55,7 +55,7 @@ class Given(Value, kw_only=True):
     """How much is in store."""
 
 
-class DonationRequest(Value, kw_only=True):
+class Asking(Value, kw_only=True):
     """Somebody asks for some of a gift, and nobody has approved it."""
 
     id: bytes
@@ -79,7 +79,7 @@ class Gift(Value, kw_only=True):
     findings: tuple[str, ...]
     """What speaks against it, while nobody has decided."""
     items: tuple[Given, ...]
-    asking: tuple[DonationRequest, ...]
+    asking: tuple[Asking, ...]
 
 
 class Gifts(Value):

@@ -22,7 +22,7 @@ from p2pmed.medical.supply.stockbook import (
     stock_quantity_text,
 )
 from p2pmed.medical.supply.supplies.allocations import Allocation, allocations
-from p2pmed.medical.supply.supplies.answers import DonationRequest, Followed, Gift, Given, Spent
+from p2pmed.medical.supply.supplies.answers import Asking, Followed, Gift, Given, Spent
 from p2pmed.medical.supply.supplies.donation_checks import findings
 from p2pmed.medical.supply.supplies.donor_report import Group, expired_of, merged, used_of
 from p2pmed.medical.supply.supplies.rules import GIFTS, REQUESTS, GiftPledge, GiftRow, received
@@ -110,15 +110,13 @@ def _allocated(item: StockItem | None, given: Iterable[Allocation]) -> str:
     )
 
 
-def _open_requests(
-    desk: Desk, gift: bytes, approved: Container[bytes]
-) -> Iterator[DonationRequest]:
+def _open_requests(desk: Desk, gift: bytes, approved: Container[bytes]) -> Iterator[Asking]:
     state, staff = desk.state(), desk.staff()
     for request, row in REQUESTS.scan(state):
         said = row.request
         if said.pledge == gift and request not in approved:
             item = item_of(state, said.item)
-            yield DonationRequest(
+            yield Asking(
                 id=request,
                 item=item.name if item else said.item,
                 quantity=stock_quantity_text(item, said.quantity),

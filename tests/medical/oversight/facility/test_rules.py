@@ -9,7 +9,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.oversight.facility.rules import FacilityAdmit, FacilityExpel, FacilityJoin
 from p2pmed.medical.record.declines import AccessDecline
 from p2pmed.medical.record.facilities import facility_keys
-from p2pmed.mesh.colleagues import FacilityKeep, FacilityRequest
+from p2pmed.mesh.colleagues import FacilityAsk, FacilityKeep
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import succession
 
@@ -53,8 +53,8 @@ async def test_an_admission_takes_a_holder_of_the_key_and_names_that_key(opened_
         assert await verdict(waiting, FacilityAdmit(other.key, key)) == "not_the_party"
     assert await verdict(nowhere, FacilityAdmit(other.key, b"")) == "not_the_party"
     assert await verdict(office, FacilityAdmit(other.key, b"")) == "role_missing"
-    assert await verdict(office, FacilityRequest("shan/mu")) == "role_missing"
-    assert await verdict(waiting, FacilityRequest("shan/mu"), subject=PATIENT) == "malformed"
+    assert await verdict(office, FacilityAsk("shan/mu")) == "role_missing"
+    assert await verdict(waiting, FacilityAsk("shan/mu"), subject=PATIENT) == "malformed"
     assert await verdict(host, FacilityAdmit(host.key, key_of(host))) == "malformed"
     assert await verdict(host, FacilityAdmit(other.key, key_of(other))) == "reference_mismatch"
     right = FacilityAdmit(other.key, key_of(host))
@@ -119,7 +119,7 @@ async def test_a_successor_joins_by_the_order_that_names_it(opened_at, meet, rol
     await county.service("itself").revoke(lost.key)
     old = member(county.state(), lost.key)
     order = (await county.submit(succession(lost.key, old, new.key, is_kit=False))).id
-    other = (await new.submit(FacilityRequest("shan/tam"))).id
+    other = (await new.submit(FacilityAsk("shan/tam"))).id
     await meet(new, county)
     assert await verdict(new, FacilityJoin(other, False), other) == "reference_mismatch"
     assert await verdict(new, FacilityJoin(order, False), order) == due

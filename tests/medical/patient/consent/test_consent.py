@@ -25,7 +25,7 @@ from p2pmed.medical.record.consent import (
     rotation_due,
 )
 from p2pmed.medical.record.emergency import Reason
-from p2pmed.medical.record.emergency_requests import EmergencyRequest
+from p2pmed.medical.record.emergency_requests import EmergencyAsk
 from p2pmed.medical.record.facilities import FacilityPolicy
 from p2pmed.medical.record.keys.key_custody import NOBODY
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
@@ -247,7 +247,7 @@ def test_what_the_rules_call_malformed_is_named_before_it_is_signed(desk: Desk) 
     grant = desk.write(desk.grant("lab"))
     replace = msgspec.structs.replace
     given, ended = desk.grant("lab"), desk.revoke(grant, 4, "card", "lab")
-    opened = EmergencyRequest(
+    opened = EmergencyAsk(
         reason=Reason.UNCONSCIOUS,
         categories=(Category.GENERAL,),
         until=1,
