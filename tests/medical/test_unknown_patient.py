@@ -20,10 +20,7 @@ FURTHER = {
     "consent.grant": {"reader": bytes(range(32))},
     "consent.revoke": {"grant": bytes(32)},
 }
-WHAT_IS_HERE = {
-    *("patients.is_known", "patients.about", "timelines.of", "timelines.as_of"),
-    *("consent.readers", "audit.of"),
-}
+WHAT_IS_HERE = {"patients.is_known", "patients.about", "timelines.as_of"}
 """They tell what has arrived under a pseudonym, and are asked before its registration has."""
 LEFT_OUT = {*WHAT_IS_HERE, "emergency.admit"}  # which first misses the emergency key
 

@@ -14,8 +14,9 @@ from ways_in import http_way
 from p2pmed.errors import DiskFull
 from p2pmed.medical import AllergyIntolerance
 from p2pmed.medical.exchange.fhir_files import import_writer
-from p2pmed.medical.patient.importing.follow_ups import FOLLOW_UPS
+from p2pmed.medical.patient.importing.follow_ups import FOLLOW_UPS, following_up
 from p2pmed.medical.record.records import record_row
+from p2pmed.medical.record.retractions import retraction
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import open_node
 
@@ -248,6 +249,22 @@ async def test_what_a_killed_request_left_undone_is_done_at_the_next_start(write
         must_be_safe(entries, has_secret=False)
         must_have_findings(entries)
     assert killed
+
+
+async def test_an_alarm_follows_a_reading_whose_deletion_was_killed(started):
+    async with started("first") as node:
+        patient, _ = await node.patients.register(json.dumps(PERSON).encode())
+        await node.visits.record(patient, sugar="2.1")
+        [sugar] = [e.id for e in await node.timelines.of(patient) if e.kind == "Observation"]
+        assert (await node.visits.before(patient)).danger
+        with suppress(DiskFull), following_up(node.desk, {patient: [sugar]}):
+            await node.submit_drafts([retraction(node, sugar, patient, reason="mistyped")])
+            raise DiskFull("it stands for a kill")
+        await node.desk.flush()
+        assert (await node.visits.before(patient)).danger
+    async with started("first", with_tasks=True) as node:
+        await caught_up(node)
+        assert not (await node.visits.before(patient)).danger
 
 
 RAW = json.dumps(PERSON | SECRET).encode()

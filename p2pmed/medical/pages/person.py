@@ -215,7 +215,9 @@ async def _opened(
     """The audit names all of the record only for a page, and a role, that shows it."""
     is_whole = not strip and (node.reader.is_by_patient() or has_role(node.sessions, COUNTER))
     with nullcontext() if is_whole else reads_to("select"):
-        items = await node.timelines.of(patient, known_ms=known_ms, person=True, bundles=True)
+        items = await node.timelines.held_items(
+            patient, known_ms=known_ms, person=True, bundles=True
+        )
         opened = await node.charts._open(patient, items, is_whole=known_ms is None)
     chart = await node.charts._build(opened)
     if not is_whole:

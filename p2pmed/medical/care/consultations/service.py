@@ -374,7 +374,9 @@ class Consultations:
         return [self._request_of(consult)[0], *filter(None, map(self._node.find, invited))]
 
     async def _copy(self, patient: bytes, record: bytes) -> Attachment:
-        items = await self._node.timelines.of(patient, person=True, bundles=True, only=(record,))
+        items = await self._node.timelines.held_items(
+            patient, person=True, bundles=True, only=(record,)
+        )
         item = next((each for each in items if each.id == record), None)
         if item is None:
             raise NotFound("this patient has no such record on this computer")

@@ -87,7 +87,7 @@ class Received:
             # Mostly the search for nameless entries need not be repeated.
             is_ordinary = node.timelines.apart.kinds.isdisjoint(kinds.values())
             only = OrdinaryRecords(kinds) if is_ordinary else set(kinds)
-            opened = await node.timelines.of(
+            opened = await node.timelines.held_items(
                 patient, person=True, bundles=True, only=only, purpose=purpose
             )
         items = {each.id: each for each in opened if "/" not in each.kind}
@@ -298,7 +298,9 @@ class Received:
         node, first = self._node, first_version(self._node.state(), medicine)
         names = node.desk.paced(node.timelines.names(warning.patient))
         only = {each async for each in names if first_version(node.state(), each) == first}
-        versions = await node.timelines.of(warning.patient, only=only, purpose=self._purpose)
+        versions = await node.timelines.held_items(
+            warning.patient, only=only, purpose=self._purpose
+        )
         opened = [each for each in versions if each.id in only and each.resource]
         current = [each for each in opened if not (each.superseded or each.retracted)]
         judged = await node.hooks.with_statuses(warning.patient, current)

@@ -34,7 +34,11 @@ async def _fill(
 ) -> None:
     names = {each: _entries_under(node, each) for each in _names(node, patient)}
     wanted = {*_entries_under(node, patient), *(e for some in names.values() for e in some)}
-    items = await node.timelines.of(patient, only=wanted, purpose=Purpose.UPKEEP) if wanted else ()
+    items = (
+        await node.timelines.held_items(patient, only=wanted, purpose=Purpose.UPKEEP)
+        if wanted
+        else ()
+    )
     rows = [(patient, each.id, *row) for each in items for row in _lots(node, each)]
     await pause()
     sql = node.views.connection(LOTS_APART)

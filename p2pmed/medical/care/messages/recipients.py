@@ -114,7 +114,11 @@ async def product_name(node: MessagesContext, patient: bytes, code: str, lot: st
     """What a patient got of a lot; empty if it is restricted, or the user reads no records."""
     items = []
     with suppress(Denied, NotFound), reads_to("select"):
-        items = await node.timelines.of(patient, person=True) if node.desk.reads_records() else []
+        items = (
+            await node.timelines.held_items(patient, person=True)
+            if node.desk.reads_records()
+            else []
+        )
     for item in (each for each in items if not each.is_restricted):
         for its_code, text, its_lot, name in _goods_in(item):
             if code in (its_code, text) and lot_number(its_lot) == lot_number(lot):

@@ -370,7 +370,7 @@ class Monitoring:
         node, state = self._node, self._node.state()
         rows = ((each, record_row(state, each)) for each in node.timelines.names(patient))
         ids = {each for each, row in rows if row and (row.retracted or rivals_of(state, each))}
-        items = await node.timelines.of(patient, person=True, only=ids) if ids else []
+        items = await node.timelines.held_items(patient, person=True, only=ids) if ids else []
         read = [
             (e, await parse_record(e.resource))
             for e in items

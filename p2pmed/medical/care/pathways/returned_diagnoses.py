@@ -22,7 +22,11 @@ async def _fill(
 ) -> None:
     own = "SELECT key FROM referral_answer WHERE patient = ?"
     wanted = {key for (key,) in node.views.query(ANSWERS, own, (patient,))}
-    items = await node.timelines.of(patient, only=wanted, purpose=Purpose.UPKEEP) if wanted else ()
+    items = (
+        await node.timelines.held_items(patient, only=wanted, purpose=Purpose.UPKEEP)
+        if wanted
+        else ()
+    )
     rows = [
         (patient, each.id, each.resource)
         for each in items

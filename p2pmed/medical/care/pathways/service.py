@@ -339,7 +339,7 @@ class Pathways:
     async def _care_plans(self, patient: bytes, plan: Plan) -> list[bytes]:
         """The records that put a person on a pathway."""
         with reads_to("select"):
-            items = await self._node.timelines.of(patient, person=True)
+            items = await self._node.timelines.held_items(patient, person=True)
         return [
             each.id
             for each in items
@@ -357,7 +357,7 @@ class Pathways:
         What was done late, early or otherwise is listed.
         """
         node = self._node
-        items = await node.timelines.of(patient, person=True)
+        items = await node.timelines.held_items(patient, person=True)
         opened = await node.charts._open(patient, items) if await self.programmes() else None
         due = await self.due_for(patient, opened) if opened else ()
         return Progress(await self.followed(items), node.timelines.as_of(patient), due)
@@ -402,7 +402,9 @@ class Pathways:
         timelines, people = self._node.timelines, self._node.people
         async with self._node.reader.reading(self._entries(patient)):
             raw = await people.brief(people.versions(patient))
-            followed = await self.followed(await timelines.of(patient, person=True, purpose=None))
+            followed = await self.followed(
+                await timelines.held_items(patient, person=True, purpose=None)
+            )
         missing.update(each.title for each in followed if not each.loaded)
         return [
             Deviating(

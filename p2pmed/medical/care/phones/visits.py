@@ -195,7 +195,7 @@ class PhoneVisits:
         """Record a dose, once; what speaks against it."""
         vaccines, when = self._node.vaccines, moment.isoformat(" ", "seconds")
         note = say("{0}: written down away from the clinic by {1} at {2}.", typed, by, when)
-        for item in await self._node.timelines.of(patient):
+        for item in await self._node.timelines.held_items(patient):
             if item.kind == "Immunization" and item.resource is not None:
                 notes = json_objects((await parse_record(item.resource)).get("note"))
                 if any(note in text_or_empty(each.get("text")) for each in notes):
@@ -225,7 +225,7 @@ class PhoneVisits:
 
     async def _is_there(self, patient: bytes, at_ms: int) -> bool:
         """Whether the record has a visit of this moment: no phone makes two."""
-        for item in await self._node.timelines.of(patient):
+        for item in await self._node.timelines.held_items(patient):
             if item.kind == "Encounter" and item.resource is not None:
                 members = await parse_record(item.resource)
                 times = (members.get("period") or {}).values()

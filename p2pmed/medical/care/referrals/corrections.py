@@ -165,7 +165,7 @@ class _Record:
     @classmethod
     async def read(cls, node: ReferralsContext, letter: Entry) -> _Record:
         with reads_to("select"), partly():
-            items = await node.timelines.of(
+            items = await node.timelines.held_items(
                 letter.envelope.subject, person=True, bundles=True, purpose=Purpose.UPKEEP
             )
             record = cls(node, items, await said_of(node, items, today(node).isoformat()))

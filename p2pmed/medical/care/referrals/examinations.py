@@ -66,7 +66,7 @@ async def examinations(
     windows, others = windows_here(node.desk) if within is None else ({}, within)
     items = [
         item
-        for item in await node.timelines.of(patient, person=True)
+        for item in await node.timelines.held_items(patient, person=True)
         if (entry := node.find(item.id)) is not None
         and entry.kind in RESULTS
         and not node.people.is_about(entry)

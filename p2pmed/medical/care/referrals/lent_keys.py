@@ -99,7 +99,7 @@ async def _read(
     node: ReferralsContext, patient: bytes, opened: OpenedChart
 ) -> tuple[list[TimelineItem], dict[bytes, tuple[ResourceDescription, dict[str, Any]]]]:
     """The whole record with what letters quote: one entry may name the medicine of another."""
-    items = await node.timelines.of(patient, person=True, bundles=True)
+    items = await node.timelines.held_items(patient, person=True, bundles=True)
     said = await describe_items(node, items, today(node).isoformat())
     copies = {each.id: each for each in opened.items if each.id in opened.quoted}
     whole = {each.id: each for each in items} | copies

@@ -367,7 +367,7 @@ class Referrals:
 
     async def _by_own_keys(self, patient: bytes, versions: Sequence[bytes]) -> list[Result]:
         """Those that this device reads without the referral, as by a grant."""
-        items = await self._node.timelines.of(patient, only={*versions}) if versions else []
+        items = await self._node.timelines.held_items(patient, only={*versions}) if versions else []
         return [
             Result(
                 id=e.id,
@@ -609,7 +609,7 @@ class Referrals:
         self, patient: bytes, omitted: dict[str, bytes]
     ) -> dict[str, bytes]:
         if omitted:  # their names are shown, and that is a reading
-            await self._node.timelines.of(patient, person=True, only={*omitted.values()})
+            await self._node.timelines.held_items(patient, person=True, only={*omitted.values()})
         return omitted
 
     def _sources(

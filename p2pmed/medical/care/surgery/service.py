@@ -434,7 +434,7 @@ class Surgery:
         if (row := surgery_row(self._node.state(), surgery)) is None:
             return []
         with reads_to("select"):
-            items = await self._node.timelines.of(row.patient)
+            items = await self._node.timelines.held_items(row.patient)
         return [
             each.id
             for each in items
@@ -713,7 +713,7 @@ class Surgery:
     async def _must_be_new(self, patient: bytes, implant: Implant) -> None:
         """A serial number names one device, so a second scan would bill it twice."""
         with reads_to("select"):
-            items = await self._node.timelines.of(patient) if implant.serial else []
+            items = await self._node.timelines.held_items(patient) if implant.serial else []
         if (implant.gtin, implant.serial) in [
             (e.gtin, e.serial) for e in await devices_among(items)
         ]:

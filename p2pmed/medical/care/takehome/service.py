@@ -107,7 +107,7 @@ class TakeHome:
         The patient's own page prints it too.
         """
         node = self._node
-        every = await node.timelines.of(patient, person=True, bundles=True)
+        every = await node.timelines.held_items(patient, person=True, bundles=True)
         chosen = for_paper(every, with_closed=with_closed)
         items = [*chosen.items]
         printed = await node.summaries.printed(patient, items=items)

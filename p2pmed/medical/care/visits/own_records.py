@@ -74,5 +74,5 @@ async def _open_without(
     node: VisitsContext, patient: bytes, others: Collection[bytes]
 ) -> OpenedChart:
     only = _AllBut(others) if others else None
-    items = await node.timelines.of(patient, person=True, bundles=True, only=only)
+    items = await node.timelines.held_items(patient, person=True, bundles=True, only=only)
     return await node.charts._open(patient, items)

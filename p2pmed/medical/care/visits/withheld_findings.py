@@ -196,7 +196,7 @@ class WithheldEntries:
         forms, written = self._forms(patient), RecordBatch(self._node, patient)
         raws = [raw for form in forms for raw in self._kept(patient, form)]
         with at_hand(self._node, patient, card):
-            there = {item.resource for item in await self._node.timelines.of(patient)}
+            there = {item.resource for item in await self._node.timelines.held_items(patient)}
             for raw in raws:
                 if raw not in there:  # it is, if the power failed last time
                     written.add(raw)

@@ -58,7 +58,7 @@ async def _finish(node: _FollowingContext, left: FollowUp) -> int:
 async def _written(node: _FollowingContext, left: FollowUp) -> dict[bytes, Resource]:
     """The records of that write which still stand, each in its category."""
     found, until_ms = dict[bytes, Resource](), left.until_ms or node.desk.now_ms()
-    items = await node.timelines.of(left.patient)
+    items = await node.timelines.held_items(left.patient)
     own = (e for e in items if e.author == node.key and left.since_ms <= e.recorded_ms <= until_ms)
     async for item in node.desk.paced(own, 50):
         if (raw := item.resource) and not (item.superseded or item.retracted):

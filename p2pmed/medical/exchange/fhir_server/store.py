@@ -282,7 +282,7 @@ class Store:
         records = all_versions(self._node.state(), bytes.fromhex(name))
         if returned_entry(self._node, row.record):  # its versions are other results
             records += [e.id for e in self._node.desk.about(row.patient) if e.kind == SENT_BACK]
-        items = await self._node.timelines.of(row.patient, only=records)
+        items = await self._node.timelines.held_items(row.patient, only=records)
         versions = chains(self._node, items).get(bytes.fromhex(name), [])
         result = [
             (item.id.hex(), item.recorded_ms, item.resource or b"", marks_of(item))

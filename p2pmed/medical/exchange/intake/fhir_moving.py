@@ -97,7 +97,7 @@ class FhirMover:
             and not (each.id in noted or way_back.is_noted(patient, each.id))
         }
         with reads_to("select"):
-            items = await node.timelines.of(patient, only=own) if own else []
+            items = await node.timelines.held_items(patient, only=own) if own else []
         notes = [self._note(patient, e) async for e in node.desk.paced(items, 16) if e.id in own]
         found = await self._read(patient, filter(None, notes))
         return [each for each in found if not entry_name(members_of(each.raw or b"{}"))]
@@ -133,7 +133,9 @@ class FhirMover:
             if not self._way_back.is_gone(patient, e.first)
         }
         with reads_to("select"):
-            items = await self._node.timelines.of(patient, only=set(newest)) if newest else []
+            items = (
+                await self._node.timelines.held_items(patient, only=set(newest)) if newest else []
+            )
         return [
             FiledResource(
                 filed=newest[each.id],

@@ -314,7 +314,7 @@ class Mover:
         filed = {each.record: servers[each.server] for each in every if each.server in servers}
         since = 0 if node.opener.lent_records.received(move.source) else move.since_ms
         with reads_to("select"):
-            items = await node.timelines.of(move.source, only=set(filed)) if filed else []
+            items = await node.timelines.held_items(move.source, only=set(filed)) if filed else []
         person, moved = await self._stand_in(move), 0
         for item in (e for e in items if e.id in filed and e.resource and e.recorded_ms >= since):
             members = members_of(item.resource or b"{}")

@@ -101,7 +101,7 @@ async def read_record(
     node: _ReadingContext, patient: bytes, pause: Pause, purpose: Purpose | None, beyond: int = 0
 ) -> None:
     """Take in all of a patient that can be opened; without ``purpose`` it was announced."""
-    items = await node.timelines.of(patient, bundles=True, purpose=purpose)
+    items = await node.timelines.held_items(patient, bundles=True, purpose=purpose)
     details = await node.people.assembled(patient, {e.id: e.resource for e in items}, brief=True)
     versions = {version.id for version, _ in node.people.versions(patient)}
     found = [each for each in held(node, patient, items) if each.record not in versions]
@@ -156,7 +156,7 @@ async def _read_some(
     state = node.state()
     only = frozenset(each for record in records for each in all_versions(state, record))
     purpose = purpose if only <= frozenset(records) else Purpose.UPKEEP
-    items = await node.timelines.of(patient, bundles=True, purpose=purpose, only=only)
+    items = await node.timelines.held_items(patient, bundles=True, purpose=purpose, only=only)
     await pause()
     table = node.resources.table
     if any(item.kind in (SKELETON_TYPE, WITHDRAWAL) for item in items):  # it speaks of others

@@ -167,7 +167,7 @@ class _Pages:
                     each.occurred_ms or each.recorded_ms,
                     describe_resource(each.resource),
                 )
-                for each in reversed(await node.timelines.of(patient))
+                for each in reversed(await node.timelines.held_items(patient))
                 if each.resource and each.kind != "Patient" and record_row(node.state(), each.id)
                 if not (each.retracted or each.superseded)
                 if card or not each.is_restricted

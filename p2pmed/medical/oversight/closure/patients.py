@@ -63,7 +63,7 @@ async def sort_patients(node: Records, leaving: Collection[bytes], to: bytes) ->
         except Denied, NotFound:
             found.elsewhere += not others
             continue
-        scopes = {each.grant: each.categories for each in node.consent.readers(patient)}
+        scopes = {each.grant: each.categories for each in node.consent.known_readers(patient)}
         reported = [scopes.get(grant.id) for grant in others]
         read = {each for scope in reported for each in (usual if scope is None else scope)}
         alone = {key.category for key in ring} - read - {Category.CONSENT}

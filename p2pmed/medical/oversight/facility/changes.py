@@ -179,7 +179,7 @@ async def _entry_of(node: FacilitiesContext, change: WaitingChange, body: Any) -
 
 async def _versions(node: FacilitiesContext, patient: bytes, names: Sequence[bytes]) -> list[str]:
     """What these versions of an entry say; nothing unless all of them open here."""
-    items = await node.timelines.of(patient, only={*names})
+    items = await node.timelines.held_items(patient, only={*names})
     if any(each.is_restricted and each.kind != "Patient" for each in items):
         return [say("a confidential entry: see the record")]  # it stays off lists
     reported = await describe_items(node, items, today(node).isoformat())

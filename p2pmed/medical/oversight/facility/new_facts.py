@@ -68,7 +68,7 @@ class NewFacts:
 
     async def _is_new_fact(self, patient: bytes, before: bytes, after: bytes) -> bool:
         both = {before, after}
-        items = await self._node.timelines.of(patient, only=both, purpose=Purpose.UPKEEP)
+        items = await self._node.timelines.held_items(patient, only=both, purpose=Purpose.UPKEEP)
         found = {each.id: each for each in items if each.resource}
         if found.keys() != both:
             return False

@@ -374,7 +374,7 @@ class Attachments:
         )
         if not has_copies and next(FILES.scan(desk.state()), None) is None:
             return []  # nothing need be read, and told of, to know that
-        items = await self._node.timelines.of(patient)
+        items = await self._node.timelines.held_items(patient)
         return [
             (item.id, attached)
             for item in items
@@ -415,7 +415,7 @@ class Attachments:
 
     async def _read_files(self, patient: bytes) -> list[tuple[bytes, Sequence[bytes]]]:
         with reads_to("select"), partly():
-            items = await self._node.timelines.of(patient, purpose=Purpose.UPKEEP)
+            items = await self._node.timelines.held_items(patient, purpose=Purpose.UPKEEP)
         now = (e for e in items if has_media(e.resource) and not (e.retracted or e.superseded))
         links = ((e.id, each.link) for e in now for each in attached_in(e.resource or b""))
         return [(record, link.layout.files) for record, link in links]

@@ -271,7 +271,7 @@ class Charts:
         ]
 
     async def _timeline(self, patient: bytes) -> list[TimelineItem]:
-        return await self._node.timelines.of(patient, person=True, bundles=True)
+        return await self._node.timelines.held_items(patient, person=True, bundles=True)
 
     async def _open_for_view(self, patient: bytes, *, is_announced: bool = True) -> OpenedChart:
         """Internal: a person's record for a view, which has announced that of ``patient``."""
@@ -280,7 +280,7 @@ class Charts:
         # What a forked log has beside the others was not announced.
         is_announced &= is_alone and not any(log_key.frozen for log_key in node.desk.logs)
         purpose = None if is_announced else Purpose.UPKEEP
-        items = await node.timelines.of(patient, person=True, bundles=True, purpose=purpose)
+        items = await node.timelines.held_items(patient, person=True, bundles=True, purpose=purpose)
         opened = await self._open_items(patient, items)
         return replace(opened, awaited=opened.awaited and is_list_awaited(node, patient))  # undated
 

@@ -112,7 +112,9 @@ async def _stored(
     """What stays of the record beside ``arriving``, and the restricted ends in it."""
     replaced, ends = {each.supersedes for each in arriving}, list[Ending]()
     with reads_to("select"):
-        items = [e for e in await node.timelines.of(patient, person=True) if e.id not in replaced]
+        items = [
+            e for e in await node.timelines.held_items(patient, person=True) if e.id not in replaced
+        ]
     reported = await standing_members(node, items)
     async for item in node.desk.paced(
         (e for e in items if e.id in reported and e.is_restricted), 50

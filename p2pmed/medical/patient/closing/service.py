@@ -250,7 +250,7 @@ class Closing:
         for each in [patient] if patient else self._node.patients.known():
             ours = {entry.id for entry in self._node.timelines.entries(each)}
             only = self._left_open(each)
-            items = await self._node.timelines.of(each, only=only, purpose=Purpose.UPKEEP)
+            items = await self._node.timelines.held_items(each, only=only, purpose=Purpose.UPKEEP)
             restricted = await self._node.restricted.words(each)
             with restricted.in_force():
                 named = await self._exposed(items)
@@ -282,7 +282,7 @@ class Closing:
         # The answer tells whose secret of which kind each is: that is a reading.
         for reported in found:
             if self._nameless.entry(reported.record):
-                await self._node.timelines.of(reported.patient, only=(reported.record,))
+                await self._node.timelines.held_items(reported.patient, only=(reported.record,))
         records = (each.record for each in found if not self._nameless.entry(each.record))
         shown = filter(None, map(self._node.find, records))
         reasons = await exposed_reasons(self._node, patient)
@@ -329,7 +329,7 @@ class Closing:
         node, found = self._node, []
         if not (secret := await self._closed_among(records)):
             return []
-        closed = await node.timelines.of(patient, only=secret, purpose=Purpose.UPKEEP)
+        closed = await node.timelines.held_items(patient, only=secret, purpose=Purpose.UPKEEP)
         for end in closed:
             if end.superseded or end.retracted or not (end.resource and end.kind in TOLD_IN):
                 continue
@@ -460,7 +460,7 @@ class Closing:
         if not sources:
             return {}
         with reads_to("select"):
-            every = await node.timelines.of(
+            every = await node.timelines.held_items(
                 patient, only=records, bundles=True, purpose=Purpose.UPKEEP
             )
         found = await derived_from(node, every, sources)
@@ -474,7 +474,7 @@ class Closing:
         if not (node.restricted.has_any(patient) or node.referrals.all(patient=patient)):
             return {}
         with reads_to("select"):
-            items = await node.timelines.of(patient, person=True, purpose=Purpose.UPKEEP)
+            items = await node.timelines.held_items(patient, person=True, purpose=Purpose.UPKEEP)
         entries = await heirs_of(node, items, records)
         found = await inherited_among(node, entries)
         # Another facility's entry is restricted here already, but still open to other readers.
@@ -524,7 +524,7 @@ class Closing:
         if not (sources or brings_source):
             return resources
         with reads_to("select"):
-            items = await node.timelines.of(
+            items = await node.timelines.held_items(
                 patient, only=records, bundles=True, purpose=Purpose.UPKEEP
             )
         with (await node.restricted.words(patient)).in_force():
@@ -572,7 +572,7 @@ class Closing:
     async def _resource(self, patient: bytes, record: bytes) -> bytes:
         if (why_not := self._why_not(record)) and not self.can_keep_off(record, patient):
             raise (Invalid if self._node.find(record) else NotFound)(why_not)
-        for item in await self._node.timelines.of(patient, person=True, only=(record,)):
+        for item in await self._node.timelines.held_items(patient, person=True, only=(record,)):
             if item.resource is not None:
                 return item.resource
         raise Denied("this computer has no access to this entry", hint="ask the patient for access")
@@ -583,7 +583,7 @@ class Closing:
         """Refile an entry, and then those that repeat it."""
         node, copies, reported = self._node, 0, list[StillRead]()
         with reads_to("select"):
-            every = await node.timelines.of(patient, person=True, bundles=True)
+            every = await node.timelines.held_items(patient, person=True, bundles=True)
         items = [each for each in every if "/" not in each.kind]
         others = await self._repeating(items, record, raw, to)
         if to in SENSITIVE:
@@ -708,7 +708,9 @@ class Closing:
         )
         recent = (e.id for e in entries if e.envelope.wall >= node.desk.now_ms() - 2 * DAY_MS)
         closed = await self._closed_among(each for each in recent if not self._why_not(each))
-        for item in await node.timelines.of(patient, person=True, only=closed) if closed else ():
+        for item in (
+            await node.timelines.held_items(patient, person=True, only=closed) if closed else ()
+        ):
             if item.resource and diagnosed_on(await parse_record(item.resource)) == day:
                 return closed[item.id]
         return None
@@ -728,7 +730,7 @@ class Closing:
             if diagnosed_on(await parse_record(each.raw)) is None:
                 continue
             with reads_to("select"):
-                items = await self._node.timelines.of(patient, person=True)
+                items = await self._node.timelines.held_items(patient, person=True)
             sources = {item.id for item in items if item.resource == each.raw}
             following = await self._following(items, sources, each.category)
             visits |= await _visits_of(each.raw, following, each.category)
@@ -753,7 +755,7 @@ class Closing:
             return []
         node = self._node
         with reads_to("select"):
-            items = await node.timelines.of(patient, person=True, purpose=Purpose.UPKEEP)
+            items = await node.timelines.held_items(patient, person=True, purpose=Purpose.UPKEEP)
         size = sum(len(each.resource or b"") for each in items)
         found = await node.desk.by_size(
             size, revealing_entries, node.codes.catalogue(), items, visits
@@ -792,7 +794,7 @@ class Closing:
         if not self._node.restricted.has_any(patient):
             return []
         with reads_to("select"):
-            items = await self._node.timelines.of(patient, purpose=Purpose.UPKEEP)
+            items = await self._node.timelines.held_items(patient, purpose=Purpose.UPKEEP)
         entries = await heirs_of(self._node, (each for each in items if not each.retracted), ())
         own = {each.names[0]: each.restriction for each in entries if each.restriction}
         return [
@@ -834,7 +836,7 @@ class Closing:
         node, left = self._node, dict[bytes, StillRead]()
         for end, category in await ends_among(node, resources, only_recent=only_recent):
             with reads_to("select"):
-                items = await node.timelines.of(patient, person=True)
+                items = await node.timelines.held_items(patient, person=True)
             staying = [each for each in items if each.id not in beside]
             for item, steps in await self._of_pregnancy(staying, end, category):
                 note_saved_so_far(

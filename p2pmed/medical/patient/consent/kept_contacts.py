@@ -65,7 +65,7 @@ async def _contact(node: ConsentContext, patient: bytes) -> Contact | None:
     details, items = None, []
     with contextlib.suppress(Denied, NotFound), reads_to("select"):
         details = await node.people.details(patient)
-        items = await node.timelines.of(patient, person=True)
+        items = await node.timelines.held_items(patient, person=True)
     audit = node.reader.searches_of([(patient, Category.GENERAL)])
     if details is None or not audit:
         return None

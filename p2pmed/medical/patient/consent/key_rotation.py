@@ -278,7 +278,9 @@ class KeyRotator:
         """Give a reader the keys that were made while its grant waited for an administrator."""
         node = self._node
         row = grant_row(node.state(), patient, grant)
-        scope = next((e.categories for e in node.consent.readers(patient) if e.grant == grant), ())
+        scope = next(
+            (e.categories for e in node.consent.known_readers(patient) if e.grant == grant), ()
+        )
         if row and scope and self._may_rotate(patient):
             draft = self._further_keys(patient, row.grantee_key, {*scope})
             body = node.consent.by_patient(draft.body, "rotate", patient)

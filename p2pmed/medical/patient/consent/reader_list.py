@@ -65,7 +65,7 @@ class _ReaderList:
 
     def __init__(self, node: Records, patient: bytes) -> None:
         self._node, self._patient, self._state = node, patient, node.state()
-        self._grants = {each.grant: each for each in node.consent.readers(patient)}
+        self._grants = {each.grant: each for each in node.consent.known_readers(patient)}
         self._own, self._exposed = clinic_of(node.desk).key_ids(), exposed_keys(node.desk)
         self._devices = {box_id(row.box_key): key for key, row in MEMBERS.scan(self._state)}
         heirs = lost_keys(self._state).succeeded.items()

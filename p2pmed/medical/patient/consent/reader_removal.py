@@ -52,7 +52,7 @@ async def end_accesses(node: Records, patient: bytes, access: bytes, reader: str
 
 def _must_keep_own(node: Records, patient: bytes, ended: set[bytes]) -> None:
     passed_on, held = ending_with(node.state(), patient, ended), node.opener.secrets()
-    ours = {e.grant for e in node.consent.readers(patient) if e.grantee in held} - passed_on
+    ours = {e.grant for e in node.consent.known_readers(patient) if e.grantee in held} - passed_on
     if ours and ours <= ended:
         raise Invalid(
             "that is this clinic's own access: without it the clinic cannot read or add to the "

@@ -229,7 +229,7 @@ class Emergencies:
         for patient in self._node.patients.known():
             if not any(row.row.purpose in MANAGING for row in self._node.opener.grants(patient)):
                 continue
-            readers_now = self._node.consent.readers(patient)
+            readers_now = self._node.consent.known_readers(patient)
             mine = [each for each in readers_now if emergency_of(state, each.grantee) == place]
             scopes = [frozenset(each.categories or ()) for each in mine]
             found[patient] = (

@@ -48,12 +48,12 @@ async def quoting_reports(
 
     Only records that this device can decrypt are searched.
     """
-    chosen = await node.timelines.of(patient, only=going) if going else []
+    chosen = await node.timelines.held_items(patient, only=going) if going else []
     lines = {entry_name(members_of(e.resource)) for e in chosen if e.resource and e.id in going}
     if not (lines := lines - {""}):
         return QuotingReports()
     records, remainders = list[bytes](), list[Resource]()
-    items = node.desk.paced(await node.timelines.of(patient), 16)
+    items = node.desk.paced(await node.timelines.held_items(patient), 16)
     every = [(item, members_of(item.resource or b"{}")) async for item in items]
     reports = {entry_name(members) for _, members in every if _lists(members, lines)} - {""}
     async for item, members in node.desk.paced(every, 16):

@@ -350,7 +350,9 @@ class Linking:
         await self._node.catch_up()
         items: list[tuple[bytes, TimelineItem]] = []
         for pseudonym in self.person(patient):
-            items += [(pseudonym, item) for item in await self._node.timelines.of(pseudonym)]
+            items += [
+                (pseudonym, item) for item in await self._node.timelines.held_items(pseudonym)
+            ]
         return sorted(items, key=lambda pair: (pair[1].recorded_ms, pair[1].id))
 
     # --- proposing ----------------------------------------------------------------------------

@@ -32,6 +32,6 @@ async def require_role_for_orders(
         if not others:
             return
         with reads_to("select"):
-            items = await node.timelines.of(patient, person=True, only=others)
+            items = await node.timelines.held_items(patient, person=True, only=others)
         if any(item.kind == "MedicationRequest" or item.resource is None for item in items):
             raise

@@ -380,6 +380,6 @@ class Follower(Stream[Followed[T]]):
             coming = islice(work.records, self._batches.size)
             await self._batches.open([*filter(self._is_open, coming)])
         if (item := self._batches.take(entry.id)) is None:
-            items = await node.timelines.of(patient, only={entry.id})
+            items = await node.timelines.held_items(patient, only={entry.id})
             item = next((each for each in items if each.id == entry.id), None)
         return item if item and item.resource is not None else None

@@ -66,7 +66,7 @@ class SecretDetails:
         if not notes:
             return None
         with reads_to("select"):
-            items = await self._node.timelines.of(patient)
+            items = await self._node.timelines.held_items(patient)
         known = {note_text(e.resource) for e in items if e.resource and e.kind == "Observation"}
         written = RecordBatch(self._node, patient)
         for note in (each for each in notes if note_text(each) not in known):

@@ -520,7 +520,7 @@ class Registration:
         out. Raises ``NotFound`` for an unknown patient.
         """
         node = self._node
-        items = await node.timelines.of(patient, as_of_ms=as_of_ms, bundles=True)
+        items = await node.timelines.held_items(patient, as_of_ms=as_of_ms, bundles=True)
         must_be_known(node, patient)
         if as_of_ms is None:
             is_whole = len(node.linking.person(patient)) == 1

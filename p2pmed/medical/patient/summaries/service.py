@@ -102,7 +102,7 @@ class Summaries:
     ) -> SummarySaid:
         """Make a summary of the patient's record, as a file and for printing."""
         node, withheld = self._node, tuple[str, ...]()
-        every = await node.timelines.of(patient, person=True, bundles=True)
+        every = await node.timelines.held_items(patient, person=True, bundles=True)
         if not every and not node.patients.is_known(patient):
             raise NotFound("no such patient is registered here", code="unknown-patient")
         chosen = for_paper(every, with_closed=with_closed)
@@ -168,7 +168,7 @@ class Summaries:
         device, give the same bytes. Raises ``InvalidTransaction`` if the demographics are closed
         to this device. May be cancelled at any time.
         """
-        every = await self._node.timelines.of(patient, person=True, bundles=True)
+        every = await self._node.timelines.held_items(patient, person=True, bundles=True)
         items = for_paper(every, with_closed=with_closed).items
         return await self._assembled(patient, items, made_ms)
 

@@ -266,7 +266,7 @@ async def _selected(
 
 async def _record(node: TimelinesContext, patient: bytes) -> list[TimelineItem]:
     with reads_to("select"), partly():  # a county's seat goes on writing without its old records
-        return await node.timelines.of(patient, person=True, purpose=Purpose.UPKEEP)
+        return await node.timelines.held_items(patient, person=True, purpose=Purpose.UPKEEP)
 
 
 async def diagnosed_elsewhere(node: TimelinesContext, patient: bytes) -> RestrictedWords:

@@ -52,6 +52,7 @@ from p2pmed.medical.patient.timelines.timeline_cache import (
     ordered_branches,
 )
 from p2pmed.medical.record.access import visitor_records
+from p2pmed.medical.record.access.known_patients import must_be_known
 from p2pmed.medical.record.access.medicine_list import is_list_awaited, request_medicine_list
 from p2pmed.medical.record.access.pieces import is_erased, is_keyless
 from p2pmed.medical.record.access.rewritten import first_writings
@@ -233,7 +234,33 @@ class Timelines:
 
         Where a county's seat cannot reach older records it raises ``OutOfReach``, except in a page
         or operation that says that it is incomplete; ``missing`` then counts them.
+        Raises ``NotFound`` if neither a registration nor a record of this patient is here.
         """
+        items = await self.held_items(
+            patient,
+            as_of_ms=as_of_ms,
+            known_ms=known_ms,
+            person=person,
+            bundles=bundles,
+            only=only,
+            purpose=purpose,
+        )
+        if not items:
+            must_be_known(self._node, patient)
+        return items
+
+    async def held_items(
+        self,
+        patient: bytes,
+        *,
+        as_of_ms: int | None = None,
+        known_ms: int | None = None,
+        person: bool = False,
+        bundles: bool = False,
+        only: Container[bytes] | None = None,
+        purpose: Purpose | None = Purpose.TREATMENT,
+    ) -> list[TimelineItem]:
+        """Internal: as ``of``, but empty for a patient of whom nothing has arrived yet."""
         await self._node.catch_up()
         if purpose not in (None, Purpose.UPKEEP):
             await visitor_records.refresh(self._node, patient)
@@ -428,7 +455,7 @@ class Timelines:
     ) -> Timeline:
         """List a patient's records by date."""
         node = self._node
-        found = await self.of(
+        found = await self.held_items(
             patient, as_of_ms=as_of_ms, known_ms=known_ms, person=True, bundles=True
         )
         absent, missing = node.desk.gaps.about(patient), self.missing(patient)
@@ -491,7 +518,7 @@ class Timelines:
     async def in_full(self, patient: Patient, record: PatientRecord) -> ShownRecord:
         """Show one record in full."""
         node = self._node
-        items = await self.of(patient, person=True, only={record})
+        items = await self.held_items(patient, person=True, only={record})
         if not items:
             raise NotFound("this patient has no such record on this computer")
         [item] = items
@@ -514,7 +541,7 @@ class Timelines:
         references = await read_together(node, items)
         members = references[record].members
         if any(_pointed(members)):  # a drug, a device or a colleague whom another record names
-            items = await self.of(patient, person=True, bundles=True)
+            items = await self.held_items(patient, person=True, bundles=True)
             references = await read_together(node, items)
         found = references[record]
         [judged] = await node.hooks.with_statuses(patient, [item])

@@ -226,7 +226,7 @@ class Agenda:
         if await self._has_all(patient):
             return self.facts([patient]).get(patient, ())
         with node.sessions.unattended():  # nobody asked to read these
-            items = await node.timelines.of(patient, purpose=Purpose.UPKEEP)
+            items = await node.timelines.held_items(patient, purpose=Purpose.UPKEEP)
         facts = list[Fact]()
         for item in items:
             if item.resource and not (item.retracted or item.superseded or item.refusal):

@@ -56,7 +56,7 @@ class OtherSupplies:
     async def _read(self, patient: bytes, entries: set[bytes]) -> list[Fact]:
         items = []
         with suppress(Denied, NotFound), reads_to("select"):
-            items = await self._node.timelines.of(patient, only=entries)
+            items = await self._node.timelines.held_items(patient, only=entries)
         return [
             fact
             for each in items

@@ -28,7 +28,7 @@ async def exposed_results(node: ClosingContext, patient: bytes) -> list[ExposedE
     if not entries:
         return []
     with reads_to("select"):
-        items = await node.timelines.of(patient, only=set(entries), purpose=Purpose.UPKEEP)
+        items = await node.timelines.held_items(patient, only=set(entries), purpose=Purpose.UPKEEP)
     closed = {each.id: each.restriction for each in items if each.resource and each.restriction}
     found = await derived_from(node, items, closed)
     advice = say("make it confidential, to hide it from this clinic’s lists and printouts")

@@ -100,6 +100,6 @@ class Batches:
         items: dict[bytes, TimelineItem] = {}
         async with node.reader.reading(records):
             for patient, ids in by_patient.items():
-                found = await node.timelines.of(patient, only=ids, purpose=None)
+                found = await node.timelines.held_items(patient, only=ids, purpose=None)
                 items |= {item.id: item for item in found}
         return items

@@ -53,7 +53,7 @@ class CurrentRecords:
         node, items = self._node, list[TimelineItem]()
         if was_open := self._was_ever_open(patient):
             self._owners.recent.append(patient)
-            items = await node.timelines.of(patient)
+            items = await node.timelines.held_items(patient)
         items += await cases.of_patient(node, patient, self._types)
         if not (was_open or items or even_empty):
             return None

@@ -39,7 +39,7 @@ class RecordStatusCache:
             self._known, self._stamp = {}, stamp
         if item.id not in self._known:
             with reads_to("select"), node.reader.nameless():
-                items = await node.timelines.of(item.patient, person=True, bundles=True)
+                items = await node.timelines.held_items(item.patient, person=True, bundles=True)
                 found = await node.charts._record_statuses(
                     await node.charts._open_items(item.patient, items)
                 )
