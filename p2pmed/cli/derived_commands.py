@@ -170,17 +170,17 @@ def call_operation(parsed: argparse.Namespace, **known: Any) -> dict[str, Any]:
         _confirm(parsed, operation["confirm"])
     values = values_of(parsed, **known)
     with progress_bar(quiet=parsed.json or not operation["progress"]) as report:
-        requesting = partial(call_node, parsed, parsed.operation, report=report)
+        call = partial(call_node, parsed, parsed.operation, report=report)
         forms = {
             row["name"]: row["form"]
             for row in operation["parameters"]
             if row.get("form") in ("path", "new") and values.get(row["name"])
         }
         if not forms:
-            return requesting(values)
+            return call(values)
         from p2pmed.cli.passed_files import call_with_files
 
-        return call_with_files(home_of(parsed), forms, values, requesting)
+        return call_with_files(home_of(parsed), forms, values, call)
 
 
 def values_of(

@@ -192,7 +192,7 @@ async def _until_stop_signal(node: Node, *events: asyncio.Event) -> None:
 
     node.findings.reports_begin.set()
     with node.sessions.unattended():  # a task takes the context in which it was made
-        revealing = asyncio.ensure_future(
+        reporting = asyncio.ensure_future(
             keep_announcing(node) if node.has_medicine else node.ended()
         )
     ended = asyncio.ensure_future(node.ended())
@@ -200,7 +200,7 @@ async def _until_stop_signal(node: Node, *events: asyncio.Event) -> None:
     try:
         await asyncio.wait(waiting | {ended}, return_when=asyncio.FIRST_COMPLETED)
     finally:
-        for future in waiting | {revealing, ended}:
+        for future in waiting | {reporting, ended}:
             future.cancel()
     if ended.done():
         ended.result()

@@ -163,11 +163,11 @@ class Copies:
         if (requested := self._requested.get(copy)) is not None and not requested.done():
             return {}
         first: Future[Found] = Future()
-        requesting = asyncio.run_coroutine_threadsafe(_insist(request, first), self._running())
+        call = asyncio.run_coroutine_threadsafe(_insist(request, first), self._running())
         try:
             return first.result(self.wait_s)
         except TimeoutError, StorageError:
-            self._requested[copy] = requesting
+            self._requested[copy] = call
             return {}
 
     def _running(self) -> asyncio.AbstractEventLoop:

@@ -162,9 +162,9 @@ class Membership:
         Pings are then too rare to show an outage in time.
         It is false for a node that doubts itself: their messages may wait to be read.
         """
-        runs = filter(None, map(self._peers.get, peers))
+        peer_states = filter(None, map(self._peers.get, peers))
         is_rare = self.interval_ms > PING_MS and not self.health
-        return is_rare and all(now - live.heard_at >= QUIET_MS for live in runs)
+        return is_rare and all(now - live.heard_at >= QUIET_MS for live in peer_states)
 
     def peers(self) -> list[bytes]:
         """The connected peers."""
@@ -172,8 +172,8 @@ class Membership:
 
     def slowest_ms(self, peers: Iterable[bytes]) -> int:
         """The longest round trip to any of these, as far as it is known."""
-        runs = (self._peers.get(peer) for peer in peers)
-        return max((live.rtt_ms or 0 for live in runs if live), default=0)
+        peer_states = (self._peers.get(peer) for peer in peers)
+        return max((live.rtt_ms or 0 for live in peer_states if live), default=0)
 
     def heard(self, peer: bytes, now: Instant) -> None:
         """Record that a peer sent a message, and discard a latency sample spanning an outage."""

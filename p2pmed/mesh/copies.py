@@ -247,8 +247,8 @@ class Taker(Value, kw_only=True):
             return Verdict(code=Rejection.AUTHOR_UNKNOWN.value)
         if kind.roles.isdisjoint(author.roles):
             return Verdict(code=Rejection.ROLE_MISSING.value)
-        action = Act(body=body, entry=entry, member=author, context=context)
-        kind.concerns.apply_alone(action, view, note)
+        act = Act(body=body, entry=entry, member=author, context=context)
+        kind.concerns.apply_alone(act, view, note)
         return Verdict(code=APPLIED)
 
 

@@ -144,17 +144,17 @@ class MedicalMachine:
             return _REFUSED[Rejection.AUTHOR_UNKNOWN]
         if before_revocation and member.revoked:
             member = replace(member, revoked=False)
-        silent = _why_ignored(kind, member, entry, view, context)
-        if silent is Rejection.AUTHOR_EXPIRED and self._renews:
-            silent = self._why_renewed_is_ignored(kind, member, entry, view, context)
+        rejection = _why_ignored(kind, member, entry, view, context)
+        if rejection is Rejection.AUTHOR_EXPIRED and self._renews:
+            rejection = self._why_renewed_is_ignored(kind, member, entry, view, context)
         if member.revoked and _may_lapse(kind) and is_turned_away(view, entry.author):
             note_lapsed(view, entry, context)
-        if silent is not None:
-            return _REFUSED[silent]
-        action = Act(body=body, entry=entry, member=member, context=context, edition=self.edition)
-        no = refuse_unqualified(kind, action, view) or self._execute(kind, action, view)
+        if rejection is not None:
+            return _REFUSED[rejection]
+        act = Act(body=body, entry=entry, member=member, context=context, edition=self.edition)
+        no = refuse_unqualified(kind, act, view) or self._execute(kind, act, view)
         if no is None:
-            flag_transaction(kind, action, view)
+            flag_transaction(kind, act, view)
             return _APPLIED
         if isinstance(no, Refusal):
             record_discrepancy(view, no.reason.value, no.other, entry.id, context.time_ms)
@@ -185,10 +185,10 @@ class MedicalMachine:
     ) -> Rejection | None:
         """As ``_why_ignored``, with renewals; an act that only lacks one is kept for it."""
         renewed = replace(member, not_after=valid_until(view, entry.author, member))
-        silent = _why_ignored(kind, renewed, entry, view, context)
-        if silent is Rejection.AUTHOR_EXPIRED and _may_lapse(kind):
+        rejection = _why_ignored(kind, renewed, entry, view, context)
+        if rejection is Rejection.AUTHOR_EXPIRED and _may_lapse(kind):
             note_lapsed(view, entry, context)
-        return silent
+        return rejection
 
     def _author(self, entry: Entry, body: Wire, view: View) -> Member | None:
         """Who speaks: from the credential in a log's first entry, else from the state."""

@@ -143,8 +143,8 @@ def _release(act: Act[ProgramRelease], view: View) -> None:
 def _runs(act: Act[ProgramRuns], view: View) -> None:
     """Never refused to a member. It ends the author's turn to update."""
     note_version(view, act.entry.author, act.body.version)
-    round_number = _UPDATE_SLOTS.get(view)
-    if round_number is not None and round_number.device == act.entry.author:
+    slot = _UPDATE_SLOTS.get(view)
+    if slot is not None and slot.device == act.entry.author:
         _UPDATE_SLOTS.delete(view)
 
 

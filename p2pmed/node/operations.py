@@ -131,13 +131,15 @@ async def _answer(
     notes: dict[str, Any],
 ) -> Any:
     """Parse the arguments and call the method, after asking the county about what it shows."""
-    desk, requesting = node.desk, node.desk.asking
+    desk, county_queries = node.desk, node.desk.asking
     thing = (
-        operation.thing_shown(desk, arguments) if desk.counties or requesting.has_county else None
+        operation.thing_shown(desk, arguments)
+        if desk.counties or county_queries.has_county
+        else None
     )
     if thing is not None:
-        await requesting.ask(thing, force=True)
-    with requesting.reading(thing) as as_of, partly() as reach:
+        await county_queries.ask(thing, force=True)
+    with county_queries.reading(thing) as as_of, partly() as reach:
         answer = await operation.call(service, desk, arguments, report)
     if thing is not None and isinstance(answer, Value) and not hasattr(answer, "as_of"):
         notes |= notes_of(as_of)

@@ -99,9 +99,9 @@ class ConsentNode:
             provisional=True,
         )
         member = _member(item.entry.author)
-        action = Act(body=item.body, entry=item.entry, member=member, context=context)
-        if kind.check(action, self.view) is None:
-            kind.apply(action, self.view)
+        act = Act(body=item.body, entry=item.entry, member=member, context=context)
+        if kind.check(act, self.view) is None:
+            kind.apply(act, self.view)
 
     def flush(self) -> None:
         """The disk has it: what waited for it goes on."""

@@ -208,7 +208,7 @@ def _named(
     node: OperatorPort, visitors: Sequence[Visitor], wants: Sequence[Want]
 ) -> list[bytes] | None:
     """The series in the note: at a county only its readers', unless it asks another county."""
-    requests = any(each.note.is_county and not _is_linked(node, each) for each in visitors)
-    if requests or not notes.is_county(node):
+    must_ask = any(each.note.is_county and not _is_linked(node, each) for each in visitors)
+    if must_ask or not notes.is_county(node):
         return None
     return list(dict.fromkeys(each for want in wants for each in (*want.series, *want.held)))

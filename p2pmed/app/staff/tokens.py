@@ -169,10 +169,10 @@ class Tokens:
 
         It can do what ``may`` names, as far as the roles of its ``staff`` or its maker allow.
         """
-        sessions, requesting = self._node.sessions, current_request().token
-        if requesting is None and limits_somebody(self._home):
+        sessions, token = self._node.sessions, current_request().token
+        if token is None and limits_somebody(self._home):
             sessions.must_be_open()  # or locking would be a way around one's roles
-        own = requesting.person if requesting else sessions.person
+        own = token.person if token else sessions.person
         if staff and (person := staff_files.file_of(self._home, staff)[0].person) != own:
             if not pin.strip():
                 raise Denied(

@@ -79,9 +79,9 @@ class OperationButton:
     async def _dispatch(self, site: Site, typed: StoreroomForm) -> ButtonResult:
         found = operation_named(self.operation, site.functions)
         assert found, self.operation
-        function, action = found
+        function, operation = found
         values = dict(self._fixed)
-        for each in action.parameters:
+        for each in operation.parameters:
             if text := typed[self._fields.get(each.name, each.name)]:
                 is_handle = each.says.find is not None and text in site.handles
                 text = site.handles.patient(text).hex() if is_handle else text
@@ -89,12 +89,12 @@ class OperationButton:
                     text = "\n".join(re.split(self._between, text))
                 values.setdefault(each.name, value_of(each, text, MultiDict()))
         arguments = Arguments(values, local=False)
-        answer = await carry_out(function, action, site.node, arguments, lambda progress: None)
-        if not action.writes:
+        answer = await carry_out(function, operation, site.node, arguments, lambda progress: None)
+        if not operation.writes:
             return ButtonResult(done=True)
-        if not action.is_good(answer):
+        if not operation.is_good(answer):
             return ButtonResult(lines=(say(answer["meaning"]),))
-        return ButtonResult(done=True, lines=_for_people(action.lines(answer), answer))
+        return ButtonResult(done=True, lines=_for_people(operation.lines(answer), answer))
 
 
 def add_storeroom_page(

@@ -66,13 +66,13 @@ def amendment(
     if result := returned_entry(node, target):
         ahead = sealed.sealed if sealed else None
         return correction(node, result, resource, reason, before=before, ahead=ahead)
-    status: tuple[bytes, ...] = ()
+    grant_refs: tuple[bytes, ...] = ()
     if node.people.is_about(node.find(target)):
         if resource.type != "Patient":
             raise InvalidTransaction(
                 say("a Patient is amended by a Patient, not {0}", resource.type)
             )
-        status = node.consent.standing(patient)  # it counts by the author's leave
+        grant_refs = node.consent.standing(patient)  # it counts by the author's leave
     category = _category(node, target, resource, patient, refiled=refiled)
     if referral := _goes_back(node, target, patient, category):
         held = [e for e in own_versions(node.state(), target) if not _is_retracted(node, e)]
@@ -85,7 +85,7 @@ def amendment(
             ),
         ]
     sealed = sealed or _sealing(node, replace(resource, category=category), patient)()
-    refs = node.consent.refs(patient, target, answers, *status)
+    refs = node.consent.refs(patient, target, answers, *grant_refs)
     return record_drafts(sealed, patient, refs, before=before, supersedes=target, reason=reason)
 
 

@@ -95,10 +95,10 @@ def _note_completeness(
     is_one = {*patients} <= {patients[0], *node.linking.person(patients[0])}
     # Going through the names of everybody on a list would take long.
     awaited = [*filter(timelines.is_awaited if is_one else timelines.is_behind, patients)]
-    as_of, requesting = None, node.desk.asking
+    as_of, county_queries = None, node.desk.asking
     if (
         awaited
-        and requesting.has_county
+        and county_queries.has_county
         and operation
         and operation.reads_to == "list"
         and operation.roles == ANYBODY

@@ -157,7 +157,7 @@ class Meshes:
         A device that follows another place's ledger leaves that one, with all its records.
         """
         devices = [self.connected(text) for text in members]
-        revealing = asyncio.create_task(self._announce_signed(report))
+        reporting = asyncio.create_task(self._announce_signed(report))
         try:
             async with self._announcing_departure():
                 ledger = await self._node.found_mesh(
@@ -168,7 +168,7 @@ class Meshes:
                     successor=self._succeeds(successor_of),
                 )
         finally:
-            revealing.cancel()
+            reporting.cancel()
         return Founded(ledger=ledger, members=len(devices) + 1, engine=engine)
 
     @act(ADMINISTRATOR, words=words.recovered, does="Start")

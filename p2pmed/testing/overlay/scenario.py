@@ -223,7 +223,9 @@ class Large:
     def churn(self, ms: int) -> None:
         """Every device goes off at times of its own, and comes back; always somebody writes."""
         world, tally = self.world, Tally()
-        rounds = {node.number: world.now + self._dice.randint(*LIFETIME_MS) for node in world.nodes}
+        next_change = {
+            node.number: world.now + self._dice.randint(*LIFETIME_MS) for node in world.nodes
+        }
         known: dict[int, list[LightNode]] = {}
         end = world.now + ms
         while world.now < end:
@@ -231,7 +233,7 @@ class Large:
             world.write(self._dice.choice(world.living()))
             for _ in range(REACHED_MS[0] // SLICE_MS):
                 world.run_for(SLICE_MS)
-                self._come_and_go(rounds, known)
+                self._come_and_go(next_change, known)
             self._count(tally, first, runs)
         for node in world.nodes:
             if node.engine is None:

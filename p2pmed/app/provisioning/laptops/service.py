@@ -86,16 +86,16 @@ class Enrolling(Value, kw_only=True):
 def _lines(answer: Mapping[str, Any]) -> list[str]:
     lines = [say("added: {0}", each) for each in answer["added"]]
     lines += filter(None, [answer["warning"]])
-    requesting = answer["asking"]
+    applicant = answer["asking"]
     if not answer["is_open"]:
         return [*lines, say("not accepting laptops: `p2pmed laptops open` lets them ask to join")]
-    if requesting is None:
+    if applicant is None:
         where = ", ".join(answer["addresses"])
         return [*lines, say("accepting laptops for {0} minutes at {1}", answer["minutes"], where)]
-    if requesting["code"]:
-        return [*lines, say("type this code at {0}: {1}", requesting["name"], requesting["code"])]
-    who = f"{requesting['name']} ({', '.join(requesting['roles'])})"
-    if requesting["is_namesake"]:
+    if applicant["code"]:
+        return [*lines, say("type this code at {0}: {1}", applicant["name"], applicant["code"])]
+    who = f"{applicant['name']} ({', '.join(applicant['roles'])})"
+    if applicant["is_namesake"]:
         lines.append(say("another computer has this name already"))
     return [*lines, say("{0} asks to join: `p2pmed laptops accept CODE VILLAGE`", who)]
 
@@ -175,10 +175,10 @@ class Laptops:
         window, config = self._open_window(), self._node.desk.settings
         if window is None:
             return Enrolling(is_open=False, added=tuple(self._added), warning=self._warning)
-        exchange, requesting = window.current(_now()), None
+        exchange, applicant = window.current(_now()), None
         if exchange and exchange.request and exchange.stage is not Stage.COMMITTED:
             request = exchange.request
-            requesting = Asking(
+            applicant = Asking(
                 name=request.name,
                 roles=request.roles,
                 code=exchange.code,
@@ -192,7 +192,7 @@ class Laptops:
             addresses=tuple(
                 format_address(ip, self._node.port) for link in links for ip, _ in link.ipv4
             ),
-            asking=requesting,
+            asking=applicant,
             added=tuple(self._added),
             villages=tuple(each.name for each in self._villages()),
             warning=self._warning,

@@ -50,10 +50,10 @@ class _Page:
         form, laptops = await request.post(), self._laptops
         village = str(form.get("new", "")).strip() or str(form.get("village", ""))
         self._refused = None
-        requesting = laptops.show().asking
+        applicant = laptops.show().asking
         try:
-            if form.get("act") in ("accept", "refuse") and requesting:
-                _must_be_shown(requesting.device, form.get("asking"))
+            if form.get("act") in ("accept", "refuse") and applicant:
+                _must_be_shown(applicant.device, form.get("asking"))
             match form.get("act"):
                 case "open":
                     await laptops.open(str(form.get("passphrase", "")))

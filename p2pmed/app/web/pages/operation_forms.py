@@ -203,11 +203,11 @@ async def _done(site: Site[Node], request: web.Request, form: Sent) -> web.Strea
         pins = [each.pin for each in shown if each.says.form == "card"]
         values |= {name: form.texts.get(name, "") for name in pins}  # never shown again
         given |= {each.name: "" for each in shown if _kind(each) == "secret"}
-        requests = await _asked_first(site, function, operation, values)
-        if requests and form.texts.get("agreed", "") != "; ".join(
-            requests
+        questions = await _asked_first(site, function, operation, values)
+        if questions and form.texts.get("agreed", "") != "; ".join(
+            questions
         ):  # or it was changed since
-            return await _form(site, request, function, operation, given, "", requests)
+            return await _form(site, request, function, operation, given, "", questions)
         arguments = Arguments(values)  # its only paths are those of files that came along
         answer = await carry_out(function, operation, site.node, arguments, lambda progress: None)
     except P2pmedError as error:

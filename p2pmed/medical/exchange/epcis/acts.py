@@ -193,13 +193,13 @@ class Movements:
 
     def _withdrawn(self, event: Event) -> Iterator[Step]:
         """A shipment that is still on its way is taken back; the ledger undoes nothing else."""
-        operations = set(self._earlier.acts(str(event["eventID"])))
-        leaving = {key: row for key, row in under_way(self._desk) if key in operations}
+        movements_made = set(self._earlier.acts(str(event["eventID"])))
+        leaving = {key: row for key, row in under_way(self._desk) if key in movements_made}
         for key, row in leaving.items():
             yield Receive(shipment=key), row.units, "taken_back"
-        if operations - set(leaving):
+        if movements_made - set(leaving):
             self._tally.warnings[ALREADY_BOOKED] += 1
-        self._tally.events[WITHDRAWN] += not operations
+        self._tally.events[WITHDRAWN] += not movements_made
 
     def _voided(self, event: Event) -> Iterator[Step]:
         self._tally.note_stayed(packs := self._about(event), say("their shipment is cancelled"))

@@ -183,8 +183,8 @@ HISTORY: Final = frozenset(
 def event_of(desk: Desk, entry: Entry) -> dict[str, Any] | None:
     """The event that a transaction about packs is; ``None`` if it is none."""
     body, state = desk.body(entry), desk.state()
-    notify = _EVENT_BUILDERS.get(type(body))
-    said = notify(body, state, entry) if notify else None
+    build_events = _EVENT_BUILDERS.get(type(body))
+    said = build_events(body, state, entry) if build_events else None
     if said is None:
         return None
     return {

@@ -237,8 +237,8 @@ class Epcis:
         movements = await self._movements([events[at][0] for at in order], tally)
         bodies, kept = list[Body](), dict[int, Body]()
         async for at in self._desk.paced(order, A_SLICE):
-            (event, raw), operations = events[at], next(movements)
-            if len(operations) > ACTS_MAX:
+            (event, raw), movements_made = events[at], next(movements)
+            if len(movements_made) > ACTS_MAX:
                 raise Fault.of(
                     "eventList",
                     "{0} moves packs of more than {1} shipments or lots",
@@ -247,7 +247,7 @@ class Epcis:
                     hint="say it in several events",
                 )
             start = len(bodies)
-            bodies += operations
+            bodies += movements_made
             kept[at] = _naming(raw, start, len(bodies))
         return [*bodies, *chain.from_iterable(movements), *map(kept.__getitem__, sorted(kept))]
 

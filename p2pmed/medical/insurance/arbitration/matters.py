@@ -72,13 +72,13 @@ async def _as_the_parties_read(
     node: ArbitrationContext, claim: bytes | None, card: UnlockedKeys | None
 ) -> JudgedClaim | None:
     """``None`` also while its policy and decisions may not be here: it is not calculated then."""
-    requesting = node.desk.asking
+    county_queries = node.desk.asking
     if not claim:
         return None
-    if requesting.holds_all() or (thing := node.scheme.book.claim_thing(claim)) is None:
+    if county_queries.holds_all() or (thing := node.scheme.book.claim_thing(claim)) is None:
         return read_claim(node, claim, card)
-    await requesting.ask(thing)
-    with requesting.reading(thing) as as_of:
+    await county_queries.ask(thing)
+    with county_queries.reading(thing) as as_of:
         return read_claim(node, claim, card) if as_of.checked else None
 
 

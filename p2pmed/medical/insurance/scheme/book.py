@@ -316,8 +316,8 @@ class Book:
         """Whether an insurer used a turn of this family twice, as a restored device does."""
         state = self._desk.state()
         rows = (row for _, row in rules.SETTLED.scan(state, family))
-        rounds = [row.body.turn for row in rows if acts_as(state, row.by.author, insurer)]
-        return len(set(rounds)) < len(rounds)
+        positions = [row.body.turn for row in rows if acts_as(state, row.by.author, insurer)]
+        return len(set(positions)) < len(positions)
 
     def key(self, claim: bytes) -> bytes | None:
         """A claim's own key, or ``None`` if the claim is closed to this device."""

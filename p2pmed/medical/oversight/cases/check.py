@@ -137,10 +137,10 @@ def judge(lines: Sequence[Line], network: bytes) -> list[Line]:
         kind = _QUALIFICATIONS.find(line.entry.kind, line.entry.envelope.kind_version)
         if kind is not None:
             if line.verdict == APPLIED:
-                action = _transaction_context(line, network)
-                if kind.check(action, view) is not None:
+                act = _transaction_context(line, network)
+                if kind.check(act, view) is not None:
                     raise CredentialError("a qualification that does not follow from the others")
-                kind.apply(action, view)
+                kind.apply(act, view)
             judged[line.entry.id] = line
         else:
             judged[line.entry.id] = replace(line, signers=_signers(line, view, network))

@@ -76,7 +76,7 @@ def _is_void(desk: NodeDesk, device: bytes, admitter: bytes) -> bool:
 def waiting_at(desk: NodeDesk, place: str) -> list[bytes]:
     """The other devices that wait to be admitted to the clinic at ``place``."""
     state = desk.state()
-    requesting = (device for device, row in REQUESTS.scan(state) if row.place == place)
+    applicant = (device for device, row in REQUESTS.scan(state) if row.place == place)
     enrolled = (device for device, row in MEMBERS.scan(state) if row.place == place)
-    others = (each for each in dict.fromkeys((*requesting, *enrolled)) if each != desk.key)
+    others = (each for each in dict.fromkeys((*applicant, *enrolled)) if each != desk.key)
     return [e for e in others if named_clinic(desk, e) == place and is_waiting(desk, e)]

@@ -65,8 +65,8 @@ def decision(node: FacilitiesContext, change: WaitingChange, *, agrees: bool) ->
 
 async def decide(node: FacilitiesContext, change: WaitingChange, *, agrees: bool) -> None:
     """Decide a change, and those that were one act with it."""
-    action = _context_of(node, change)
-    for each in [e for e in open_changes(node) if _context_of(node, e) == action]:
+    act = _context_of(node, change)
+    for each in [e for e in open_changes(node) if _context_of(node, e) == act]:
         row = CHANGES.get(node.state(), each.change)
         if row and (not agrees or may_agree(node.state(), row)):
             await node.submit_drafts([decision(node, each, agrees=agrees)])

@@ -292,8 +292,8 @@ def fitting(nodes: Sequence[bytes], lot: bytes) -> Callable[[int, bytes], bool]:
 
     ``lot`` (32 random bytes) draws which of many nodes have a turn; few have several.
     """
-    rounds = rank(lot, nodes)
-    return lambda place, name: rank(name, rounds)[0] == rounds[place % len(rounds)]
+    positions = rank(lot, nodes)
+    return lambda place, name: rank(name, positions)[0] == positions[place % len(positions)]
 
 
 async def fetch_layout(

@@ -194,10 +194,10 @@ class ChartIndex:
         with reads_to("select"):
             beyond = {each: await _filed(node, each, is_announced=False) for each in sorted(names)}
         await node.views.refresh(CHARTS)
-        index, requesting = cls(node, beyond), node.desk.asking
-        as_of = requesting.with_absent(requesting.as_of_own())
-        if requesting.has_lost:
-            as_of = as_of.with_other(requesting.losses_under(node.desk.scope.own_place, 0))
+        index, county_queries = cls(node, beyond), node.desk.asking
+        as_of = county_queries.with_absent(county_queries.as_of_own())
+        if county_queries.has_lost:
+            as_of = as_of.with_other(county_queries.losses_under(node.desk.scope.own_place, 0))
         if call := running_call():
             call.as_of = as_of
             call.notes |= notes_of(as_of)

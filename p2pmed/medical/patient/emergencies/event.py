@@ -23,7 +23,7 @@ class EmergencyEvent(Redacted, kw_only=True):
     def to_fhir(self) -> bytes:
         """An AuditEvent: DICOM's 110113 and 110127, and the purpose ETREAT of HL7."""
         dicom = "http://dicom.nema.org/resources/ontology/DCM"
-        operations = "http://terminology.hl7.org/CodeSystem/v3-ActReason"
+        reason_system = "http://terminology.hl7.org/CodeSystem/v3-ActReason"
         moment = utc_at(self.row.opened).isoformat()
         people = [self.row.first, self.row.second]
         event = {
@@ -36,7 +36,7 @@ class EmergencyEvent(Redacted, kw_only=True):
             "recorded": moment,
             "purposeOfEvent": [
                 {
-                    "coding": [{"system": operations, "code": "ETREAT"}],
+                    "coding": [{"system": reason_system, "code": "ETREAT"}],
                     "text": self.row.reason.value,
                 }
             ],

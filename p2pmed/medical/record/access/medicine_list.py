@@ -129,8 +129,12 @@ def _unsent_keys(node: RecordAccess, patient: bytes, keys: list[CategoryKey]) ->
 
 def _unsent_derived(node: RecordAccess, patient: bytes, keys: list[CategoryKey]) -> Iterator[bytes]:
     secrets, opener = fresh_secrets(node, patient), node.opener
-    passed = (e for e in node.desk.about(patient) if e.kind == FRESH) if secrets else ()
-    reported = {getattr(node.body(e), "name", b"") for e in passed if _is_at_county(node, e.id)}
+    secret_entries_here = (
+        (e for e in node.desk.about(patient) if e.kind == FRESH) if secrets else ()
+    )
+    reported = {
+        getattr(node.body(e), "name", b"") for e in secret_entries_here if _is_at_county(node, e.id)
+    }
     for each in secrets:
         if each.body.name not in reported and (secret := opener.fresh_keys.open(patient, each)):
             yield from (derived_key(patient, key, secret).key_id for key in keys)

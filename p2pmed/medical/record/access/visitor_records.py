@@ -175,12 +175,12 @@ def _from_elsewhere(node: RecordAccess, patient: bytes) -> list[Thing]:
 
 async def fetch_record(desk: NodeDesk, thing: Thing, *, force: bool = False) -> None:
     """Ask for the record under one pseudonym, and wait some seconds for it."""
-    requesting = desk.asking
-    await requesting.ask(thing, force=force)
+    county_queries = desk.asking
+    await county_queries.ask(thing, force=force)
     is_unknown = patient_row(desk.written_state(), thing.subject) is None
-    is_old = not requesting.is_answered_here or (is_unknown and not desk.knows(VISITOR, 1))
-    if force and is_old and (is_unknown or requesting.is_foreign(thing.kept_at)):
-        await requesting.fetch_logs(thing)
+    is_old = not county_queries.is_answered_here or (is_unknown and not desk.knows(VISITOR, 1))
+    if force and is_old and (is_unknown or county_queries.is_foreign(thing.kept_at)):
+        await county_queries.fetch_logs(thing)
 
 
 async def fetch_ward(desk: NodeDesk, card: UnlockedKeys | UncheckedCard, text: str) -> None:
@@ -272,13 +272,13 @@ def awaits_news(node: RecordAccess, patient: bytes) -> bool:
 
 
 def _as_of_others(node: RecordAccess, patient: bytes) -> AsOf:
-    requesting = node.desk.asking
-    if not requesting.has_county:
+    county_queries = node.desk.asking
+    if not county_queries.has_county:
         is_county = node.ledger in node.desk.counties
-        return requesting.as_of(patient_thing(node.desk, patient)) if is_county else OWN
+        return county_queries.as_of(patient_thing(node.desk, patient)) if is_county else OWN
     if AWAITED.get(node.desk.disk, patient):
         return NOT_CHECKED
-    found = requesting.as_of_own()
+    found = county_queries.as_of_own()
     # A linked registration that was never open here shows as closed, and waiting would not help.
     dated = (
         each
@@ -288,7 +288,11 @@ def _as_of_others(node: RecordAccess, patient: bytes) -> AsOf:
         or node.desk.scope.was_ever_open(each.subject)
     )
     for number, thing in enumerate(dated):
-        found = found.with_other(requesting.as_of(thing)) if number else requesting.as_of(thing)
-        if (names := names_thing(node, thing)) and not (more := requesting.as_of(names)).is_current:
+        found = (
+            found.with_other(county_queries.as_of(thing)) if number else county_queries.as_of(thing)
+        )
+        if (names := names_thing(node, thing)) and not (
+            more := county_queries.as_of(names)
+        ).is_current:
             found = replace(found, old=True) if more.checked else found.with_other(more)
     return found

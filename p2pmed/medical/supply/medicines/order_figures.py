@@ -179,7 +179,7 @@ def incomplete(one: CheckedMedicine, *, is_known: bool) -> tuple[list[SafetyFind
     that could check a number.
     """
     order, product, gaps = one.order, one.order.product, list[str]()
-    requests, doubts = [not_understood(each) for each in order.unread], list[str]()
+    questions, doubts = [not_understood(each) for each in order.unread], list[str]()
     words = order.unread_dose
     is_local = order.likely_route in (Route.SKIN, Route.EYE)
     if order.is_unsure and not one.is_typed:
@@ -188,7 +188,7 @@ def incomplete(one: CheckedMedicine, *, is_known: bool) -> tuple[list[SafetyFind
     elif order.is_unsure:
         gaps.append(say("dose: “{0}” was not understood", one.text[:120]))
     elif words and is_known and _is_measured(product) and not is_local:
-        requests.append(
+        questions.append(
             say("The dose was not understood. Write a number, such as 2, 1/2 or 500 mg.")
         )
     if words and not order.is_unsure and not (is_local and order.doubted is None):
@@ -196,9 +196,9 @@ def incomplete(one: CheckedMedicine, *, is_known: bool) -> tuple[list[SafetyFind
     if one.unread_line:
         gaps.append(say("dose: “{0}” was not understood", one.text[:120]))
         gaps += [NO_AMOUNT] * (one.row is None)
-        requests += [not_understood(one.unread_line)] * (not is_local)
-    requests = doubts + requests or [*map(_contradiction, one.ordered.conflict[:1])]
-    return [*slips(order), *map(question, requests)], [*dict.fromkeys(gaps)]
+        questions += [not_understood(one.unread_line)] * (not is_local)
+    questions = doubts + questions or [*map(_contradiction, one.ordered.conflict[:1])]
+    return [*slips(order), *map(question, questions)], [*dict.fromkeys(gaps)]
 
 
 def _contradiction(field: str) -> str:

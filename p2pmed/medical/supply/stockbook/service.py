@@ -723,8 +723,8 @@ class Stockbook:
         )
 
     def _is_incomplete(self, at: str, *, is_named: bool) -> bool:
-        requesting = self._desk.asking
-        return requesting.awaits_records or (is_named and requesting.is_foreign(at))
+        county_queries = self._desk.asking
+        return county_queries.awaits_records or (is_named and county_queries.is_foreign(at))
 
     @act(ANYBODY, words=formatters.booked)
     def book(

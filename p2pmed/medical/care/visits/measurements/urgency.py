@@ -84,8 +84,8 @@ def danger_of(
         if_pregnant = danger_of(now, pregnancy, signs, readings, pregnant=True)
         if (if_pregnant.level, if_pregnant.again) != (danger.level, danger.again):
             danger = replace(danger, again=(*danger.again, IS_SHE_PREGNANT))
-    requests = pregnancy.ask_outcome and not ticked
-    return replace(danger, again=(*danger.again, OUTCOME)) if requests else danger
+    must_ask = pregnancy.ask_outcome and not ticked
+    return replace(danger, again=(*danger.again, OUTCOME)) if must_ask else danger
 
 
 def doubts_of_names(

@@ -315,8 +315,8 @@ def doubled(
             is_doubled = _overlaps(order, taken) and _is_same_herb(product, its)
             yield _twice(taken, pair, asks=order.is_new or is_doubled)
         elif any(each in same for each in own):
-            requests = order.is_new or same != own or _overlaps(order, taken)
-            twice = _twice(taken, pair, asks=requests, is_repeat=order.is_repeat)
+            must_ask = order.is_new or same != own or _overlaps(order, taken)
+            twice = _twice(taken, pair, asks=must_ask, is_repeat=order.is_repeat)
             yield _as_question(twice, its, [each for each in own if each in same], instead=True)
         elif classes:
             text = say(
