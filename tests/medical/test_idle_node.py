@@ -38,7 +38,7 @@ from p2pmed.node.home import drive_watch
 
 async def main(home, passphrase):
     views.LOOK_S = drive_watch.LOOK_S = 0.01
-    drive_watch.sticks = list
+    drive_watch.mounted_drives = list
     config = p2pmed.Config(host="127.0.0.1", port=0, discovery=False)
     async with p2pmed.open_node(home, passphrase=passphrase, config=config) as node:
         while not {RECALLED, ISSUED} <= node.views._kept.keys():  # views of the state are kept up

@@ -53,7 +53,7 @@ async def main():
         assert (await anext(news.subscribe("screen"))).data == b"hello"
         node.status()
 
-drive_watch.sticks = list
+drive_watch.mounted_drives = list
 asyncio.run(main())
 print(*(name for name in sys.modules if name.startswith(("p2pmed.app", "p2pmed.medical"))))
 """

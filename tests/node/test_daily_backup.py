@@ -53,7 +53,7 @@ def stick(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     is_mount = os.path.ismount
     monkeypatch.setattr(os.path, "ismount", lambda path: path == mounted or is_mount(path))
     for module in (daily_backup, drive_watch):
-        monkeypatch.setattr(module, "sticks", lambda: [mounted])
+        monkeypatch.setattr(module, "mounted_drives", lambda: [mounted])
     monkeypatch.setattr(daily_backup, "share_a_disk", lambda one, other: one != mounted)
     return mounted
 

@@ -46,7 +46,7 @@ def stick(tmp_path, monkeypatch):
     (folder := tmp_path / "stick").mkdir()
     monkeypatch.setattr(daily_backup, "mount_of", lambda found: found)
     for module in (drives, settings, daily_backup, first_run):
-        monkeypatch.setattr(module, "sticks", lambda: [folder] * folder.exists())
+        monkeypatch.setattr(module, "mounted_drives", lambda: [folder] * folder.exists())
     for module in (settings, daily_backup, first_run, issuing_keys):
         monkeypatch.setattr(module, "share_a_disk", lambda found, _: found != folder)
     return folder

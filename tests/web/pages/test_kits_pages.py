@@ -27,7 +27,7 @@ def drive(tmp_path, monkeypatch):
     """A folder is the only drive."""
     (folder := tmp_path / "drive").mkdir()
     for module in (daily_backup, first_run):
-        monkeypatch.setattr(module, "sticks", lambda: [folder])
+        monkeypatch.setattr(module, "mounted_drives", lambda: [folder])
         monkeypatch.setattr(module, "share_a_disk", lambda found, _: found != folder)
     return folder
 

@@ -204,7 +204,7 @@ async def test_a_backup_goes_to_the_stick_that_is_chosen(home, tmp_path, monkeyp
     (stick := tmp_path / "stick").mkdir()
     monkeypatch.setattr(daily_backup, "mount_of", lambda folder: folder)
     for module in (settings, daily_backup):
-        monkeypatch.setattr(module, "sticks", lambda: [stick])
+        monkeypatch.setattr(module, "mounted_drives", lambda: [stick])
         monkeypatch.setattr(module, "share_a_disk", lambda *_: False)
     async with pages(home) as clinic:
         assert str(stick) in await clinic.get("/backups")
@@ -219,7 +219,7 @@ async def test_one_press_exchanges_by_a_drive_and_shows_how_far_it_is(home, tmp_
     monkeypatch.setattr(daily_backup, "mount_of", lambda folder: folder)
     for drive, module in zip(drives, (settings, daily_backup), strict=True):
         drive.mkdir()
-        monkeypatch.setattr(module, "sticks", lambda: drives)
+        monkeypatch.setattr(module, "mounted_drives", lambda: drives)
         monkeypatch.setattr(module, "share_a_disk", lambda *_: False)
     (drives[1] / "torn.bundle").write_bytes(b"torn")
     goes_on = asyncio.Event()
