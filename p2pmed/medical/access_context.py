@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
     from p2pmed.app.staff.device_staff import DeviceStaff
     from p2pmed.app.verify.proofs.prover import Prover
+    from p2pmed.functions.function import Function
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.patient.audit.service import Audit
     from p2pmed.medical.record.access.opener import Opener
@@ -107,3 +108,5 @@ if TYPE_CHECKING:
 
     class Viewed(RecordAccess, NodePort, Protocol):
         """The node's own parts and its records: for the views, which are derived from both."""
+
+        functions: tuple[Function, ...]

@@ -99,7 +99,7 @@ if TYPE_CHECKING:
     from p2pmed.ledger.overlay import Overlay
     from p2pmed.node.home.config import Config
     from p2pmed.node.lifecycle.news import Unread
-    from p2pmed.node.ports import OperatorPort
+    from p2pmed.node.ports import HostPort
     from p2pmed.replica.county_sync.anchors.anchor_tracker import AnchorWatch, VillageBlocks
     from p2pmed.replica.county_sync.copies.wants import Wants
     from p2pmed.replica.county_sync.scope import Scope
@@ -119,7 +119,7 @@ AT_ONCE: Final = 64
 class NodeDesk:
     """``node.desk``: the node's implementation of ``Desk``, the context that services work with."""
 
-    def __init__(self, node: OperatorPort) -> None:
+    def __init__(self, node: HostPort) -> None:
         self._node = node
         self.held_back = HeldBack(node)
 

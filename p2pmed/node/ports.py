@@ -37,7 +37,6 @@ class NodePort(Reading, Writing, Protocol):
     """The node's own parts: for sticks, updates, meshes and whatever tells how it is."""
 
     applications: tuple[Application, ...]
-    functions: tuple[Function, ...]
     has_medicine: bool
     neighbours: Neighbours
     findings: Findings
@@ -51,6 +50,12 @@ class NodePort(Reading, Writing, Protocol):
 
 class OperatorPort(NodePort, Orders, Protocol):
     """And what an operator orders."""
+
+
+class HostPort(OperatorPort, Protocol):
+    """And the program's own functions, which only the desk may see without ``needs``."""
+
+    functions: tuple[Function, ...]
 
 
 class AttachmentStore(Protocol):

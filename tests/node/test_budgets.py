@@ -35,7 +35,8 @@ def test_every_request_has_a_price() -> None:
     """Gossip apart, whose engine has prices of its own."""
     gossip = {*get_args(GossipMessage), *get_args(OverlayMessage)}
     free = {kind.__name__ for kind, price in PRICES.items() if not price and kind not in gossip}
-    assert {name for name in free if "Ask" in name} == {"RequestBytes"}  # few are read at a time
+    requests = {name for name in free if "Ask" in name or "Request" in name}
+    assert requests == {"RequestBytes"}  # few are read at a time
     assert PRICES[Ping] == 0
 
 

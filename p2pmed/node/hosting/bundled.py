@@ -51,6 +51,7 @@ ACCESS_FUNCTIONS: Final = (
         help="let programs use this node over HTTP",
         service=f"{APP}.staff.tokens:Tokens",
         attribute="tokens",
+        needs=("functions",),
         erase="p2pmed.node.writing.repeats:erase",
     ),
     _own(

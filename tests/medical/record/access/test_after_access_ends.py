@@ -10,6 +10,7 @@ import pytest
 from p2pmed.errors import Invalid
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.patient.consent.kept_contacts import keep_contact
 from p2pmed.medical.record.access import closed_places, recall_contacts
 from p2pmed.medical.record.access.recall_contacts import LOT, MEDICINE
 from p2pmed.storage.home import read_disk
@@ -48,7 +49,7 @@ async def test_a_recall_finds_name_telephone_and_own_lots_once_the_record_is_clo
         await hospital.patients.add(raw, patient=living)
     await meet(clinic, hospital)
     for patient in (dead, living):
-        await recall_contacts.keep_contact(hospital, patient)
+        await keep_contact(hospital, patient)
         assert is_committed(hospital, patient) == (patient == living)
         assert await recall_contacts.contacts(hospital, [patient]) == {}, "the record is open"
         await clinic.consent.revoke(patient, hospital.opener.grants(patient)[0].id)
