@@ -30,11 +30,11 @@ from p2pmed.errors import ConfigError, DiskFull
 RUNS = """
 import signal, sys
 from pathlib import Path
-from p2pmed.app.updates.trial import Standing, note
+from p2pmed.app.updates.trial import TrialStatus, note
 home, secret = Path(sys.argv[sys.argv.index("--home") + 1]), sys.argv[-1]
 signal.signal(signal.SIGTERM, lambda *told: sys.exit(7))
 (home / "secret").write_text(Path(secret).read_text())
-note(home, Standing.RUNS, version="0.3.0")
+note(home, TrialStatus.RUNS, version="0.3.0")
 signal.pause()
 """
 ENDS = "raise SystemExit(3)"
