@@ -28,7 +28,7 @@ class Driver[EventT, EffectT]:
     ``eased`` is called when the loop is given back and when nothing is left to do: what was held
     back while ``is_stepping`` leaves then, and may bring further events. ``failed`` is awaited when
     the engine or an effect raised, while events wait: it returns if the engine can go on, or
-    raises. ``join`` is the inbox's.
+    raises.
     """
 
     def __init__(
@@ -39,14 +39,14 @@ class Driver[EventT, EffectT]:
         perform: Callable[[EffectT], None],
         eased: Callable[[], None] = lambda: None,
         failed: Callable[[Exception], Awaitable[None]] | None = None,
-        join: Callable[[EventT, EventT], EventT | None] | None = None,
+        inbox: Inbox[EventT] | None = None,
     ) -> None:
         self._engine = engine
         self._clock = clock
         self._perform = perform
         self._eased = eased
         self._failed = failed
-        self.inbox: Inbox[EventT] = Inbox(join)
+        self.inbox: Inbox[EventT] = Inbox() if inbox is None else inbox
         self.is_stepping = False
         """Whether ``eased`` or ``failed`` will be called before any other task runs."""
         self._slice_end = 0

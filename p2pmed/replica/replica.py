@@ -172,6 +172,7 @@ class Replica:
         files: Files | None = None,
         attachments: AttachmentPolicy = DEFAULTS,
         kept: Callable[[Disk, StateMachine], Kept | None] = lambda disk, machine: None,
+        has_more: Callable[[], bool] = bool,
     ) -> None:
         self.records = records
         self.registry = registry
@@ -185,8 +186,8 @@ class Replica:
         self.flushes = Flushes()
         self.turn = StepEffects(world.clock.now())
         """The last step's."""
-        self.has_more: Callable[[], bool] = bool
-        """Whether further events wait for it; set by its driver."""
+        self._has_more = has_more
+        """Whether further events wait for it."""
         self._work: tuple[Instant, bytes | None] | None = None
         """When consensus has to look for work, and on account of which peer."""
         self._others: tuple[Instant | None, Instant] | None = None
@@ -735,7 +736,7 @@ class Replica:
         due, cause = self._work or (Instant(effects.now + WORK_MS), None)
         if effects.work:
             cause = effects.cause
-        if effects.now < due and self.has_more():
+        if effects.now < due and self._has_more():
             self._work = due, cause
             return
         self._work, effects.work = None, False

@@ -320,9 +320,9 @@ class Simulation:
                 policy=node.policy,
                 verify=self.verify,
                 engines=self._plant.engines,
+                has_more=lambda: bool(node.held),
             )
             node.replica.snapshots.blocks_behind = self._blocks_behind
-            node.replica.has_more = lambda: bool(node.held)
             self._check_kept(node)
             return node.replica.start()
 

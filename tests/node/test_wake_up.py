@@ -83,14 +83,14 @@ def test_consensus_looks_for_work_when_nothing_waits_or_in_time(
     looks: list[Instant] = []
     monkeypatch.setattr(replica.home, "work", lambda turn: looks.append(turn.now))
     now = Instant(simulation.now)
-    replica.has_more = lambda: True
+    replica._has_more = lambda: True
     for request in (1, 2, 3):
         store(replica, submit(request), now)
     assert not looks
     assert replica.deadline == now + WORK_MS
     replica.step(DeadlineReached(), Instant(now + WORK_MS))
     assert looks == [now + WORK_MS]
-    replica.has_more = lambda: False
+    replica._has_more = lambda: False
     store(replica, submit(4), Instant(now + WORK_MS))
     assert len(looks) > 1
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.aio.clock import SystemClock, SystemEntropy, system_rng
+from p2pmed.aio.inbox import Inbox
 from p2pmed.errors import ConfigError, CorruptRow, StorageError
 from p2pmed.exports import loading
 from p2pmed.functions.function import Function
@@ -29,6 +30,7 @@ from p2pmed.node.hosting.bundled import is_medicine_installed
 from p2pmed.node.hosting.bundled_applications import bundled, copies_of
 from p2pmed.node.lifecycle.kept_state import kept_state
 from p2pmed.node.lifecycle.shell import Shell
+from p2pmed.replica.events import NodeEvent, joined
 from p2pmed.replica.logs.erasure_hooks import RecordRules
 from p2pmed.replica.logs.local_log import shows
 from p2pmed.replica.maintenance.damage import damage_on
@@ -55,6 +57,7 @@ class Parts(Value, kw_only=True):
     world: World
     shelf: Shelf
     replica: Replica
+    inbox: Inbox[NodeEvent]
     begin: Callable[[Replica | None], Replica]
     """Makes the next replica from the disk, where a step of one failed."""
     applications: tuple[Application, ...]
@@ -63,6 +66,7 @@ class Parts(Value, kw_only=True):
         """What drives the replica of ``node``."""
         return Shell(
             replica=self.replica,
+            inbox=self.inbox,
             world=self.world,
             disk=self.opened.disk,
             config=self.settings,
@@ -139,6 +143,7 @@ async def _parts(
     shelves = (each.shelf(folder, settings) for each in applications)
     shelf = await asyncio.to_thread(lambda: first(shelves) or Shelf(folder / FOLDER))
     shelf.settle(partial(is_told, opened.disk))
+    inbox = Inbox[NodeEvent](joined)
 
     def begin(former: Replica | None) -> Replica:
         made = Replica(
@@ -150,6 +155,7 @@ async def _parts(
             attachments=replace(settings.attachments, cached=bool(settings.store)),
             records=first(each.record_rules(functions) for each in applications) or RecordRules(),
             kept=kept_state,
+            has_more=inbox.__bool__,
         )
         made.snapshots.expiry.days = settings.retention.expiry_days
         return made
@@ -167,6 +173,7 @@ async def _parts(
         world=world,
         shelf=shelf,
         replica=replica,
+        inbox=inbox,
         begin=begin,
         applications=applications,
     )

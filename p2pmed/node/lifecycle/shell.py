@@ -26,6 +26,7 @@ from p2pmed.aio.committer import Committer
 from p2pmed.aio.driver import Driver
 from p2pmed.aio.file_work import Filing
 from p2pmed.aio.finder import Finder
+from p2pmed.aio.inbox import Inbox
 from p2pmed.aio.links import Links
 from p2pmed.aio.verifier import Verifier
 from p2pmed.discovery.events import Source, Via
@@ -72,6 +73,7 @@ class Shell:
         self,
         *,
         replica: Replica,
+        inbox: Inbox[NodeEvent],
         world: World,
         disk: SqliteDisk,
         config: Config,
@@ -104,9 +106,8 @@ class Shell:
             perform=self._perform,
             eased=self._on_eased,
             failed=self._begin_anew,
-            join=events.joined,
+            inbox=inbox,
         )
-        replica.has_more = self._driver.inbox.__bool__
         self._committer = Committer(disk.commit, persisted=self._persisted, failed=self._fail)
         self._verifier = Verifier(self._fail)
         self._checks: Counter[bytes | None] = Counter()
@@ -238,7 +239,6 @@ class Shell:
         if isinstance(error.error, OutOfReach):
             await asyncio.sleep(OUT_OF_REACH_S)
         blamed, words = await self.lives.begin_anew(error)
-        self.replica.has_more = self._driver.inbox.__bool__
         self._driver.carry_out(words)
         self._on_renewed(self.replica, requests(self._driver.inbox.sift(is_answer)))
         for peer in self.links.peers:
