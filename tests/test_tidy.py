@@ -26,9 +26,7 @@ import pytest
 from sources import forget, nodes, statements, text_of, tree_of
 
 from p2pmed import errors
-from p2pmed.medical.functions import FOLDERS
 from p2pmed.node.functions import all_functions
-from p2pmed.node.hosting.services import members
 from p2pmed.values import Mutable, Value
 from p2pmed.wire.codec import Wire
 
@@ -208,6 +206,34 @@ def _imports(path: Path) -> Iterator[str]:
             assert node.level == 0, f"{name_of(path)}: a relative import"
             yield node.module or ""
             yield from (f"{node.module}.{alias.name}" for alias in node.names)
+            origins = offered_by(node.module or "")
+            yield from (origins[each.name] for each in node.names if each.name in origins)
+
+
+@cache
+def offered_by(package: str) -> dict[str, str]:
+    """For each name that a medical feature's package offers, the module that defines it."""
+    file = ROOT / package.replace(".", "/") / "__init__.py"
+    if feature_of(package) != package or not file.exists():
+        return {}
+    found = nodes(tree_of(file), ast.ImportFrom)
+    own = (each for each in found if (each.module or "").startswith(f"{package}."))
+    return {alias.name: each.module or "" for each in own for alias in each.names}
+
+
+def home_of(module: str, name: str) -> str:
+    """The module that defines a name which is imported from ``module``."""
+    return offered_by(module).get(name, module)
+
+
+AREAS = ("patient", "supply", "care", "insurance", "oversight", "public_health", "exchange")
+
+
+def feature_of(module: str) -> str:
+    """The package of the medical feature to which a module belongs; empty if there is none."""
+    parts = module.split(".")[:4]
+    is_in_area = len(parts) == 4 and parts[1] == "medical" and parts[2] in AREAS
+    return ".".join(parts) if is_in_area and ROOT.joinpath(*parts).is_dir() else ""
 
 
 def functions(path: Path) -> list[ast.FunctionDef | ast.AsyncFunctionDef]:
@@ -406,82 +432,27 @@ def test_services_take_a_port(path: Path) -> None:
             )
 
 
-SHARED = frozenset(
-    {
-        "access",
-        "chart",
-        "display",
-        "importing",
-        "keys",
-        "medicines",
-        "names",
-        "rest",
-        "typed",
-        "vault",
-    }
-)
-"""Folders of ``medical`` on which all functions stand."""
-TOLD = frozenset({"answers", "formatters"})
-"""Modules of a function that others may import: what it tells, and how it reads."""
-INNER = {
-    ("cases", "surgery"): "a case proves an operation, step by step",
-    ("closure", "drugs"): "its packs are shipped",
-    ("closure", "prescriptions"): "what it prepares is released",
-    ("episodes", "visits"): "its numbers and resources are those of a visit",
-    ("registration", "disputes"): "a correction may answer a dispute",
-    ("epcis", "drugs"): "events move the ledger's packs, and tell what moved them",
-    ("outbreaks", "reports"): "cases are counted, and counts sealed, as the reports do it",
-    ("inbox", "visits"): "a measurement from elsewhere is judged as one of a visit",
-    ("messages", "visits"): "reminders follow the day's lists, and a question joins them",
-    ("monitoring", "visits"): "a reading from home is read and judged as one of a visit",
-    ("scheme", "drugs"): "a pack that was handed out is claimed by its GTIN",
-    ("phones", "visits"): "a phone records visits by the same rules",
-    ("prescriptions", "drugs"): "packs that fill a prescription leave the shelf",
-    ("medicines", "stockbook"): "what the gate lets pass leaves the stock book",
-    ("quality", "reports"): "an indicator is two rows of a report",
-    ("reports", "stockbook"): "a month's stock is read from the book",
-    ("reports", "vaccines"): "doses are numbered as the card numbers them",
-    ("sums", "reports"): "a question is a report definition, with its cells and periods",
-    ("teaching", "attachments"): "pictures are read as the record's pages read them",
-}
-"""Functions that know more of another than it tells, and why."""
+INNER_IMPORTS = ROOT / "tests" / "inner_imports.txt"
 
 
-def test_functions_see_each_other_by_what_they_offer() -> None:
-    """One imports of another its ``__init__`` and answers; its service if ``needs`` names it."""
-    seen = set()
-    declared = {
-        folder.partition(".")[2]: importlib.import_module(f"p2pmed.medical.{folder}").FUNCTION
-        for folder in FOLDERS
-    }
+def test_a_feature_imports_another_by_its_package() -> None:
+    """Only where the package would close a long cycle, or a name is not its alone, is it bypassed.
 
-    def needs(own: str, other: str) -> bool:
-        if own not in declared or other not in declared:
-            return True
-        one = declared[own]
-        given = members(one.context) if one.context != "desk" else ()
-        return not {*one.needs, *given}.isdisjoint(declared[other].attributes)
-
+    The generated contexts name the services of ``needs``.
+    """
+    found = set()
     for path in modules():
-        parts = path.relative_to(PACKAGE).parts
-        if layer_of(path) not in ("medical", "services") or len(parts) < 3:
+        if not (own := feature_of(module_of(path))) or path.name == "context.py":
             continue
-        own = parts[2] if len(parts) > 3 else parts[1]
-        for name in imports(path):
-            _, package, area, other, *below = [*name.split("."), "", "", ""]
-            inner = ".".join(filter(None, below))
-            if package != "medical" or other == own or other in SHARED:
+        for node in nodes(tree_of(path), ast.ImportFrom):
+            if (other := feature_of(module := node.module or "")) in ("", own):
                 continue
-            is_inner = (
-                inner
-                and (PACKAGE / "medical" / area / other / f"{inner.replace('.', '/')}.py").exists()
-            )
-            is_service = f"p2pmed.medical.{area}.{other}.{inner}" in services()
-            is_offered = inner in TOLD or (is_service and needs(own, other))
-            if is_inner and not is_offered:
-                seen.add((own, other))
-    assert seen == set(INNER)
-    assert len(INNER) < 20
+            below = (f"{module}.{each.name}" for each in node.names)
+            inner = [e for e in below if (ROOT / f"{e.replace('.', '/')}.py").exists()]
+            found |= {f"{own} {e}" for e in inner or ([module] if module != other else [])}
+    lines = INNER_IMPORTS.read_text(encoding="utf-8").splitlines()
+    short = {each.replace("p2pmed.medical.", "") for each in found}
+    assert short == {line for line in lines if not line.startswith("#")}
 
 
 @of_every_module
@@ -541,7 +512,7 @@ def test_no_class_is_spread_over_files_by_inheritance() -> None:
     heirs: dict[tuple[str, str], list[tuple[str, str]]] = {}
     for name, (path, node) in classes.items():
         homes = {
-            alias.asname or alias.name: (each.module or "", alias.name)
+            alias.asname or alias.name: (home_of(each.module or "", alias.name), alias.name)
             for each in tree_of(path).body
             if isinstance(each, ast.ImportFrom)
             for alias in each.names

@@ -12,9 +12,11 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 
 if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.certificates.answers import Issued
+    from p2pmed.medical.care.certificates.formatters import issued
     from p2pmed.medical.care.certificates.papers import check_birth, newborn_grams, vaccination_card
 
-__all__ = ["FUNCTION", "check_birth", "newborn_grams", "vaccination_card"]
+__all__ = ["FUNCTION", "Issued", "check_birth", "issued", "newborn_grams", "vaccination_card"]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

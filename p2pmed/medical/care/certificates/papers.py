@@ -22,7 +22,7 @@ from p2pmed.functions.typed_numbers import measured
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import one_line, text_or_empty
-from p2pmed.medical.patient.chart.weight import POUND_GRAMS
+from p2pmed.medical.patient.chart import POUND_GRAMS
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
 from p2pmed.wire import base45, codec, cose

@@ -33,7 +33,7 @@ from p2pmed.medical.care.certificates.papers import (
     vaccination,
 )
 from p2pmed.medical.care.certificates.withdrawals import certificate_thing, is_withdrawn
-from p2pmed.medical.care.visits.answers import Person
+from p2pmed.medical.care.visits import Person
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.sections import CERTIFICATES
 from p2pmed.medical.fhir.display.stored_summary import describe_person

@@ -10,9 +10,24 @@ from p2pmed.functions.hooks import Link, Switch
 from p2pmed.identity.roles import Role
 
 if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.consultations.deidentify import OLDEST_YEARS
     from p2pmed.medical.care.consultations.rules import consult_row, teaching_leave, withdrawals
+    from p2pmed.medical.care.consultations.service import (
+        Consultation,
+        ConsultationId,
+        attachments_of,
+    )
 
-__all__ = ["FUNCTION", "consult_row", "teaching_leave", "withdrawals"]
+__all__ = [
+    "FUNCTION",
+    "OLDEST_YEARS",
+    "Consultation",
+    "ConsultationId",
+    "attachments_of",
+    "consult_row",
+    "teaching_leave",
+    "withdrawals",
+]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

@@ -24,7 +24,7 @@ import msgspec
 from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.care.consultations.rules import Question
-from p2pmed.medical.patient.attachments.case_files import FHIR_TYPE
+from p2pmed.medical.patient.attachments import FHIR_TYPE
 
 SHIFT_DAYS_MAX: Final = 365
 KEEP_ANY: Final = frozenset({"resourceType", "status", "code", "category", "subject", "patient"})

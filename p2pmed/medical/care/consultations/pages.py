@@ -29,9 +29,8 @@ from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.pages.pictures import Picture, pictures
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.patient.attachments.case_files import FHIR_TYPE, SHORT_BYTES_MAX
+from p2pmed.medical.patient.attachments import FHIR_TYPE, SHORT_BYTES_MAX, opened_photo
 from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
-from p2pmed.medical.patient.attachments.photographs import opened_photo
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.keys.case_keys import Attachment
 from p2pmed.mesh.membership import MEMBERS

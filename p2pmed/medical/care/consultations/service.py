@@ -64,7 +64,7 @@ from p2pmed.medical.care.consultations.rules import (
 )
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.patient.attachments.case_files import FHIR_TYPE, Files, attached, write_attached
+from p2pmed.medical.patient.attachments import FHIR_TYPE, Files, attached, write_attached
 from p2pmed.medical.record.access.case_texts import (
     Islands,
     is_of_this_place,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.medical.patient.closing.formatters import still_pregnant
+from p2pmed.medical.patient.closing import still_pregnant
 from p2pmed.sentences import say, say_check
 
 

@@ -12,10 +12,7 @@ from p2pmed.medical.catalogue.medicines import PRODUCT
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.parts import json_objects, member_text
 from p2pmed.medical.fhir.labels import meta_of
-from p2pmed.medical.patient.chart import ChartItem
-from p2pmed.medical.patient.chart.family import RELATIVE, ROLES
-from p2pmed.medical.patient.chart.medicines import dosages_of
-from p2pmed.medical.patient.chart.sources import ENDS
+from p2pmed.medical.patient.chart import ENDS, RELATIVE, ROLES, ChartItem, dosages_of
 from p2pmed.medical.record.typed.fields import (
     ICD_10,
     LOINC,

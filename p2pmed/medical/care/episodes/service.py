@@ -22,11 +22,8 @@ from p2pmed.medical.care.episodes import formatters
 from p2pmed.medical.care.episodes import resources as fhir
 from p2pmed.medical.care.episodes.answers import Born, EpisodeEnded
 from p2pmed.medical.care.episodes.resources import Loss
-from p2pmed.medical.care.prescriptions import facts_of, number_of
-from p2pmed.medical.care.prescriptions.fhir import REQUEST, SYSTEM
-from p2pmed.medical.care.visits.measurements.danger_signs import find_danger
-from p2pmed.medical.care.visits.measurements.number_checks import read_numbers
-from p2pmed.medical.care.visits.resources import VisitSubject, numbers
+from p2pmed.medical.care.prescriptions import REQUEST, SYSTEM, facts_of, number_of
+from p2pmed.medical.care.visits import VisitSubject, find_danger, numbers, read_numbers
 from p2pmed.medical.catalogue import Certainty, diagnosis_in, typed_diagnosis
 from p2pmed.medical.catalogue.diagnoses import is_cause_of_death
 from p2pmed.medical.clinic_time import local_time, today
@@ -34,19 +31,24 @@ from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.resources import read_resource
-from p2pmed.medical.patient.chart import Chart, ChartItem, ChartItems, EndReason, could_bear
-from p2pmed.medical.patient.chart.medicines import medicine_of
-from p2pmed.medical.patient.chart.origins import origins_of
-from p2pmed.medical.patient.chart.service import OpenedChart
-from p2pmed.medical.patient.chart.typed_names import items_named, medicines_named
+from p2pmed.medical.patient.chart import (
+    Chart,
+    ChartItem,
+    ChartItems,
+    EndReason,
+    OpenedChart,
+    could_bear,
+    items_named,
+    medicine_of,
+    medicines_named,
+    origins_of,
+)
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.unlinkable_records import note_drafts
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.typed.resources import Demographics, PatientName
-from p2pmed.medical.supply.medicines.argument_types import Because, Second
-from p2pmed.medical.supply.medicines.fhir import answered
-from p2pmed.medical.supply.medicines.gate import CheckedMedicine
+from p2pmed.medical.supply.medicines import Because, CheckedMedicine, Second, answered
 from p2pmed.sentences import say
 from p2pmed.values import replace
 

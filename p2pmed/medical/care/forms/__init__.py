@@ -15,10 +15,36 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import CLINICS, Function
 
 if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.forms.answer_parser import shown
+    from p2pmed.medical.care.forms.expressions import (
+        FORM_STEPS_MAX,
+        Budget,
+        Tree,
+        is_true_of,
+        parsed,
+        too_many_steps,
+    )
     from p2pmed.medical.care.forms.filled_form import Filled
+    from p2pmed.medical.care.forms.pages import add_time, answers_of, is_news
     from p2pmed.medical.care.forms.questionnaire import Questionnaire
+    from p2pmed.medical.care.forms.service import checked_form
 
-__all__ = ["FUNCTION", "Filled", "Questionnaire"]
+__all__ = [
+    "FORM_STEPS_MAX",
+    "FUNCTION",
+    "Budget",
+    "Filled",
+    "Questionnaire",
+    "Tree",
+    "add_time",
+    "answers_of",
+    "checked_form",
+    "is_news",
+    "is_true_of",
+    "parsed",
+    "shown",
+    "too_many_steps",
+]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
-from p2pmed.medical.patient.closing.answers import StillRead
+from p2pmed.medical.patient.closing import StillRead
 from p2pmed.values import Value
 
 __all__ = ["AllForms", "FilledIn", "Form", "FormShown", "LoadedForms", "Made", "Question"]

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import columns, verdict_lines
-from p2pmed.medical.patient.closing.formatters import still_pregnant
+from p2pmed.medical.patient.closing import still_pregnant
 from p2pmed.sentences import join_sentences, say
 
 

@@ -20,10 +20,15 @@ from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.observations import number_in
 from p2pmed.medical.fhir.resources import shown_day
-from p2pmed.medical.patient.chart import Chart, moment_of
-from p2pmed.medical.patient.chart.measurements import WEIGHT, measured_codes
-from p2pmed.medical.patient.chart.sources import SourceRecord, first_day
-from p2pmed.medical.patient.chart.weight import CODES as WEIGHT_CODES
+from p2pmed.medical.patient.chart import CODES as WEIGHT_CODES
+from p2pmed.medical.patient.chart import (
+    WEIGHT,
+    Chart,
+    SourceRecord,
+    first_day,
+    measured_codes,
+    moment_of,
+)
 from p2pmed.values import Redacted
 
 PERIOD: Final = "sdc-questionnaire-observationLinkPeriod"

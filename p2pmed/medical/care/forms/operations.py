@@ -15,7 +15,7 @@ from decimal import ROUND_HALF_UP, Decimal
 from typing import Any, Final
 
 from p2pmed.errors import Invalid
-from p2pmed.medical.patient.chart.weight import POUND_GRAMS
+from p2pmed.medical.patient.chart import POUND_GRAMS
 from p2pmed.values import Value
 
 TEXT_MAX: Final = 100_000

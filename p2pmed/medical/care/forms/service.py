@@ -61,12 +61,12 @@ from p2pmed.medical.fhir.display.parts import with_parts
 from p2pmed.medical.fhir.json import decode_json_as, encode_json
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.patient.chart.pregnancy_clues import ANTENATAL_FORM
+from p2pmed.medical.patient.chart import ANTENATAL_FORM
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.manual_restrictions import by_hand
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.typed.fields import patient_reference
-from p2pmed.medical.supply.medicines.order_values import MedicationOrder
+from p2pmed.medical.supply.medicines import MedicationOrder
 from p2pmed.sentences import error_text, join_sentences, placed, say
 from p2pmed.system.local_time import local_datetime
 from p2pmed.system.paths import basename

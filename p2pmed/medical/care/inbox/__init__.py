@@ -15,21 +15,39 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import CLINICS, Function
 
 if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.inbox.answers import Gravity, Headline, InboxItem
+    from p2pmed.medical.care.inbox.formatters import item
+    from p2pmed.medical.care.inbox.gravity import ranked
     from p2pmed.medical.care.inbox.ordered_results import is_pending, keys_of_test
-    from p2pmed.medical.care.inbox.resources import as_colleagues, paper_answer, seen_record
+    from p2pmed.medical.care.inbox.resources import (
+        ANSWER,
+        as_colleagues,
+        paper_answer,
+        reported_first,
+        seen_record,
+    )
+    from p2pmed.medical.care.inbox.service import Unseen
     from p2pmed.medical.care.inbox.unshown import is_result
     from p2pmed.medical.care.inbox.views import INBOX
     from p2pmed.medical.fhir.display.findings import TASKS
 
 __all__ = [
+    "ANSWER",
     "FUNCTION",
     "INBOX",
     "TASKS",
+    "Gravity",
+    "Headline",
+    "InboxItem",
+    "Unseen",
     "as_colleagues",
     "is_pending",
     "is_result",
+    "item",
     "keys_of_test",
     "paper_answer",
+    "ranked",
+    "reported_first",
     "seen_record",
 ]
 if not TYPE_CHECKING:

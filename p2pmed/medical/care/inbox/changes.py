@@ -20,7 +20,7 @@ from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 Members = Mapping[str, Any]
 

@@ -22,9 +22,8 @@ from p2pmed.medical.fhir.display.record_status import is_of_another, is_over, st
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.observations import observations_in
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import Age, age_of
-from p2pmed.medical.patient.chart.sources import first_day
-from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
+from p2pmed.medical.patient.chart import Age, age_of, first_day
+from p2pmed.medical.supply.medicines import RuleBook
 
 Members = Mapping[str, Any]
 

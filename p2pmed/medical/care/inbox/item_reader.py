@@ -30,9 +30,7 @@ from p2pmed.medical.fhir.display.references import Filed, References
 from p2pmed.medical.fhir.json import members_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.whole_reports import LISTS, entry_name, is_whole_report
-from p2pmed.medical.patient.timelines.answers import TimelineItem
-from p2pmed.medical.patient.timelines.record_summaries import read_together
-from p2pmed.medical.patient.timelines.service import OrdinaryRecords
+from p2pmed.medical.patient.timelines import OrdinaryRecords, TimelineItem, read_together
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.late_answers import is_closed_by_no, is_late_answer
 from p2pmed.medical.record.access.opener import REFILED

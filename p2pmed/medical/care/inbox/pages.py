@@ -5,7 +5,7 @@ from __future__ import annotations
 from aiohttp import web
 
 from p2pmed.errors import Invalid
-from p2pmed.medical.care.visits.argument_types import Then
+from p2pmed.medical.care.visits import Then
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site

@@ -21,9 +21,7 @@ from p2pmed.medical.care.messages.recipients import LotRecipient, recipients
 from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import CALL, KEY_BYTES, OUT, Fate, modem_of
 from p2pmed.medical.care.messages.texts import Occasion, Tongue
-from p2pmed.medical.care.visits.day_lists.facts import Fact, FactKind
-from p2pmed.medical.care.visits.day_lists.lists import DayList, Row, last_plan, rows_of
-from p2pmed.medical.care.visits.day_lists.patient_rows import rows_about
+from p2pmed.medical.care.visits import DayList, Fact, FactKind, Row, last_plan, rows_about, rows_of
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.supply.drugs import REACHED, holders_of_lot, shelf_of
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls

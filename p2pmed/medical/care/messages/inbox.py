@@ -24,11 +24,8 @@ from p2pmed.medical.care.messages.message_parser import dialled, is_same_number,
 from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import BARE, COPY, ERASED, HEEDED, IN, NUMBER, SHARED, TOLD
 from p2pmed.medical.care.messages.spool import Arrived, Spool
-from p2pmed.medical.care.monitoring.service import Line
-from p2pmed.medical.care.visits.day_lists.agenda import DAYS
-from p2pmed.medical.care.visits.day_lists.facts import KEPT, FactKind
-from p2pmed.medical.care.visits.day_lists.lists import DayList, rows_of
-from p2pmed.medical.care.visits.resources import VisitSubject
+from p2pmed.medical.care.monitoring import Line
+from p2pmed.medical.care.visits import DAYS, KEPT, DayList, FactKind, VisitSubject, rows_of
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.shared_rows import read_rows

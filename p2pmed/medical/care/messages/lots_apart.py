@@ -18,11 +18,11 @@ from p2pmed.medical.record.access.medicine_names import entries_under_names, med
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.implants import DEVICE_TYPES, implants_in
 from p2pmed.medical.record.named_things import NameUse, names_for
-from p2pmed.medical.supply.medicines.dispensed_lots import lots_in
+from p2pmed.medical.supply.medicines import lots_in
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.messages.context import MessagesContext
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 NAMES_AHEAD: Final = 4
 """Unused names that are watched. A writer takes the first that it knows to be free."""

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import Final
 from unicodedata import category, decimal, normalize
 
-from p2pmed.medical.care.visits.usual_values import usual_clinic_values
+from p2pmed.medical.care.visits import usual_clinic_values
 from p2pmed.values import Redacted, field
 
 CHARS_MAX: Final = 2_000

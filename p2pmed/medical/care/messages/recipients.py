@@ -21,16 +21,15 @@ from p2pmed.medical.record.access.recall_contacts import kept_lots
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.implants import DEVICE_TYPES, Implant, implants_in
 from p2pmed.medical.supply.drugs import is_pack_of, shelf_of
-from p2pmed.medical.supply.medicines.dispensed_lots import lots_in
+from p2pmed.medical.supply.medicines import lots_in, order_in
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
-from p2pmed.medical.supply.medicines.stored_medication import order_in
 from p2pmed.medical.supply.stockbook import lot_number
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.messages.context import MessagesContext
     from p2pmed.medical.care.prescriptions import Fill
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 LOT_DAYS: Final = 365
 """Who got a medicine longer ago is not called after a recall."""

@@ -9,8 +9,7 @@ from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.medical.care.messages.message_parser import DIGITS_MIN, dialled, is_same_number
 from p2pmed.medical.care.messages.rows import Fate
 from p2pmed.medical.care.messages.texts import Occasion, Tongue
-from p2pmed.medical.care.visits.day_lists.facts import NEEDS_NO_ANSWER
-from p2pmed.medical.care.visits.resources import VisitSubject
+from p2pmed.medical.care.visits import NEEDS_NO_ANSWER, VisitSubject
 from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.sections import MESSAGES
@@ -24,7 +23,7 @@ from p2pmed.medical.record.typed.fields import (
     fhir_json,
     patient_reference,
 )
-from p2pmed.medical.supply.medicines.dispensed_lots import lots_in
+from p2pmed.medical.supply.medicines import lots_in
 
 BY_TEXT: Final = Coding("SMSWRIT", TERMINOLOGY + "v3-ParticipationMode", "Text message")
 BY_PHONE: Final = Coding("PHONE", TERMINOLOGY + "v3-ParticipationMode", "Telephone")

@@ -48,9 +48,7 @@ from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import Fate, Modem, fate_row, fates, modem_of
 from p2pmed.medical.care.messages.spool import STAGED, Spool
 from p2pmed.medical.care.messages.texts import NAMELESS, Occasion, Tongue, text_for
-from p2pmed.medical.care.visits.day_lists.agenda import DAYS
-from p2pmed.medical.care.visits.privacy import is_private
-from p2pmed.medical.care.visits.resources import VisitSubject
+from p2pmed.medical.care.visits import DAYS, VisitSubject, is_private
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.recall_contacts import contacts
 from p2pmed.medical.record.access.record_batch import RecordBatch

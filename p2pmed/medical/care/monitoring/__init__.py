@@ -7,10 +7,19 @@ Alarms and tasks are never stored: ``alarm_rules.py`` derives them from ``facts.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import CLINICS, Function
 from p2pmed.functions.hooks import Link, Switch
+
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.monitoring.answers import Advice
+    from p2pmed.medical.care.monitoring.service import Line
+
+__all__ = ["FUNCTION", "Advice", "Line"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="monitoring",

@@ -14,17 +14,13 @@ from typing import Any, Final
 from p2pmed.medical.care.monitoring.answers import AdviceLine
 from p2pmed.medical.care.monitoring.facts import METER
 from p2pmed.medical.care.monitoring.thresholds import HEART_FAILURE, THRESHOLDS, Illness
-from p2pmed.medical.care.visits.day_lists.facts import SIGN
-from p2pmed.medical.care.visits.measurements.danger_signs import ADULT_MONTHS
-from p2pmed.medical.care.visits.resources import DANGER, readings_of
-from p2pmed.medical.care.visits.usual_values import usual_clinic_values
+from p2pmed.medical.care.visits import ADULT_MONTHS, DANGER, SIGN, readings_of, usual_clinic_values
 from p2pmed.medical.catalogue import Catalogue, diagnosis_in, reasons_in
 from p2pmed.medical.fhir.common_elements import is_void, own_codes, status_of
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.resources import occurred_day, shown_day
-from p2pmed.medical.patient.chart import Chart, SourceRecord
-from p2pmed.medical.patient.chart.allergies import ALLERGIES
-from p2pmed.medical.supply.medicines.starter import groups_of
+from p2pmed.medical.patient.chart import ALLERGIES, Chart, SourceRecord
+from p2pmed.medical.supply.medicines import groups_of
 from p2pmed.sentences import say
 from p2pmed.values import Value
 

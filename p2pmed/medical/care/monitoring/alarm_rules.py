@@ -34,27 +34,30 @@ from p2pmed.medical.care.monitoring.facts import (
 )
 from p2pmed.medical.care.monitoring.resources import Measure
 from p2pmed.medical.care.monitoring.thresholds import THRESHOLDS, Threshold, Urgency
-from p2pmed.medical.care.visits.measurements.danger_signs import (
+from p2pmed.medical.care.visits import (
     ADULT_MONTHS,
     BABY_MONTHS,
-    alarms_of,
-    find_danger,
-)
-from p2pmed.medical.care.visits.measurements.entered_values import entered_in
-from p2pmed.medical.care.visits.measurements.number_checks import (
     PULSE_PRESSURE,
     WEIGHT_DAYS,
     Before,
+    Level,
     MeasuredValue,
+    alarms_of,
+    entered_in,
+    find_danger,
     is_heavy_as_before,
+    usual_clinic_values,
 )
-from p2pmed.medical.care.visits.usual_values import Level, usual_clinic_values
 from p2pmed.medical.catalogue import Catalogue
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.patient.chart import TOLD_IN, Age, age_of
-from p2pmed.medical.patient.chart.pregnancy import pregnancy_by
-from p2pmed.medical.patient.chart.pregnancy_clues import LATELY_DAYS
-from p2pmed.medical.patient.chart.problems import problems_of
+from p2pmed.medical.patient.chart import (
+    LATELY_DAYS,
+    TOLD_IN,
+    Age,
+    age_of,
+    pregnancy_by,
+    problems_of,
+)
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 

@@ -22,7 +22,7 @@ from p2pmed.functions.typed_dates import Stamp, zone_s
 from p2pmed.functions.typed_numbers import JIN, measured
 from p2pmed.medical.care.monitoring.facts import NOTE_MAX
 from p2pmed.medical.care.monitoring.resources import MEAL, NAMES
-from p2pmed.medical.care.visits.usual_values import usual_clinic_values
+from p2pmed.medical.care.visits import usual_clinic_values
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 

@@ -23,8 +23,7 @@ from p2pmed.medical.care.monitoring.resources import (
     rounded,
 )
 from p2pmed.medical.care.monitoring.thresholds import HEART_FAILURE
-from p2pmed.medical.care.visits.measurements.entered_values import METER_WORDS, PRESSURES, shown
-from p2pmed.medical.care.visits.usual_values import usual_clinic_values
+from p2pmed.medical.care.visits import METER_WORDS, PRESSURES, shown, usual_clinic_values
 from p2pmed.medical.catalogue import diagnosis_in, shipped_catalogue
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.common_elements import own_codes, status_of, time_of
@@ -38,8 +37,7 @@ from p2pmed.medical.fhir.display.values import choice_text
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.fhir.observations import number_in, observations_in
 from p2pmed.medical.fhir.resources import occurred_ms, shown_day
-from p2pmed.medical.patient.chart.measurements import SAME, WEIGHT, is_impossible, measured_codes
-from p2pmed.medical.patient.chart.pregnancy_clues import Clue, clues_in
+from p2pmed.medical.patient.chart import SAME, WEIGHT, Clue, clues_in, is_impossible, measured_codes
 from p2pmed.values import Redacted, replace
 
 Members: TypeAlias = Mapping[str, Any]

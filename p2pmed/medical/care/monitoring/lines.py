@@ -9,8 +9,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.medical.care.monitoring.facts import OLDEST_DAYS, Taken
 from p2pmed.medical.care.monitoring.resources import read_typed
-from p2pmed.medical.care.visits.measurements.entered_values import PRESSURES, Given
-from p2pmed.medical.care.visits.measurements.number_checks import Before
+from p2pmed.medical.care.visits import PRESSURES, Before, Given
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:

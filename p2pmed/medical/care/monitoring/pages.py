@@ -15,7 +15,7 @@ from p2pmed.medical.care.monitoring.alarm_rules import History
 from p2pmed.medical.care.monitoring.formatters import MAY_NOT_FIT, UNCHECKED
 from p2pmed.medical.care.monitoring.resources import Done, Measure, rounded
 from p2pmed.medical.care.monitoring.thresholds import UNCONFIRMED
-from p2pmed.medical.care.visits.usual_values import usual_clinic_values
+from p2pmed.medical.care.visits import usual_clinic_values
 from p2pmed.medical.pages.charts import Chart, chart
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site

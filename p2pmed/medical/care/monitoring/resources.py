@@ -12,21 +12,20 @@ import msgspec
 
 from p2pmed.errors import InvalidArgument
 from p2pmed.functions.typed_numbers import measured
-from p2pmed.medical.care.visits.measurements.entered_values import (
+from p2pmed.medical.care.visits import (
     PRESSURES,
     TYPED_MAX,
-    Given,
-    Unitless,
-)
-from p2pmed.medical.care.visits.measurements.number_checks import (
     Before,
+    Given,
     MeasuredValue,
     Question,
+    Unitless,
+    VisitSubject,
     label_of,
+    numbers,
     read_numbers,
+    usual_clinic_values,
 )
-from p2pmed.medical.care.visits.resources import VisitSubject, numbers
-from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.record.typed.fields import Quantity, fhir_json, patient_reference
 from p2pmed.sentences import say

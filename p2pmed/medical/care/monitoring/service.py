@@ -66,14 +66,11 @@ from p2pmed.medical.care.monitoring.resources import (
     value_of,
 )
 from p2pmed.medical.care.monitoring.thresholds import Urgency
-from p2pmed.medical.care.visits.answers import Person
-from p2pmed.medical.care.visits.day_lists.facts import FactKind
-from p2pmed.medical.care.visits.privacy import IN_THE_RECORD, is_private
-from p2pmed.medical.care.visits.resources import VisitSubject
+from p2pmed.medical.care.visits import IN_THE_RECORD, FactKind, Person, VisitSubject, is_private
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.patient.chart.service import OpenedChart
+from p2pmed.medical.patient.chart import OpenedChart
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.manual_restrictions import by_hand
 from p2pmed.medical.record.access.opener import parse_record

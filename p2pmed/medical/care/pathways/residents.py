@@ -31,7 +31,7 @@ from p2pmed.medical.record.patients import patient_row
 if TYPE_CHECKING:
     from p2pmed.medical.care.pathways.context import PathwaysContext
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 _CONTACT: Final = msgspec.msgpack.Decoder(Contact)
 

@@ -75,8 +75,8 @@ from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.pathways.context import PathwaysContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.chart import OpenedChart
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 FROM_PERIOD: Final = {"coding": [{"system": "urn:p2pmed:pathway", "code": "from-last-period"}]}
 PLAN: Final = "PlanDefinition"

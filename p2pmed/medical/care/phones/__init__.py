@@ -6,10 +6,18 @@ answer, and ``formatters.py`` how people read it.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import CLINICS, Function
 from p2pmed.functions.hooks import Link, Switch
+
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.phones.service import Phones
+
+__all__ = ["FUNCTION", "Phones"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="phone",

@@ -21,17 +21,14 @@ from p2pmed.errors import INPUT_ERRORS, REQUEST_ERRORS, Invalid
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.care.phones.answers import LentList
 from p2pmed.medical.care.phones.lists import State
-from p2pmed.medical.care.visits.answers import Recorded
+from p2pmed.medical.care.visits import Recorded, Typed, texts_of, usual_clinic_values
 from p2pmed.medical.care.visits.field_pages import typed_form
-from p2pmed.medical.care.visits.orders.medicine_fields import Typed, texts_of
-from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.pages.people import Row, rows_of, search
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.today import Saved
 from p2pmed.medical.patient.chart import spoken_age
-from p2pmed.medical.patient.search.details import listed_details
-from p2pmed.medical.patient.search.namesakes import FoundPatient
+from p2pmed.medical.patient.search import FoundPatient, listed_details
 from p2pmed.medical.supply.medicines.formulary import name_in
 from p2pmed.values import Redacted
 

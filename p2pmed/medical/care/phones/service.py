@@ -49,12 +49,14 @@ from p2pmed.medical.care.phones.phone_payloads import (
     seal_list,
 )
 from p2pmed.medical.care.phones.visits import PhoneVisits, Saved
-from p2pmed.medical.care.vaccines.answers import Stand
-from p2pmed.medical.care.visits.answers import Recorded
-from p2pmed.medical.care.visits.follow_up import offered
-from p2pmed.medical.care.visits.measurements.danger_signs import signs_for
-from p2pmed.medical.care.visits.measurements.form_fields import asked_first
-from p2pmed.medical.care.visits.usual_values import usual_clinic_values
+from p2pmed.medical.care.vaccines import Stand
+from p2pmed.medical.care.visits import (
+    Recorded,
+    asked_first,
+    offered,
+    signs_for,
+    usual_clinic_values,
+)
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.record.access.ended_access import has_ended

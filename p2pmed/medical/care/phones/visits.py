@@ -19,8 +19,7 @@ from p2pmed.medical.care.phones.phone_payloads import (
     open_visit,
     read_visit,
 )
-from p2pmed.medical.care.visits.answers import Recorded
-from p2pmed.medical.care.visits.usual_values import usual_clinic_values
+from p2pmed.medical.care.visits import Recorded, usual_clinic_values
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects, text_or_empty

@@ -17,7 +17,8 @@ from p2pmed.functions.function import MEDICINES, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.care.prescriptions.answers import Line
-    from p2pmed.medical.care.prescriptions.fhir import is_own_request
+    from p2pmed.medical.care.prescriptions.bodies import PrescriptionRefusal, PrescriptionRelease
+    from p2pmed.medical.care.prescriptions.fhir import REQUEST, SYSTEM, is_own_request
     from p2pmed.medical.care.prescriptions.from_visit import VisitOrder
     from p2pmed.medical.care.prescriptions.hand_overs import (
         HAND_OVERS,
@@ -39,24 +40,45 @@ if TYPE_CHECKING:  # what other functions may import
         papers_of,
         prescribed_line,
     )
-    from p2pmed.medical.care.prescriptions.prescription_lookup import void_tag
-    from p2pmed.medical.care.prescriptions.rows import State, facts_of, was_given
+    from p2pmed.medical.care.prescriptions.prescription_answer import OVER
+    from p2pmed.medical.care.prescriptions.prescription_lookup import is_voided, void_tag
+    from p2pmed.medical.care.prescriptions.rows import (
+        PRESCRIPTIONS,
+        Facts,
+        State,
+        facts_of,
+        was_given,
+    )
     from p2pmed.medical.care.prescriptions.sheet import number_of
+    from p2pmed.medical.care.prescriptions.supplies import Gift, Supply, excess
+    from p2pmed.medical.care.prescriptions.visit_cancellation import Voiding
 
 __all__ = [
     "FUNCTION",
     "HAND_OVERS",
+    "OVER",
+    "PRESCRIPTIONS",
+    "REQUEST",
+    "SYSTEM",
+    "Facts",
     "Fill",
+    "Gift",
     "Line",
     "Paper",
     "PaperLine",
+    "PrescriptionRefusal",
+    "PrescriptionRelease",
     "State",
+    "Supply",
     "VisitOrder",
+    "Voiding",
     "billed_with",
+    "excess",
     "facts_of",
     "fill_of",
     "fills_under",
     "is_own_request",
+    "is_voided",
     "line_of",
     "number_of",
     "open_papers",

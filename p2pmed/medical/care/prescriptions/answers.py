@@ -9,8 +9,7 @@ from p2pmed.functions.as_of import OWN, AsOf
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.care.prescriptions.rows import State
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit
-from p2pmed.medical.supply.medicines.rulebook.changes import RuleChange
+from p2pmed.medical.supply.medicines import RuleChange, Unit
 from p2pmed.values import Redacted
 
 __all__ = [

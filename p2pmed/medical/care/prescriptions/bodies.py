@@ -16,7 +16,7 @@ from p2pmed.kinds.reasons import RefusalReason
 from p2pmed.medical.care.prescriptions.rows import Terms, Units
 from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
-from p2pmed.medical.supply.drugs.packs import Dispense, DispenseOnPrescription
+from p2pmed.medical.supply.drugs import Dispense, DispenseOnPrescription
 from p2pmed.wire.codec import Wire
 
 TAG_BYTES: Final = 16

@@ -21,7 +21,7 @@ from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
 from p2pmed.medical.record.named_things import NameUse, key_of_one, names_for
 from p2pmed.medical.record.sealed_body import SealBinding, SealedContent, open_body, seal_body
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit
+from p2pmed.medical.supply.medicines import Unit
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Text, Wire
 

@@ -28,9 +28,7 @@ from p2pmed.medical.pages.desks import desks_of
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.recalls import recalled_and_sold, recalled_on_shelf, recalled_to_call
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.supply.medicines.checks.findings import is_caveat
-from p2pmed.medical.supply.medicines.checks.patient import FREE_COMPLAINTS
-from p2pmed.medical.supply.medicines.gate import Against
+from p2pmed.medical.supply.medicines import FREE_COMPLAINTS, Against, is_caveat
 from p2pmed.medical.supply.shops import is_unanswered
 from p2pmed.values import Redacted
 

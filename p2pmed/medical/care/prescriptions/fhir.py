@@ -28,23 +28,28 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.fhir.labels import meta_of
-from p2pmed.medical.patient.chart.medicines import PRESCRIPTION
-from p2pmed.medical.patient.chart.medicines import is_own_request as is_own_request
-from p2pmed.medical.patient.chart.treatments import PART_FILL
+from p2pmed.medical.patient.chart import PART_FILL, PRESCRIPTION
+from p2pmed.medical.patient.chart import is_own_request as is_own_request
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference, without_empty
-from p2pmed.medical.supply.medicines.checked_product import CheckedProduct, product_in
-from p2pmed.medical.supply.medicines.dispensed_lots import GTIN_SYSTEM, bill_json, donated_json
-from p2pmed.medical.supply.medicines.dosing.dosage import (
+from p2pmed.medical.supply.medicines import (
+    GTIN_SYSTEM,
+    LIST,
+    LOT,
+    CheckedProduct,
+    Medicine,
+    MedicineOrder,
     amount_json,
+    bill_json,
     course_json,
+    donated_json,
     dosages_json,
+    marks_json,
+    order_extensions,
     order_from,
+    pack_text,
+    product_in,
 )
 from p2pmed.medical.supply.medicines.earlier import old_records
-from p2pmed.medical.supply.medicines.fhir import LIST, LOT, order_extensions, pack_text
-from p2pmed.medical.supply.medicines.orders import MedicineOrder
-from p2pmed.medical.supply.medicines.repeats import marks_json
-from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 

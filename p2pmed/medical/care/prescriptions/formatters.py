@@ -7,9 +7,7 @@ from typing import Any, Final
 
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
-from p2pmed.medical.supply.medicines.checks.findings import CLOSED_MEDICINES
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit
-from p2pmed.medical.supply.medicines.rulebook.changes import change_lines
+from p2pmed.medical.supply.medicines import CLOSED_MEDICINES, Unit, change_lines
 from p2pmed.sentences import join_sentences, say, say_check, say_stop
 
 NO_ANSWER: Final = say(

@@ -18,20 +18,23 @@ from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.record.access.unlinkable_records import note_drafts
 from p2pmed.medical.record.origins import NO_ORIGIN, Origin
-from p2pmed.medical.supply.medicines.checked_product import checked_of
-from p2pmed.medical.supply.medicines.entry import NOTHING_TO_PRESCRIBE
-from p2pmed.medical.supply.medicines.gate import CheckedMedicine
-from p2pmed.medical.supply.medicines.joined_medicines import must_be_one
-from p2pmed.medical.supply.medicines.order_figures import NO_UNIT, not_understood
-from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms
-from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
-from p2pmed.medical.supply.medicines.orders import MedicineOrder
+from p2pmed.medical.supply.medicines import (
+    NO_UNIT,
+    NOTHING_TO_PRESCRIBE,
+    CheckedMedicine,
+    MedicineOrder,
+    PrescriptionTerms,
+    ProductOrder,
+    checked_of,
+    must_be_one,
+    not_understood,
+)
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.prescriptions.ordering_context import OrderingContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 
 class VisitOrder:

@@ -11,8 +11,7 @@ import re
 from typing import Final
 
 from p2pmed.medical.care.prescriptions.contents import PACKS_MAX, PharmacyDispensing
-from p2pmed.medical.supply.medicines.dispensed_lots import BILL_BYTES
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit
+from p2pmed.medical.supply.medicines import BILL_BYTES, Unit
 from p2pmed.values import Redacted
 from p2pmed.wire.hashing import digest
 

@@ -26,17 +26,23 @@ from p2pmed.medical.record.access.returned_records import SENT_BACK
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.record.typed.fields import fhir_json
-from p2pmed.medical.supply.drugs import patient_of
-from p2pmed.medical.supply.drugs.dispensed_packs import HANDED, is_customer, taking_back
-from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, PartOver, is_for_customer
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit
+from p2pmed.medical.supply.drugs import (
+    HANDED,
+    HandOver,
+    PartOver,
+    is_customer,
+    is_for_customer,
+    patient_of,
+    taking_back,
+)
+from p2pmed.medical.supply.medicines import Unit
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.products import product_of
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.search.service import Search
+    from p2pmed.medical.patient.search import Search
     from p2pmed.node.desk import NodeDesk
 
     class _WithSearch(Records, Protocol):

@@ -55,7 +55,7 @@ from p2pmed.medical.record.links import links_of
 from p2pmed.medical.record.origins import with_origin
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.record.unlinkable_notes import NOTE
-from p2pmed.medical.supply.medicines.repeats import marks_in
+from p2pmed.medical.supply.medicines import marks_in
 from p2pmed.values import replace
 
 if TYPE_CHECKING:

@@ -15,11 +15,19 @@ from p2pmed.medical.care.prescriptions.in_records import patient_of
 from p2pmed.medical.care.prescriptions.packs import in_packs
 from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescription, written_at
 from p2pmed.medical.care.prescriptions.privacy import secret_in
-from p2pmed.medical.supply.medicines.bill_details import donated_units
-from p2pmed.medical.supply.medicines.checks.findings import OTHER_STOCK_UNIT
+from p2pmed.medical.supply.medicines import (
+    OTHER_STOCK_UNIT,
+    SWALLOWED,
+    Dose,
+    DoseUnit,
+    Medicine,
+    Route,
+    Unit,
+    donated_units,
+    names_other_form,
+    product_of,
+)
 from p2pmed.medical.supply.medicines.dosing.bottles import bottle_size
-from p2pmed.medical.supply.medicines.dosing.quantities import SWALLOWED, Unit
-from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit, Route
 from p2pmed.medical.supply.medicines.formulary import as_item
 from p2pmed.medical.supply.medicines.lots.counter_lots import at_hand, barred, checked_lots
 from p2pmed.medical.supply.medicines.lots.stock_deductions import (
@@ -28,9 +36,6 @@ from p2pmed.medical.supply.medicines.lots.stock_deductions import (
     Lots,
     lowers_stock,
 )
-from p2pmed.medical.supply.medicines.matching import names_other_form
-from p2pmed.medical.supply.medicines.order_reader import product_of
-from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.stockbook import (
     MoreThanBooked,
     ask_about_amount,

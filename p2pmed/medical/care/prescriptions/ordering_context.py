@@ -8,9 +8,9 @@ from p2pmed.medical.context import Records
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.prescriptions.service import Prescriptions
-    from p2pmed.medical.patient.chart.service import Charts
+    from p2pmed.medical.patient.chart import Charts
     from p2pmed.medical.patient.closing.service import Closing
-    from p2pmed.medical.patient.timelines.service import Timelines
+    from p2pmed.medical.patient.timelines import Timelines
     from p2pmed.medical.supply.medicines.service import Medicines
 
 

@@ -13,13 +13,13 @@ from p2pmed.medical.patient.timelines import order_history
 from p2pmed.medical.record.access.unlinkable_records import notes_aside
 from p2pmed.medical.record.origins import NO_ORIGIN, Origin, origin_in, with_origin
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference
-from p2pmed.medical.supply.medicines.chart_loader import open_for_checks
+from p2pmed.medical.supply.medicines import open_for_checks
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.prescriptions.context import PrescriptionsContext
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 
 def outside_a_visit(node: Records, opened: OpenedChart) -> Origin:

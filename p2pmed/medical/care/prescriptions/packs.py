@@ -17,13 +17,25 @@ from p2pmed.medical.care.prescriptions.prescription_answer import dispensed_of
 from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescription, written_at
 from p2pmed.medical.care.prescriptions.questions import is_same
 from p2pmed.medical.earlier.stored_english import value_in
-from p2pmed.medical.supply.drugs.codes import PackCode
-from p2pmed.medical.supply.drugs.pack_disposal import ReturnPack
-from p2pmed.medical.supply.drugs.queries import UnitStatus, left_in, shelf_of, unit_status
-from p2pmed.medical.supply.drugs.questions import ask_which_lot, ask_which_pack, read_code
-from p2pmed.medical.supply.drugs.rows import OPENED, PARTS, UNITS, Pack, UnitState, unit_key
-from p2pmed.medical.supply.drugs.views import packs_numbered
-from p2pmed.medical.supply.medicines.dosing.quantities import strength_of
+from p2pmed.medical.supply.drugs import (
+    OPENED,
+    PARTS,
+    UNITS,
+    Pack,
+    PackCode,
+    ReturnPack,
+    UnitState,
+    UnitStatus,
+    ask_which_lot,
+    ask_which_pack,
+    left_in,
+    packs_numbered,
+    read_code,
+    shelf_of,
+    unit_key,
+    unit_status,
+)
+from p2pmed.medical.supply.medicines import strength_of
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.products import product_of
 from p2pmed.sentences import say

@@ -15,10 +15,15 @@ from p2pmed.medical.countries import country_of
 from p2pmed.medical.earlier.stored_english import value_in
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit
-from p2pmed.medical.supply.medicines.forms import INFUSION, DoseUnit, MedicineProduct, Route
-from p2pmed.medical.supply.medicines.orders import MedicineOrder
-from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.medicines import (
+    INFUSION,
+    DoseUnit,
+    Medicine,
+    MedicineOrder,
+    MedicineProduct,
+    Route,
+    Unit,
+)
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
 

@@ -44,7 +44,7 @@ from p2pmed.medical.care.prescriptions.substitutes import count_in
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.record.sealed_body import SealBinding
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit
+from p2pmed.medical.supply.medicines import Unit
 from p2pmed.mesh.colleagues import places_of
 from p2pmed.mesh.successors import acts_as
 from p2pmed.values import replace

@@ -13,8 +13,17 @@ from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.short_steps import shortened
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.record.origins import NO_ORIGIN, Origin
-from p2pmed.medical.supply.medicines.checked_product import CheckedProduct
-from p2pmed.medical.supply.medicines.dosing.quantities import (
+from p2pmed.medical.supply.medicines import (
+    MICROGRAMS,
+    NO_UNIT,
+    CheckedProduct,
+    Dose,
+    DoseUnit,
+    Frequency,
+    MedicationOrder,
+    Medicine,
+    MedicineOrder,
+    MedicineProduct,
     Unit,
     exact,
     generic,
@@ -22,13 +31,8 @@ from p2pmed.medical.supply.medicines.dosing.quantities import (
     says_form,
     unit_for,
     unit_in,
+    unit_of_unlisted,
 )
-from p2pmed.medical.supply.medicines.forms import MICROGRAMS, Dose, DoseUnit, MedicineProduct
-from p2pmed.medical.supply.medicines.order_figures import NO_UNIT
-from p2pmed.medical.supply.medicines.order_values import MedicationOrder
-from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
-from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.medicines.unlisted_units import unit_of_unlisted
 from p2pmed.sentences import say
 from p2pmed.values import Value
 

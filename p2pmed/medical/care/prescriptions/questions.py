@@ -18,19 +18,21 @@ from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescript
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.rules import refused
 from p2pmed.medical.care.prescriptions.substitutes import Substitute
-from p2pmed.medical.supply.medicines.checks import ALLERGY_QUESTION, Checked, SafetyFinding
-from p2pmed.medical.supply.medicines.gate import (
+from p2pmed.medical.supply.medicines import (
+    ALLERGY_QUESTION,
     CONSIDERED,
     REASON,
     REASON_AND_SECOND,
     Against,
+    Checked,
     CheckedMedicine,
+    FindingLevel,
+    SafetyFinding,
+    named_in,
     quoted,
+    rules_at,
+    sentences,
 )
-from p2pmed.medical.supply.medicines.names import named_in
-from p2pmed.medical.supply.medicines.objections import sentences
-from p2pmed.medical.supply.medicines.rulebook.in_force import rules_at
-from p2pmed.medical.supply.medicines.tables import FindingLevel
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 

@@ -33,21 +33,30 @@ from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.record.access.sending_home import send_home
 from p2pmed.medical.record.access.unlinkable_records import aside_drafts
 from p2pmed.medical.record.origins import Origin, with_origin
-from p2pmed.medical.supply.medicines.chart_loader import known_about, open_for_checks
-from p2pmed.medical.supply.medicines.checks import SafetyFinding
-from p2pmed.medical.supply.medicines.dosing.quantities import number_text
-from p2pmed.medical.supply.medicines.gate import CONSIDERED, CheckedMedicine
-from p2pmed.medical.supply.medicines.order_figures import doubting, for_checks, slips, unread_gaps
-from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
-from p2pmed.medical.supply.medicines.repeats import answered_before, marks_of, with_answers
-from p2pmed.medical.supply.medicines.tables import FindingLevel
+from p2pmed.medical.supply.medicines import (
+    CONSIDERED,
+    CheckedMedicine,
+    FindingLevel,
+    ProductOrder,
+    SafetyFinding,
+    answered_before,
+    doubting,
+    for_checks,
+    known_about,
+    marks_of,
+    number_text,
+    open_for_checks,
+    slips,
+    unread_gaps,
+    with_answers,
+)
 from p2pmed.values import Redacted, replace
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.prescriptions.ordering_context import OrderingContext
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 LINE_CHARS_MAX: Final = 200
 ANSWERED_BEFORE: Final = " This was answered before."

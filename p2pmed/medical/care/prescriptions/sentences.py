@@ -9,7 +9,7 @@ from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionRefusal as No
 from p2pmed.medical.care.prescriptions.contents import PrescriptionContent
 from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescription
-from p2pmed.medical.supply.medicines.dosing.quantities import how_often
+from p2pmed.medical.supply.medicines import how_often
 from p2pmed.sentences import error_text, say, say_amount, say_as, say_check
 
 _AT_MOST_ONE: Final = re.compile(r"[1¼½¾]|0\.\d+|1/\d+|2/3")

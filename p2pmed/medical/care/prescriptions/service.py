@@ -141,32 +141,40 @@ from p2pmed.medical.record.access.record_category import decide_entry
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed_body import SealBinding
-from p2pmed.medical.supply.medicines.argument_types import (
+from p2pmed.medical.supply.medicines import (
+    ALLERGY_QUESTION,
+    SHEET,
     Because,
     ByRoute,
+    CheckedMedicine,
+    CheckedProduct,
     Evening,
+    Frequency,
     HowOften,
     IsCourse,
     Lasting,
+    MedicationOrder,
+    Medicine,
+    MedicineOrder,
+    SafetyFinding,
     Second,
     SkinTested,
+    Unit,
     asked_for,
+    counted_in,
+    example,
+    for_checks,
+    must_agree,
+    must_be_one,
+    open_for_checks,
+    read_table,
+    substances,
+    timing_conflict,
+    undefined,
+    unit_in,
     with_options,
 )
-from p2pmed.medical.supply.medicines.chart_loader import open_for_checks
-from p2pmed.medical.supply.medicines.checked_product import CheckedProduct
-from p2pmed.medical.supply.medicines.checks import ALLERGY_QUESTION, SafetyFinding
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit, unit_in
-from p2pmed.medical.supply.medicines.gate import CheckedMedicine
-from p2pmed.medical.supply.medicines.joined_medicines import must_be_one
-from p2pmed.medical.supply.medicines.order_figures import for_checks
-from p2pmed.medical.supply.medicines.order_reader import counted_in, must_agree, timing_conflict
-from p2pmed.medical.supply.medicines.order_values import MedicationOrder
-from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
-from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.skin_tests import as_tested_alone, stop_if_newly_positive
-from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined
-from p2pmed.medical.supply.medicines.tables import substances
 from p2pmed.mesh.county import continued_in, deciding_ledger
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
@@ -175,7 +183,7 @@ from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.prescriptions.context import PrescriptionsContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 
 WAIT_S: Final = 4.0

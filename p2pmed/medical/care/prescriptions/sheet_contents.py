@@ -12,7 +12,7 @@ from p2pmed.medical.care.prescriptions.prescription_draft import Wanted, directi
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.supply.medicines.dosing.quantities import number_text
+from p2pmed.medical.supply.medicines import number_text
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.prescriptions.context import PrescriptionsContext

@@ -6,9 +6,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.medical.care.prescriptions.answers import Shown
 from p2pmed.medical.care.prescriptions.loose import is_out_of_stock, other_form_note
-from p2pmed.medical.supply.medicines.dosing.quantities import unit_in
-from p2pmed.medical.supply.medicines.earlier.old_items import is_counted_in
-from p2pmed.medical.supply.medicines.gate import Against
+from p2pmed.medical.supply.medicines import Against, is_counted_in, unit_in
 from p2pmed.medical.supply.medicines.lots.counter_lots import at_hand, checked_lots
 from p2pmed.medical.supply.medicines.lots.stock_deductions import lowers_stock
 from p2pmed.medical.supply.stockbook import item_at, item_meant, lots_to_give, read_quantity

@@ -15,17 +15,20 @@ import msgspec
 
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.medical.care.prescriptions.contents import PharmacyDispensing, PrescriptionContent
-from p2pmed.medical.supply.medicines.dosing.quantities import (
+from p2pmed.medical.supply.medicines import (
     NUMBER,
     PARTS,
+    Dose,
+    DoseUnit,
+    MedicineOrder,
+    MedicineProduct,
     Unit,
     exact,
     number_text,
+    product_named,
     strength_of,
     unit_in,
 )
-from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit, MedicineProduct, product_named
-from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 

@@ -9,9 +9,21 @@ from p2pmed.functions.function import CLINICS, Function
 from p2pmed.identity.roles import Role
 
 if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.referrals.rules import ORDERS_MAX, Letter
+    from p2pmed.medical.care.referrals.service import Referral, Referrals
+    from p2pmed.medical.care.referrals.service_request import request_members
     from p2pmed.medical.care.referrals.views import ANSWERS, SENT
 
-__all__ = ["ANSWERS", "FUNCTION", "SENT"]
+__all__ = [
+    "ANSWERS",
+    "FUNCTION",
+    "ORDERS_MAX",
+    "SENT",
+    "Letter",
+    "Referral",
+    "Referrals",
+    "request_members",
+]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

@@ -8,7 +8,7 @@ from typing import ClassVar
 from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
-from p2pmed.medical.care.inbox.answers import InboxItem
+from p2pmed.medical.care.inbox import InboxItem
 from p2pmed.medical.care.referrals.delivery import ReferralDelivery
 from p2pmed.medical.care.referrals.exams import Warned
 from p2pmed.medical.record.keys.keyring import Category

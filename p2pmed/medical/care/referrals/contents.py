@@ -11,8 +11,7 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.sections import section_of
 from p2pmed.medical.fhir.resources import has_media
 from p2pmed.medical.fhir.types import CATEGORY_OF
-from p2pmed.medical.patient.chart import Chart, origins_of
-from p2pmed.medical.patient.chart.service import OpenedChart
+from p2pmed.medical.patient.chart import Chart, OpenedChart, origins_of
 from p2pmed.values import Redacted
 
 KEYS_MAX: Final = 100

@@ -21,7 +21,7 @@ from p2pmed.medical.care.referrals.onward_quotes import received_quotes
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.common_elements import is_void, status_of
 from p2pmed.medical.patient.chart import GONE
-from p2pmed.medical.patient.timelines.record_summaries import Said, said_of
+from p2pmed.medical.patient.timelines import Said, said_of
 from p2pmed.medical.record.access.addenda import (
     LINES_CHARS_MAX,
     NO_KEY,
@@ -54,7 +54,7 @@ from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.referrals.context import ReferralsContext
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 PRESCRIBED: Final = "MedicationRequest"
 _WITHHELD: Final = QuoteUpdate(EntryOutcome.WITHHELD, (), "")

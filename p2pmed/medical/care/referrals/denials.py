@@ -8,9 +8,14 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.medical.care.referrals.contents import Contents
 from p2pmed.medical.fhir.display import resource_description
 from p2pmed.medical.fhir.display.sections import SECTIONS
-from p2pmed.medical.patient.chart import BarReason, Chart, ChartItem
-from p2pmed.medical.patient.chart.allergies import RESTRICTED, reaction_texts
-from p2pmed.medical.patient.chart.service import OpenedChart
+from p2pmed.medical.patient.chart import (
+    RESTRICTED,
+    BarReason,
+    Chart,
+    ChartItem,
+    OpenedChart,
+    reaction_texts,
+)
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.values import replace
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from p2pmed.functions.columns import death, field_lines
-from p2pmed.medical.care.inbox.formatters import item
+from p2pmed.medical.care.inbox import item
 from p2pmed.medical.care.referrals.delivery import IN_WORDS, ReferralDelivery
 from p2pmed.sentences import join_sentences, say, say_code, say_count
 

@@ -13,17 +13,25 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.record_status import is_over
-from p2pmed.medical.patient.chart import GONE, MEDICINES
-from p2pmed.medical.patient.chart.medicines import is_stop, medicine_item, medicine_of
-from p2pmed.medical.patient.chart.problems import illness_identity, is_cure
-from p2pmed.medical.patient.chart.sources import ChartItem, item_of, named_by
+from p2pmed.medical.patient.chart import (
+    GONE,
+    MEDICINES,
+    ChartItem,
+    illness_identity,
+    is_cure,
+    is_stop,
+    item_of,
+    medicine_item,
+    medicine_of,
+    named_by,
+)
 from p2pmed.medical.record.access.lookups import category_of
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.mesh.colleagues import is_at
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.referrals.context import ReferralsContext
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 _CATEGORIES: Final = (Category.GENERAL, Category.MEDICATION, *SENSITIVE)
 

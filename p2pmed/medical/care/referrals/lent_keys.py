@@ -19,11 +19,8 @@ from p2pmed.medical.fhir.display import ResourceDescription
 from p2pmed.medical.fhir.display.sections import SECTIONS, section_of
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import BarReason
-from p2pmed.medical.patient.chart.chart_builder import grounds_in
-from p2pmed.medical.patient.chart.service import OpenedChart
-from p2pmed.medical.patient.timelines.answers import TimelineItem
-from p2pmed.medical.patient.timelines.record_summaries import describe_items, describe_together
+from p2pmed.medical.patient.chart import BarReason, OpenedChart, grounds_in
+from p2pmed.medical.patient.timelines import TimelineItem, describe_items, describe_together
 from p2pmed.medical.record.access.addenda import QuotedEntry, line_digest
 from p2pmed.medical.record.access.lent_records import record_keys
 from p2pmed.medical.record.access.quoted_copies import EntryCopy, fits_a_note

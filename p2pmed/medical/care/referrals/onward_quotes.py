@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.medical.care.referrals.lent_keys import quoted
 from p2pmed.medical.fhir.common_elements import status_of
-from p2pmed.medical.patient.timelines.record_summaries import describe_together
+from p2pmed.medical.patient.timelines import describe_together
 from p2pmed.medical.record.access.addenda import (
     LINES_CHARS_MAX,
     EntryOutcome,

@@ -22,8 +22,7 @@ from p2pmed.identity.roles import Role
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import CARE_ROLES, roles
 from p2pmed.medical import DiagnosticReport
-from p2pmed.medical.care.inbox import INBOX
-from p2pmed.medical.care.inbox.resources import ANSWER
+from p2pmed.medical.care.inbox import ANSWER, INBOX
 from p2pmed.medical.care.referrals.answers import ReferralCase
 from p2pmed.medical.care.referrals.contents import (
     KEYS_MAX,
@@ -36,10 +35,14 @@ from p2pmed.medical.care.referrals.contents import (
 from p2pmed.medical.care.referrals.delivery import ReferralDelivery
 from p2pmed.medical.care.referrals.endings import CLOSING, DECLINED, ReferralEnding, ending_of
 from p2pmed.medical.care.referrals.service import Referral
-from p2pmed.medical.care.visits.argument_types import Ended
-from p2pmed.medical.care.visits.known_history import danger_signs, dangers_named, day_sent_on
-from p2pmed.medical.care.visits.orders.course_doses import doses_given
-from p2pmed.medical.care.visits.patient_context import patient_context_of
+from p2pmed.medical.care.visits import (
+    Ended,
+    danger_signs,
+    dangers_named,
+    day_sent_on,
+    doses_given,
+    patient_context_of,
+)
 from p2pmed.medical.catalogue import reasons_in
 from p2pmed.medical.clinic_time import if_timed, today
 from p2pmed.medical.earlier.stored_english import letter_parts
@@ -54,16 +57,13 @@ from p2pmed.medical.pages.people import Row, rows_of
 from p2pmed.medical.pages.person import OpenedPatient, Said, person_of
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.story import Happening, moment_of, story, story_entries
-from p2pmed.medical.patient.chart import GONE, BarReason, chart_of, sources
-from p2pmed.medical.patient.chart.inheritance import COMPLAINT
-from p2pmed.medical.patient.chart.measurements import repeat_times
-from p2pmed.medical.patient.timelines.answers import TimelineItem
-from p2pmed.medical.patient.timelines.record_summaries import describe_together
+from p2pmed.medical.patient.chart import COMPLAINT, GONE, BarReason, chart_of, repeat_times, sources
+from p2pmed.medical.patient.timelines import TimelineItem, describe_together
 from p2pmed.medical.record.access.addenda import with_fates
 from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.medical.record.typed.fields import fhir_json
-from p2pmed.medical.supply.medicines.stored_medication import order_in
+from p2pmed.medical.supply.medicines import order_in
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Redacted, replace

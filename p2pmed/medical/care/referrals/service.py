@@ -39,8 +39,7 @@ from p2pmed.medical.argument_types import (
     Record,
     Resource,
 )
-from p2pmed.medical.care.inbox import INBOX, paper_answer
-from p2pmed.medical.care.inbox.answers import InboxItem
+from p2pmed.medical.care.inbox import INBOX, InboxItem, paper_answer
 from p2pmed.medical.care.referrals.answers import (
     AgreedWindows,
     AllReferrals,
@@ -82,10 +81,9 @@ from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.resources import occurred_day, read_resource, reread_resource
 from p2pmed.medical.fhir.secrecy import RestrictedWords, hints_at, with_restriction_choices
 from p2pmed.medical.offices import refuse_until_successor
-from p2pmed.medical.patient.chart import Chart
-from p2pmed.medical.patient.chart.service import OpenedChart
-from p2pmed.medical.patient.importing.subjects import Sure, check_record
-from p2pmed.medical.patient.timelines.record_summaries import describe_together
+from p2pmed.medical.patient.chart import Chart, OpenedChart
+from p2pmed.medical.patient.importing import Sure, check_record
+from p2pmed.medical.patient.timelines import describe_together
 from p2pmed.medical.record.access.addenda import EntryOutcome, QuotedEntry, SentRecords, with_fates
 from p2pmed.medical.record.access.case_texts import (
     Islands,

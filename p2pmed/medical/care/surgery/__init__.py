@@ -10,17 +10,52 @@ from p2pmed.functions.hooks import Link, Switch
 from p2pmed.identity.roles import Role
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.care.surgery.checklist import SCOPE_OF_ROLE
+    from p2pmed.medical.care.surgery.checklist import SCOPE_OF_ROLE, TeamRole
+    from p2pmed.medical.care.surgery.formatters import shown
     from p2pmed.medical.care.surgery.report import is_cancelled, note_texts
-    from p2pmed.medical.care.surgery.rules import SurgeryNote, SurgeryPlan, surgery_row
+    from p2pmed.medical.care.surgery.rules import (
+        DEVICES_MAX,
+        Number,
+        SurgeryChecklist,
+        SurgeryClose,
+        SurgeryNote,
+        SurgeryPlan,
+        missing_steps,
+        signers_fault,
+        surgery_row,
+    )
+    from p2pmed.medical.care.surgery.service import OperationId
+    from p2pmed.medical.care.surgery.texts import opens_here
+    from p2pmed.medical.care.surgery.theatre import (
+        SURGERY_BODIES,
+        OperationFindings,
+        Written,
+        assess,
+        number_of,
+    )
 
 __all__ = [
+    "DEVICES_MAX",
     "FUNCTION",
     "SCOPE_OF_ROLE",
+    "SURGERY_BODIES",
+    "Number",
+    "OperationFindings",
+    "OperationId",
+    "SurgeryChecklist",
+    "SurgeryClose",
     "SurgeryNote",
     "SurgeryPlan",
+    "TeamRole",
+    "Written",
+    "assess",
     "is_cancelled",
+    "missing_steps",
     "note_texts",
+    "number_of",
+    "opens_here",
+    "shown",
+    "signers_fault",
     "surgery_row",
 ]
 if not TYPE_CHECKING:

@@ -11,9 +11,8 @@ from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.implants import Implant
 from p2pmed.medical.supply.drugs import is_pack_of, shelf_of
-from p2pmed.medical.supply.medicines.lots.booking_numbers import BOOKING
+from p2pmed.medical.supply.medicines import BOOKING, compared_lot
 from p2pmed.medical.supply.medicines.lots.stock_deductions import NUMBER_BYTES
-from p2pmed.medical.supply.medicines.rules import compared_lot
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import (
     SHELVES,

@@ -133,7 +133,7 @@ from p2pmed.medical.supply.drugs import (
     read_code,
     take_from_shelf,
 )
-from p2pmed.medical.supply.medicines.argument_types import Happened
+from p2pmed.medical.supply.medicines import Happened
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualification_fault
 from p2pmed.sentences import say

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.medical.patient.summaries.formatters import LEFT_OUT
+from p2pmed.medical.patient.summaries import LEFT_OUT
 from p2pmed.sentences import say
 
 

@@ -15,7 +15,7 @@ from p2pmed.medical.countries import country_of
 from p2pmed.medical.pages.offers import Offers, secure_square_for, square_for
 from p2pmed.medical.pages.record_translation import ClinicLanguage
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.patient.summaries.formatters import LEFT_OUT
+from p2pmed.medical.patient.summaries import LEFT_OUT
 from p2pmed.sentences import Sentence, in_words
 
 

@@ -15,17 +15,16 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_lookups import day_text
-from p2pmed.medical.care.monitoring.answers import Advice
+from p2pmed.medical.care.monitoring import Advice
 from p2pmed.medical.care.monitoring.formatters import advice as advice_lines
 from p2pmed.medical.care.takehome import formatters
 from p2pmed.medical.care.takehome.answers import SealedCopy
 from p2pmed.medical.care.takehome.pdf_encryption import new_code, seal
-from p2pmed.medical.care.visits.day_lists.facts import NEEDS_NO_ANSWER, FactKind
-from p2pmed.medical.care.visits.day_lists.lists import last_plan, needed_plans
+from p2pmed.medical.care.visits import NEEDS_NO_ANSWER, FactKind, last_plan, needed_plans
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.patient.summaries.formatters import notes, shown
-from p2pmed.medical.patient.timelines.service import for_paper
+from p2pmed.medical.patient.summaries import notes, shown
+from p2pmed.medical.patient.timelines import for_paper
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.typed.fields import codeable_concept, fhir_json, patient_reference
 from p2pmed.medical.runtime.printing.sheets import (

@@ -13,15 +13,13 @@ from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.typed_lookups import day_at
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.consultations.deidentify import OLDEST_YEARS
-from p2pmed.medical.care.consultations.service import Consultation, attachments_of
+from p2pmed.medical.care.consultations import OLDEST_YEARS, Consultation, attachments_of
 from p2pmed.medical.care.teaching.pictures import Box, Cleaned, cleaned
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display import resource_description
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.patient.attachments import BYTES_MAX
-from p2pmed.medical.patient.attachments.case_files import FHIR_TYPE
+from p2pmed.medical.patient.attachments import BYTES_MAX, FHIR_TYPE
 from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.access.refiled_categories import refilings

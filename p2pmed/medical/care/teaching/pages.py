@@ -19,7 +19,7 @@ from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.pages.pictures import Picture
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.treat import opened_card
-from p2pmed.medical.patient.attachments.case_files import FHIR_TYPE
+from p2pmed.medical.patient.attachments import FHIR_TYPE
 from p2pmed.medical.patient.attachments.pages import send_file
 from p2pmed.medical.record.attachments import DICOM, attached_in
 

@@ -14,8 +14,7 @@ from collections.abc import Sequence
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import Invalid
-from p2pmed.medical.patient.attachments import opened_photo, xrays
-from p2pmed.medical.patient.attachments.case_files import SHORT_BYTES_MAX
+from p2pmed.medical.patient.attachments import SHORT_BYTES_MAX, opened_photo, xrays
 from p2pmed.medical.record.names.anonymiser import Names
 from p2pmed.values import Redacted
 

@@ -26,8 +26,12 @@ from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.consultations import teaching_leave, withdrawals
-from p2pmed.medical.care.consultations.service import Consultation, ConsultationId
+from p2pmed.medical.care.consultations import (
+    Consultation,
+    ConsultationId,
+    teaching_leave,
+    withdrawals,
+)
 from p2pmed.medical.care.teaching import formatters
 from p2pmed.medical.care.teaching.answers import (
     CaseDraft,
@@ -59,7 +63,7 @@ from p2pmed.medical.care.teaching.rules import (
     is_person_erased,
 )
 from p2pmed.medical.fhir.labels import NARROWEST
-from p2pmed.medical.patient.attachments.case_files import FHIR_TYPE, SHORT_BYTES_MAX, write_attached
+from p2pmed.medical.patient.attachments import FHIR_TYPE, SHORT_BYTES_MAX, write_attached
 from p2pmed.medical.record.access.case_texts import Islands, is_of_this_place, sealed_drafts
 from p2pmed.medical.record.access.patient_keys import speaking_for
 from p2pmed.medical.record.attachments import DICOM, attached_in

@@ -19,8 +19,10 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 
 if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.terminology.answers import Code, TooCostly, UnknownCode
     from p2pmed.medical.care.terminology.resources import Coding, Resource
     from p2pmed.medical.care.terminology.rows import Work
+    from p2pmed.medical.care.terminology.service import Terminology
     from p2pmed.medical.care.terminology.sets import find_work
     from p2pmed.medical.care.terminology.work_loader import (
         FILE_BYTES_MAX,
@@ -35,9 +37,13 @@ if TYPE_CHECKING:  # what other functions may import
 __all__ = [
     "FILE_BYTES_MAX",
     "FUNCTION",
+    "Code",
     "Coding",
     "Package",
     "Resource",
+    "Terminology",
+    "TooCostly",
+    "UnknownCode",
     "Work",
     "find_work",
     "open_package",

@@ -19,8 +19,8 @@ from p2pmed.medical.pages.answer_buttons import save_answers
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import second_person, staff_of
+from p2pmed.medical.supply.medicines import herb_key
 from p2pmed.medical.supply.medicines.checks.findings import ALLERGY_QUESTION, OF_NO_USE
-from p2pmed.medical.supply.medicines.name_spelling import herb_key
 from p2pmed.wire.hashing import digest
 
 

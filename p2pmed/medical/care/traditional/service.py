@@ -41,12 +41,18 @@ from p2pmed.medical.care.traditional.typed_formulas import (
 )
 from p2pmed.medical.care.visits import VisitSubject
 from p2pmed.medical.record.access.manual_restrictions import by_hand
-from p2pmed.medical.supply.medicines.argument_types import Because, Happened, Second
-from p2pmed.medical.supply.medicines.forms import DoseUnit
-from p2pmed.medical.supply.medicines.gate import Against, CheckedMedicine, quoted
-from p2pmed.medical.supply.medicines.ingredients import portion_text
-from p2pmed.medical.supply.medicines.name_spelling import herb_key
-from p2pmed.medical.supply.medicines.order_values import MedicationOrder
+from p2pmed.medical.supply.medicines import (
+    Against,
+    Because,
+    CheckedMedicine,
+    DoseUnit,
+    Happened,
+    MedicationOrder,
+    Second,
+    herb_key,
+    portion_text,
+    quoted,
+)
 from p2pmed.medical.supply.stockbook import own_place
 from p2pmed.sentences import join_sentences, say
 

@@ -14,8 +14,7 @@ from typing import Final
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.medical.care.traditional.rules import INGREDIENTS_MAX, NAME_MAX, Ingredient
-from p2pmed.medical.supply.medicines.dosing.quantities import exact
-from p2pmed.medical.supply.medicines.name_spelling import herb_key, plainly
+from p2pmed.medical.supply.medicines import exact, herb_key, plainly
 from p2pmed.sentences import say, say_amount
 from p2pmed.values import Redacted
 

@@ -19,10 +19,29 @@ from p2pmed.functions.hooks import Switch
 from p2pmed.identity.roles import Role
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.care.vaccines.doses import Dose
+    from p2pmed.medical.care.vaccines.answers import AdverseEvent, Stand
+    from p2pmed.medical.care.vaccines.doses import TD, Dose, dose_of
+    from p2pmed.medical.care.vaccines.engine import Shot, Verdict, accepts, schedule_progress
     from p2pmed.medical.care.vaccines.events import SYMPTOMS_MAX, SeriousReaction
+    from p2pmed.medical.care.vaccines.reactions import valid_reactions
+    from p2pmed.medical.care.vaccines.schedule import Vaccine
 
-__all__ = ["FUNCTION", "SYMPTOMS_MAX", "Dose", "SeriousReaction"]
+__all__ = [
+    "FUNCTION",
+    "SYMPTOMS_MAX",
+    "TD",
+    "AdverseEvent",
+    "Dose",
+    "SeriousReaction",
+    "Shot",
+    "Stand",
+    "Vaccine",
+    "Verdict",
+    "accepts",
+    "dose_of",
+    "schedule_progress",
+    "valid_reactions",
+]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

@@ -23,7 +23,7 @@ from p2pmed.medical.record.access.medicine_names import open_category_keys
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.records import all_versions, first_version, record_row
 from p2pmed.medical.record.typed.resources import Immunization
-from p2pmed.medical.supply.medicines.lots.booking_numbers import BOOKING
+from p2pmed.medical.supply.medicines import BOOKING
 from p2pmed.medical.supply.stockbook import (
     DOSE_BYTES,
     NO_VIAL,

@@ -21,7 +21,7 @@ from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.record.typed.fields import CVX, VIAL
-from p2pmed.medical.supply.medicines.lots.booking_numbers import booking_of
+from p2pmed.medical.supply.medicines import booking_of
 from p2pmed.values import Redacted, replace
 
 TD: Final = frozenset({"09", "113", "138", "139", "td"})

@@ -16,7 +16,7 @@ from aiohttp import web
 from p2pmed.app.web.pages.square_codes import drawn
 from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.roles import PRESCRIBER
-from p2pmed.medical.care.certificates.answers import Issued
+from p2pmed.medical.care.certificates import Issued
 from p2pmed.medical.care.vaccines.answers import (
     Evening,
     OpenedVial,

@@ -14,7 +14,7 @@ from p2pmed.medical.care.vaccines.engine import later
 from p2pmed.medical.care.vaccines.schedule import Span, Vaccine
 from p2pmed.medical.record.typed.fields import CVX
 from p2pmed.medical.record.typed.resources import Coding
-from p2pmed.medical.supply.medicines.checks import CheckedOrder
+from p2pmed.medical.supply.medicines import CheckedOrder
 from p2pmed.values import Value
 
 NAMES: Final = {

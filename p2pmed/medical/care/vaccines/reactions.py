@@ -20,7 +20,7 @@ from p2pmed.medical.care.vaccines.event_service import open_reaction, secret_in_
 from p2pmed.medical.care.vaccines.events import Reaction, VaccineEvent, events_in, voided_by
 from p2pmed.medical.care.vaccines.schedule_service import VaccineStore, usual_vaccines
 from p2pmed.medical.fhir.labels import meta_of
-from p2pmed.medical.patient.chart.allergies import event_texts
+from p2pmed.medical.patient.chart import event_texts
 from p2pmed.medical.record.access.ended_access import revoking, under_no
 from p2pmed.medical.record.access.medicine_names import closed_keys, open_category_keys
 from p2pmed.medical.record.access.record_category import decide_entry

@@ -22,7 +22,7 @@ from p2pmed.medical.care.vaccines.products import Product, line_for, named
 from p2pmed.medical.care.vaccines.schedule import Vaccine, VaccineSchedule, schedule_on
 from p2pmed.medical.care.vaccines.table_file import SHEET, read_schedule, schedule_of
 from p2pmed.medical.countries import GENERAL, country_of
-from p2pmed.medical.supply.medicines.starter import StarterPart, confirmed_by
+from p2pmed.medical.supply.medicines import StarterPart, confirmed_by
 from p2pmed.medical.supply.stockbook import own_place
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say

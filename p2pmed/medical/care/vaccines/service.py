@@ -19,9 +19,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
-from p2pmed.medical.care.certificates import vaccination_card
-from p2pmed.medical.care.certificates.answers import Issued
-from p2pmed.medical.care.certificates.formatters import issued
+from p2pmed.medical.care.certificates import Issued, issued, vaccination_card
 from p2pmed.medical.care.vaccines import formatters
 from p2pmed.medical.care.vaccines.answers import (
     AdverseEvents,
@@ -84,10 +82,14 @@ from p2pmed.medical.record.decided_entries import DecidedEntry
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.named_things import NameUse, names_for
 from p2pmed.medical.record.typed.resources import Immunization
-from p2pmed.medical.supply.medicines.argument_types import Happened, Second
-from p2pmed.medical.supply.medicines.checks import CheckedOrder, SafetyFinding
-from p2pmed.medical.supply.medicines.objections import sentences
-from p2pmed.medical.supply.medicines.tables import FindingLevel
+from p2pmed.medical.supply.medicines import (
+    CheckedOrder,
+    FindingLevel,
+    Happened,
+    SafetyFinding,
+    Second,
+    sentences,
+)
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.sentences import say
 from p2pmed.values import replace

@@ -17,7 +17,8 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import CLINICS, Function
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.care.visits.argument_types import FINISHED, CallResult
+    from p2pmed.medical.care.visits.answers import Person, Recorded
+    from p2pmed.medical.care.visits.argument_types import FINISHED, CallResult, Ended, Then
     from p2pmed.medical.care.visits.charges import (
         FEE,
         Charge,
@@ -29,38 +30,135 @@ if TYPE_CHECKING:  # what other functions may import
         day_of_care,
     )
     from p2pmed.medical.care.visits.day_lists.agenda import DAYS, recorded_visits
-    from p2pmed.medical.care.visits.day_lists.facts import LABORATORY, FactKind, facts_of, has_fever
-    from p2pmed.medical.care.visits.known_history import day_sent_on
-    from p2pmed.medical.care.visits.orders.course_doses import recent_doses
-    from p2pmed.medical.care.visits.resources import VisitSubject
+    from p2pmed.medical.care.visits.day_lists.facts import (
+        KEPT,
+        LABORATORY,
+        NEEDS_NO_ANSWER,
+        SIGN,
+        Fact,
+        FactKind,
+        facts_of,
+        has_fever,
+    )
+    from p2pmed.medical.care.visits.day_lists.lists import (
+        DayList,
+        Row,
+        last_plan,
+        needed_plans,
+        rows_of,
+    )
+    from p2pmed.medical.care.visits.day_lists.patient_rows import rows_about
+    from p2pmed.medical.care.visits.follow_up import offered
+    from p2pmed.medical.care.visits.known_history import danger_signs, dangers_named, day_sent_on
+    from p2pmed.medical.care.visits.measurements.danger_signs import (
+        ADULT_MONTHS,
+        BABY_MONTHS,
+        alarms_of,
+        find_danger,
+        signs_for,
+    )
+    from p2pmed.medical.care.visits.measurements.entered_values import (
+        METER_WORDS,
+        PRESSURES,
+        TYPED_MAX,
+        Given,
+        Unitless,
+        entered_in,
+        shown,
+    )
+    from p2pmed.medical.care.visits.measurements.form_fields import asked_first
+    from p2pmed.medical.care.visits.measurements.number_checks import (
+        PULSE_PRESSURE,
+        WEIGHT_DAYS,
+        Before,
+        MeasuredValue,
+        Question,
+        is_heavy_as_before,
+        label_of,
+        read_numbers,
+    )
+    from p2pmed.medical.care.visits.orders.course_doses import doses_given, recent_doses
+    from p2pmed.medical.care.visits.orders.medicine_fields import Typed, texts_of
+    from p2pmed.medical.care.visits.patient_context import patient_context_of
+    from p2pmed.medical.care.visits.privacy import IN_THE_RECORD, is_private
+    from p2pmed.medical.care.visits.resources import DANGER, VisitSubject, numbers, readings_of
     from p2pmed.medical.care.visits.sheet import last_visit
     from p2pmed.medical.care.visits.typed_texts import is_suspected, without_doubt
-    from p2pmed.medical.care.visits.usual_values import is_own_unit
+    from p2pmed.medical.care.visits.usual_values import Level, is_own_unit, usual_clinic_values
 
 __all__ = [
+    "ADULT_MONTHS",
+    "BABY_MONTHS",
+    "DANGER",
     "DAYS",
     "FEE",
     "FINISHED",
     "FUNCTION",
+    "IN_THE_RECORD",
+    "KEPT",
     "LABORATORY",
+    "METER_WORDS",
+    "NEEDS_NO_ANSWER",
+    "PRESSURES",
+    "PULSE_PRESSURE",
+    "SIGN",
+    "TYPED_MAX",
+    "WEIGHT_DAYS",
+    "Before",
     "CallResult",
     "Charge",
     "ChargeKind",
     "ChargedVisit",
+    "DayList",
+    "Ended",
+    "Fact",
     "FactKind",
+    "Given",
+    "Level",
+    "MeasuredValue",
+    "Person",
+    "Question",
+    "Recorded",
+    "Row",
+    "Then",
+    "Typed",
+    "Unitless",
     "VisitSubject",
+    "alarms_of",
+    "asked_first",
     "charged_visits",
     "charges_in",
     "charges_of",
+    "danger_signs",
+    "dangers_named",
     "day_of_care",
     "day_sent_on",
+    "doses_given",
+    "entered_in",
     "facts_of",
+    "find_danger",
     "has_fever",
+    "is_heavy_as_before",
     "is_own_unit",
+    "is_private",
     "is_suspected",
+    "label_of",
+    "last_plan",
     "last_visit",
+    "needed_plans",
+    "numbers",
+    "offered",
+    "patient_context_of",
+    "read_numbers",
+    "readings_of",
     "recent_doses",
     "recorded_visits",
+    "rows_about",
+    "rows_of",
+    "shown",
+    "signs_for",
+    "texts_of",
+    "usual_clinic_values",
     "without_doubt",
 ]
 if not TYPE_CHECKING:

@@ -7,16 +7,16 @@ from typing import ClassVar
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.notes import NotedAnswer
-from p2pmed.medical.care.inbox.answers import Headline
+from p2pmed.medical.care.inbox import Headline
 from p2pmed.medical.care.visits.measurements.danger_signs import Danger
 from p2pmed.medical.care.visits.measurements.number_checks import Question
 from p2pmed.medical.care.visits.usual_values import Level
 from p2pmed.medical.care.visits.value import ClinicVisit, MedicationOrder
 from p2pmed.medical.catalogue.choices import Meaning
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.patient.closing.answers import StillRead
-from p2pmed.medical.patient.search.answers import PagedAnswer
-from p2pmed.medical.supply.medicines.gate import CheckedMedicine
+from p2pmed.medical.patient.closing import StillRead
+from p2pmed.medical.patient.search import PagedAnswer
+from p2pmed.medical.supply.medicines import CheckedMedicine
 from p2pmed.values import Moment, Redacted
 
 __all__ = [

@@ -23,9 +23,7 @@ from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.meals import Meal
 from p2pmed.medical.fhir.observations import observations_in
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import ChartItem
-from p2pmed.medical.patient.chart.measurements import measured_codes
-from p2pmed.medical.patient.chart.sources import SourceRecord
+from p2pmed.medical.patient.chart import ChartItem, SourceRecord, measured_codes
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.values import Redacted, replace
 

@@ -25,20 +25,23 @@ from p2pmed.medical.fhir.display.parts import join_parts, json_objects, text_or_
 from p2pmed.medical.fhir.display.record_status import is_empty
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.secrecy import is_delicate
-from p2pmed.medical.patient.chart import Origins, SourceRecord, origins_of
-from p2pmed.medical.patient.chart.illnesses import NEGATIVE_SKIN_TEST
-from p2pmed.medical.patient.chart.inheritance import COMPLAINT
-from p2pmed.medical.patient.chart.medicines import fills_order
+from p2pmed.medical.patient.chart import (
+    COMPLAINT,
+    NEGATIVE_SKIN_TEST,
+    Origins,
+    SourceRecord,
+    fills_order,
+    origins_of,
+)
 from p2pmed.medical.record.attendance import attendance_in
 from p2pmed.medical.record.implants import implants_in
 from p2pmed.medical.record.origins import event_in, origin_in
 from p2pmed.medical.supply.drugs import GTIN_SYSTEM
-from p2pmed.medical.supply.medicines.fhir import is_from_its_order
-from p2pmed.medical.supply.medicines.stored_medication import order_in
+from p2pmed.medical.supply.medicines import is_from_its_order, order_in
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 Members: TypeAlias = Mapping[str, Any]
 FEE: Final = "Consultation fee"

@@ -19,14 +19,13 @@ from p2pmed.medical.catalogue.lookup import words_of
 from p2pmed.medical.fhir.common_elements import own_codes, status_of
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import SourceRecord, origins_of
-from p2pmed.medical.patient.chart.service import OpenedChart
+from p2pmed.medical.patient.chart import OpenedChart, SourceRecord, origins_of
 from p2pmed.medical.record.origins import event_in
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 PRESSURE: Final = {"upper": "systolic", "lower": "diastolic"}
 

@@ -38,7 +38,7 @@ from p2pmed.medical.record.records import own_versions
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 DRAFT: Final = b"correct."
 """The name under which a patient's unsaved correction is kept."""

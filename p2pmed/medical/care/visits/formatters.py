@@ -9,8 +9,8 @@ from typing import Any, Final
 from p2pmed.functions.columns import TableLine, columns, day, death, line_for_each, local_iso_time
 from p2pmed.medical.care.visits.privacy import IN_THE_RECORD
 from p2pmed.medical.clinic_time import day_before
-from p2pmed.medical.patient.closing.formatters import still_pregnant
-from p2pmed.medical.patient.search.formatters import page_lines
+from p2pmed.medical.patient.closing import still_pregnant
+from p2pmed.medical.patient.search import page_lines
 from p2pmed.sentences import join_sentences, say, say_check, say_count, say_instead
 
 _NEVER_EMPTY: Final = ("amount", "lasting", "medicine", "pregnancy_status", "result", "value")

@@ -15,14 +15,14 @@ from p2pmed.medical.care.visits.withheld_findings import VisitRecords
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import read_resource
-from p2pmed.medical.patient.chart.complaints import (
+from p2pmed.medical.patient.chart import (
+    OpenedChart,
     complaint_entry,
     not_among,
     open_illnesses,
     revealing_reasons,
     without_reasons,
 )
-from p2pmed.medical.patient.chart.service import OpenedChart
 from p2pmed.medical.patient.timelines import order_history
 from p2pmed.medical.record.origins import event_in, with_origin
 from p2pmed.medical.record.policy import SENSITIVE

@@ -25,8 +25,7 @@ from p2pmed.medical.fhir.display.parts import join_parts, json_objects, text_or_
 from p2pmed.medical.fhir.display.record import flag_texts
 from p2pmed.medical.fhir.display.record_status import is_only_planned
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import Chart, ChartItem, FactState
-from p2pmed.medical.patient.chart.medicines import without_extra_doses
+from p2pmed.medical.patient.chart import Chart, ChartItem, FactState, without_extra_doses
 from p2pmed.sentences import first_term, say, say_as, terms_of
 from p2pmed.values import Redacted, replace
 

@@ -16,7 +16,7 @@ from p2pmed.medical.record.origins import Origin, event_in
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 
 def visit_followed(opened: OpenedChart, record: bytes) -> str:

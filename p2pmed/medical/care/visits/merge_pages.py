@@ -13,7 +13,7 @@ from p2pmed.medical.care.visits.value import (
     MedicationOrder,
     by_form_name,
 )
-from p2pmed.medical.supply.medicines.order_reader import RowOf, read_order
+from p2pmed.medical.supply.medicines import RowOf, read_order
 from p2pmed.values import asdict, replace
 
 Clashes: TypeAlias = list[tuple[str, str]]

@@ -25,13 +25,12 @@ from p2pmed.medical.catalogue import Certainty, typed_diagnosis
 from p2pmed.medical.catalogue.medicines import ProductCode
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.countries import country_of
-from p2pmed.medical.patient.chart import age_of, could_bear
-from p2pmed.medical.patient.chart.treatments import may_last
+from p2pmed.medical.patient.chart import age_of, could_bear, may_last
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
     from p2pmed.medical.care.visits.orders.dispensation import ChartMaker
-    from p2pmed.medical.supply.medicines.gate import CheckedMedicine
+    from p2pmed.medical.supply.medicines import CheckedMedicine
 
 PREGNANCY: Final = ("Z32.1", "Z33", "Z34", "Z35")
 UNDATED_DAYS: Final = 14

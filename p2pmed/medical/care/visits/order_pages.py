@@ -45,9 +45,7 @@ from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.chart import FactState
 from p2pmed.medical.patient.chart.day_visit import following_its_day
 from p2pmed.medical.record.access.record_batch import RecordBatch
-from p2pmed.medical.supply.medicines.chart_loader import open_for_checks
-from p2pmed.medical.supply.medicines.gate import CheckedMedicine
-from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
+from p2pmed.medical.supply.medicines import CheckedMedicine, ProductOrder, open_for_checks
 from p2pmed.medical.supply.medicines.skin_tests import assigned, is_positive, new_results
 from p2pmed.medical.supply.stockbook import MovementEnd, find_end, own_place
 from p2pmed.wire.hashing import digest

@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from p2pmed.functions.views import OpenedRecord, View
-from p2pmed.medical.patient.chart.earlier.guessed_origins import KINDS_OF_A_PLAN
+from p2pmed.medical.patient.chart import KINDS_OF_A_PLAN
 from p2pmed.medical.record.access.role_limit import role_limit
 from p2pmed.medical.record.origins import VISIT_ID, event_in
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 TABLES: Final = {"day_part": "visit TEXT, type TEXT"}
 _NOTED: Final = "SELECT record, visit, type FROM day_part WHERE patient = ?"

@@ -69,8 +69,7 @@ from p2pmed.medical.pages.storeroom import second_person
 from p2pmed.medical.pages.today import Saved
 from p2pmed.medical.pages.treat import is_stranger
 from p2pmed.medical.patient.chart import SourceRecord
-from p2pmed.medical.supply.medicines.orders import SkinTest
-from p2pmed.medical.supply.medicines.shipped_tables import read_ahead
+from p2pmed.medical.supply.medicines import SkinTest, read_ahead
 from p2pmed.medical.supply.medicines.skin_tests import assigned
 from p2pmed.values import replace
 

@@ -28,8 +28,7 @@ from p2pmed.medical.care.visits.measurements.number_checks import (
 from p2pmed.medical.care.visits.resources import VisitSubject
 from p2pmed.medical.clinic_time import doubts_of_today, local_time
 from p2pmed.medical.countries import country_of
-from p2pmed.medical.patient.chart import Age, age_of
-from p2pmed.medical.patient.chart.appointments import EARLY_DAYS
+from p2pmed.medical.patient.chart import EARLY_DAYS, Age, age_of
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.record_category import answers_restricted
 from p2pmed.medical.record.attendance import Attendance, writer_name

@@ -17,8 +17,8 @@ from p2pmed.medical.record.typed.fields import Quantity
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.chart.service import OpenedChart
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.chart import OpenedChart
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 GivenResult: TypeAlias = Quantity | int | float | Decimal | str
 

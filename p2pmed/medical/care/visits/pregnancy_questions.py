@@ -11,7 +11,7 @@ from p2pmed.medical.patient.chart import Chart, FactState
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.value import ClinicVisit
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 EARLY_DAYS: Final = 7
 """So long before its planned day, a pregnant woman's visit is taken for the antenatal contact."""

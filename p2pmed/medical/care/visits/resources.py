@@ -36,9 +36,7 @@ from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.meals import meal_in
 from p2pmed.medical.fhir.observations import IMPOSSIBLE, number_in, observations_in
 from p2pmed.medical.fhir.secrecy import RestrictedWords
-from p2pmed.medical.patient.chart import PERIOD_WORDS
-from p2pmed.medical.patient.chart.appointments import NEXT_VISIT
-from p2pmed.medical.patient.chart.measurements import is_impossible, measured_codes
+from p2pmed.medical.patient.chart import NEXT_VISIT, PERIOD_WORDS, is_impossible, measured_codes
 from p2pmed.medical.record.typed.fields import (
     LOINC,
     TERMINOLOGY,

@@ -121,8 +121,14 @@ from p2pmed.medical.fhir.meals import Meal
 from p2pmed.medical.fhir.observations import observations_in
 from p2pmed.medical.fhir.resources import occurred_ms
 from p2pmed.medical.parts import delegate
-from p2pmed.medical.patient.chart import TICK_WORDS, Chart, Pregnancy, chart_of, origins_of
-from p2pmed.medical.patient.chart.service import OpenedChart
+from p2pmed.medical.patient.chart import (
+    TICK_WORDS,
+    Chart,
+    OpenedChart,
+    Pregnancy,
+    chart_of,
+    origins_of,
+)
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.late_answers import is_closed_by_no
 from p2pmed.medical.record.access.manual_restrictions import by_hand
@@ -133,9 +139,7 @@ from p2pmed.medical.record.attendance import with_attendance
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.medical.record.origins import Origin
 from p2pmed.medical.record.public_reasons import CareReason
-from p2pmed.medical.supply.medicines.argument_types import Because, Happened, Second
-from p2pmed.medical.supply.medicines.gate import CheckedMedicine
-from p2pmed.medical.supply.medicines.parts import orders_from
+from p2pmed.medical.supply.medicines import Because, CheckedMedicine, Happened, Second, orders_from
 from p2pmed.sentences import say
 from p2pmed.system.local_time import utc_at
 from p2pmed.values import asdict, replace

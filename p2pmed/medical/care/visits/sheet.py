@@ -26,26 +26,30 @@ from p2pmed.medical.fhir.display.record_status import is_empty, stands_in_summar
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import (
     GONE,
+    MEDICINE,
     ChartItem,
     FactState,
     Pregnancy,
     SourceRecord,
+    diagnoses_in,
+    is_stop,
     moment_of,
     origins_of,
 )
-from p2pmed.medical.patient.chart.medicines import MEDICINE, is_stop
-from p2pmed.medical.patient.chart.problems import diagnoses_in
 from p2pmed.medical.record.origins import VISIT_ID, event_in
-from p2pmed.medical.supply.medicines.fhir import is_dispense_done, is_from_its_order
-from p2pmed.medical.supply.medicines.infusions import stored_infusions
-from p2pmed.medical.supply.medicines.stored_medication import order_in
+from p2pmed.medical.supply.medicines import (
+    is_dispense_done,
+    is_from_its_order,
+    order_in,
+    stored_infusions,
+)
 from p2pmed.sentences import first_term, say, say_as
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.chart import OpenedChart
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 
 class Given(Redacted, kw_only=True):

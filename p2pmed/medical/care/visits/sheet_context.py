@@ -14,14 +14,13 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import Chart, FactState, origins_of
 from p2pmed.medical.record.origins import is_dose
 from p2pmed.medical.record.referrals import PRIORITIES
-from p2pmed.medical.supply.medicines.forms import Route
-from p2pmed.medical.supply.medicines.stored_medication import order_in
+from p2pmed.medical.supply.medicines import Route, order_in
 from p2pmed.sentences import first_term
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 
 def paper_referrals(opened: OpenedChart, day: str) -> Iterator[tuple[str, int]]:

@@ -65,9 +65,7 @@ from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import second_person, staff_of
 from p2pmed.medical.pages.today import Saved, coming
-from p2pmed.medical.patient.chart import ChartItems, origins_of
-from p2pmed.medical.patient.chart.earlier.guessed_origins import visit_before
-from p2pmed.medical.patient.chart.service import OpenedChart
+from p2pmed.medical.patient.chart import ChartItems, OpenedChart, origins_of, visit_before
 from p2pmed.medical.record.origins import event_in
 from p2pmed.values import replace
 

@@ -8,8 +8,14 @@ from enum import StrEnum
 
 from p2pmed.medical.care.visits.orders.course_doses import first_dose
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.patient.chart import ChartItems, EndReason, FactState
-from p2pmed.medical.patient.chart.medicines import fills_order, is_refill_late, is_single_dose
+from p2pmed.medical.patient.chart import (
+    ChartItems,
+    EndReason,
+    FactState,
+    fills_order,
+    is_refill_late,
+    is_single_dose,
+)
 
 
 class Stop(StrEnum):

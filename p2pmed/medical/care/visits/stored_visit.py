@@ -56,9 +56,15 @@ from p2pmed.medical.fhir.display.findings import typed_text
 from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record import flag_texts
-from p2pmed.medical.patient.chart import SourceRecord, moment_of, names_illness
-from p2pmed.medical.patient.chart.medicines import MEDICINE, STATED, is_stop
-from p2pmed.medical.patient.chart.pregnancy_clues import STATUS
+from p2pmed.medical.patient.chart import (
+    MEDICINE,
+    STATED,
+    STATUS,
+    SourceRecord,
+    is_stop,
+    moment_of,
+    names_illness,
+)
 from p2pmed.medical.record.records import first_version
 from p2pmed.medical.record.typed.fields import Quantity
 from p2pmed.sentences import first_term, terms_of
@@ -66,7 +72,7 @@ from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 Members: TypeAlias = Mapping[str, Any]
 OTHER: Final = "other"

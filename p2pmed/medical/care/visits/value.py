@@ -26,11 +26,11 @@ from p2pmed.medical.catalogue.lookup import shipped_catalogue
 from p2pmed.medical.catalogue.results import number_text
 from p2pmed.medical.fhir.meals import Meal
 from p2pmed.medical.record.typed.fields import Quantity
-from p2pmed.medical.supply.medicines.order_values import Additive as Additive
-from p2pmed.medical.supply.medicines.order_values import DoseStep as DoseStep
-from p2pmed.medical.supply.medicines.order_values import MedicationOrder as MedicationOrder
-from p2pmed.medical.supply.medicines.order_values import OrderedProduct as OrderedProduct
-from p2pmed.medical.supply.medicines.order_values import exact_number as exact_number
+from p2pmed.medical.supply.medicines import Additive as Additive
+from p2pmed.medical.supply.medicines import DoseStep as DoseStep
+from p2pmed.medical.supply.medicines import MedicationOrder as MedicationOrder
+from p2pmed.medical.supply.medicines import OrderedProduct as OrderedProduct
+from p2pmed.medical.supply.medicines import exact_number as exact_number
 from p2pmed.sentences import say
 from p2pmed.values import NO_ITEMS, Items, asdict, replace
 

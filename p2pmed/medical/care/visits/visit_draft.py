@@ -55,13 +55,14 @@ from p2pmed.medical.catalogue import Certainty, Diagnosis, LabResult, typed_diag
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import stripped
 from p2pmed.medical.fhir.meals import split_meal
-from p2pmed.medical.patient.chart import Pregnancy, could_bear
-from p2pmed.medical.patient.chart.service import OpenedChart
-from p2pmed.medical.supply.medicines.carriers import AssignedTests
-from p2pmed.medical.supply.medicines.order_reader import read_order
-from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
-from p2pmed.medical.supply.medicines.parts import parts_in
-from p2pmed.medical.supply.medicines.shipped_tables import read_ahead
+from p2pmed.medical.patient.chart import OpenedChart, Pregnancy, could_bear
+from p2pmed.medical.supply.medicines import (
+    AssignedTests,
+    ProductOrder,
+    parts_in,
+    read_ahead,
+    read_order,
+)
 from p2pmed.medical.supply.medicines.skin_tests import (
     assigned,
     is_positive,

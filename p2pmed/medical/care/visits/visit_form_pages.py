@@ -76,25 +76,26 @@ from p2pmed.medical.patient.chart import (
     ChartItem,
     FactState,
     could_bear,
-    moment_of,
-    origins_of,
-)
-from p2pmed.medical.patient.chart.medicines import (
     is_refill_late,
     may_still_be_taken,
+    moment_of,
+    origins_of,
     treatments_by_day,
 )
-from p2pmed.medical.supply.medicines.checks.conditions import ADULT_GRAMS
+from p2pmed.medical.supply.medicines import (
+    ADULT_GRAMS,
+    CheckedMedicine,
+    MedicationOrder,
+    MedicineOrder,
+    ProductOrder,
+    RowOf,
+    joined,
+    planned,
+    proposals,
+    suitable,
+)
 from p2pmed.medical.supply.medicines.dosing.bottles import in_whole_bottles
-from p2pmed.medical.supply.medicines.dosing.regimens import proposals, suitable
 from p2pmed.medical.supply.medicines.formulary import without_supplies
-from p2pmed.medical.supply.medicines.gate import CheckedMedicine
-from p2pmed.medical.supply.medicines.order_figures import planned
-from p2pmed.medical.supply.medicines.order_reader import RowOf
-from p2pmed.medical.supply.medicines.order_values import MedicationOrder
-from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
-from p2pmed.medical.supply.medicines.orders import MedicineOrder
-from p2pmed.medical.supply.medicines.parts import joined
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace

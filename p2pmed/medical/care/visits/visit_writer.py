@@ -56,25 +56,25 @@ from p2pmed.medical.catalogue.choices import Meaning, as_written, meaning_in
 from p2pmed.medical.catalogue.suitability import Who
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.patient.chart import could_bear
-from p2pmed.medical.patient.chart.medicines import MEDICINE, is_stop
-from p2pmed.medical.patient.chart.typed_names import medicines_named
+from p2pmed.medical.patient.chart import MEDICINE, could_bear, is_stop, medicines_named
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.attendance import with_attendance
 from p2pmed.medical.record.origins import Origin, with_origin
 from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.medical.supply.medicines.dosing.dosage import STEPS_MAX
-from p2pmed.medical.supply.medicines.entry import NOTHING_TO_PRESCRIBE
-from p2pmed.medical.supply.medicines.gate import CheckedMedicine
+from p2pmed.medical.supply.medicines import (
+    NOTHING_TO_PRESCRIBE,
+    STEPS_MAX,
+    CheckedMedicine,
+    unread_gaps,
+)
 from p2pmed.medical.supply.medicines.lots.stock_deductions import Taken
-from p2pmed.medical.supply.medicines.order_figures import unread_gaps
 from p2pmed.medical.supply.medicines.skin_tests import is_positive
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 
 ORDER_LIMITS: Final = {

@@ -25,10 +25,14 @@ from p2pmed.medical.fhir.display.parts import stripped
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.resources import occurred_day, read_resource
-from p2pmed.medical.patient.chart import OrderHistory, follows_visit
-from p2pmed.medical.patient.chart.complaints import not_among, warning_apart
-from p2pmed.medical.patient.chart.inheritance import NOTES
-from p2pmed.medical.patient.closing.answers import StillRead
+from p2pmed.medical.patient.chart import (
+    NOTES,
+    OrderHistory,
+    follows_visit,
+    not_among,
+    warning_apart,
+)
+from p2pmed.medical.patient.closing import StillRead
 from p2pmed.medical.record.access.ended_access import has_ended
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.record_batch import RecordBatch

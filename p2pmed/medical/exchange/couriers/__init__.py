@@ -7,9 +7,17 @@ nobody learns who carried it.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
+
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.exchange.couriers.labels import Reach, Reaches
+
+__all__ = ["FUNCTION", "Reach", "Reaches"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="courier",

@@ -10,10 +10,67 @@ other programs ask over HTTP (``medical/exchange/epcis_server``).
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import GOODS, Function
 from p2pmed.functions.hooks import Switch
+
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.exchange.epcis.contexts import GS1_CONTEXT
+    from p2pmed.medical.exchange.epcis.documents import (
+        Document,
+        TooLarge,
+        as_json,
+        as_links,
+        events_of,
+        from_json,
+        query_document,
+        read_document,
+    )
+    from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault
+    from p2pmed.medical.exchange.epcis.query_language import (
+        Condition,
+        Query,
+        QueryFault,
+        read_query,
+    )
+    from p2pmed.medical.exchange.epcis.service import EVENTS_MAX, FILE_BYTES_MAX, Doubled
+    from p2pmed.medical.exchange.epcis.subscription_request import Wanted, read_subscription
+    from p2pmed.medical.exchange.epcis.tally import Tally
+    from p2pmed.medical.exchange.epcis.terms import normalised_value
+    from p2pmed.medical.exchange.epcis.times import written
+    from p2pmed.medical.exchange.epcis.to_xml import xml_document
+
+__all__ = [
+    "CONTEXT",
+    "EVENTS_MAX",
+    "FILE_BYTES_MAX",
+    "FUNCTION",
+    "GS1_CONTEXT",
+    "Condition",
+    "Document",
+    "Doubled",
+    "Fault",
+    "Query",
+    "QueryFault",
+    "Tally",
+    "TooLarge",
+    "Wanted",
+    "as_json",
+    "as_links",
+    "events_of",
+    "from_json",
+    "normalised_value",
+    "query_document",
+    "read_document",
+    "read_query",
+    "read_subscription",
+    "written",
+    "xml_document",
+]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="epcis",

@@ -35,13 +35,21 @@ from p2pmed.medical.exchange.epcis.rules import ACTS_MAX, location_of
 from p2pmed.medical.exchange.epcis.tally import ALREADY_BOOKED, WITHDRAWN, Tally
 from p2pmed.medical.exchange.epcis.times import moment_ms
 from p2pmed.medical.exchange.epcis.vocabulary import word
-from p2pmed.medical.supply.drugs.box_rules import PackBox, UnpackBox
-from p2pmed.medical.supply.drugs.custody import UNITS_MAX, PartialReceive, Receive, Ship
-from p2pmed.medical.supply.drugs.pack_disposal import DestroyPacks
-from p2pmed.medical.supply.drugs.packs import Commission
-from p2pmed.medical.supply.drugs.queries import shelf_of
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, unit_key
-from p2pmed.medical.supply.drugs.views import under_way
+from p2pmed.medical.supply.drugs import (
+    UNITS,
+    UNITS_MAX,
+    Commission,
+    DestroyPacks,
+    Pack,
+    PackBox,
+    PartialReceive,
+    Receive,
+    Ship,
+    UnpackBox,
+    shelf_of,
+    under_way,
+    unit_key,
+)
 from p2pmed.medical.transaction_types import medical_registry
 from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.mesh.membership import member

@@ -18,7 +18,7 @@ from p2pmed.medical.exchange.epcis.identifiers import gln_uri
 from p2pmed.medical.exchange.epcis.members import CONTEXT, is_uri
 from p2pmed.medical.exchange.epcis.schema import FIELDS
 from p2pmed.medical.exchange.epcis.vocabulary import FAMILIES
-from p2pmed.medical.supply.drugs.codes import expiry_day
+from p2pmed.medical.supply.drugs import expiry_day
 
 Lot: TypeAlias = tuple[str, int]
 """A lot's number and its last day of use."""

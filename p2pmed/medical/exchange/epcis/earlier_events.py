@@ -16,8 +16,7 @@ from p2pmed.medical.exchange.epcis.identifiers import canonical, pack_uri
 from p2pmed.medical.exchange.epcis.index import CODES_AT_ONCE, Index
 from p2pmed.medical.exchange.epcis.query_language import read_query
 from p2pmed.medical.exchange.epcis.times import written
-from p2pmed.medical.supply.drugs.queries import shelf_of
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, unit_key
+from p2pmed.medical.supply.drugs import UNITS, Pack, shelf_of, unit_key
 
 EXPECTED_MS: Final = 180 * 86_400_000
 """For how long after its capture an announcement is looked at."""

@@ -20,13 +20,25 @@ from p2pmed.medical.exchange.epcis.identifiers import box_uri, gln_of, gln_uri, 
 from p2pmed.medical.exchange.epcis.members import CONTEXT
 from p2pmed.medical.exchange.epcis.rules import devices_at, location_of
 from p2pmed.medical.exchange.epcis.times import written
-from p2pmed.medical.supply.drugs.box_rules import PackBox, UnpackBox
-from p2pmed.medical.supply.drugs.custody import PartialReceive, Receive, Ship
-from p2pmed.medical.supply.drugs.pack_disposal import DestroyPacks, ReturnPack
-from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
-from p2pmed.medical.supply.drugs.rows import LOTS, SHIPMENTS, Pack, lot_key
-from p2pmed.medical.supply.drugs.transfers import Transfer
-from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, PartOver
+from p2pmed.medical.supply.drugs import (
+    LOTS,
+    SHIPMENTS,
+    Commission,
+    DestroyPacks,
+    Dispense,
+    HandOver,
+    Pack,
+    PackBox,
+    PartialReceive,
+    PartOver,
+    Recall,
+    Receive,
+    ReturnPack,
+    Ship,
+    Transfer,
+    UnpackBox,
+    lot_key,
+)
 from p2pmed.mesh.membership import MEMBERS, member
 
 PLACE: Final = "urn:p2pmed:place:"

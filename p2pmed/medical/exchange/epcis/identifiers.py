@@ -15,7 +15,7 @@ from typing import Final
 from urllib.parse import unquote
 
 from p2pmed.kinds.fields import gtin_check_digit
-from p2pmed.medical.supply.drugs.rows import Pack
+from p2pmed.medical.supply.drugs import Pack
 from p2pmed.values import Value
 
 SITE: Final = "https://id.gs1.org/"

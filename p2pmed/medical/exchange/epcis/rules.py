@@ -22,7 +22,7 @@ from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.supply.drugs.custody import shares_shelf
+from p2pmed.medical.supply.drugs import shares_shelf
 from p2pmed.mesh.membership import member
 from p2pmed.wire.codec import TimeMs, Wire
 

@@ -9,7 +9,7 @@ from typing import Final
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.exchange.epcis.answers import MovedPacks
 from p2pmed.medical.exchange.epcis.dialects import Lot
-from p2pmed.medical.supply.drugs.rows import Pack
+from p2pmed.medical.supply.drugs import Pack
 from p2pmed.sentences import say, say_check, say_count
 
 WITHDRAWN: Final = say("withdrawn by an error declaration")

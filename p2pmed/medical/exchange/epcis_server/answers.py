@@ -14,10 +14,15 @@ from aiohttp import web
 
 from p2pmed.errors import Denied, Invalid, InvalidTransaction, Locked, P2pmedError
 from p2pmed.exports import running_version
-from p2pmed.medical.exchange.epcis.contexts import GS1_CONTEXT
-from p2pmed.medical.exchange.epcis.documents import as_json, from_json
-from p2pmed.medical.exchange.epcis.query_language import QueryFault
-from p2pmed.medical.exchange.epcis.service import EVENTS_MAX, FILE_BYTES_MAX, Doubled
+from p2pmed.medical.exchange.epcis import (
+    EVENTS_MAX,
+    FILE_BYTES_MAX,
+    GS1_CONTEXT,
+    Doubled,
+    QueryFault,
+    as_json,
+    from_json,
+)
 from p2pmed.medical.exchange.epcis_server import ROOT
 from p2pmed.sentences import say
 from p2pmed.values import Redacted

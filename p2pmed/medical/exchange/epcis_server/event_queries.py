@@ -10,18 +10,20 @@ from aiohttp import web
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.desk import Rows
-from p2pmed.medical.exchange.epcis import vocabulary as cbv
-from p2pmed.medical.exchange.epcis.documents import (
+from p2pmed.medical.exchange.epcis import (
+    Query,
+    QueryFault,
     as_json,
     as_links,
     events_of,
     from_json,
+    normalised_value,
     query_document,
+    read_query,
+    written,
+    xml_document,
 )
-from p2pmed.medical.exchange.epcis.query_language import Query, QueryFault, read_query
-from p2pmed.medical.exchange.epcis.terms import normalised_value
-from p2pmed.medical.exchange.epcis.times import written
-from p2pmed.medical.exchange.epcis.to_xml import xml_document
+from p2pmed.medical.exchange.epcis import vocabulary as cbv
 from p2pmed.medical.exchange.epcis_server.answers import (
     VERSIONS,
     EpcisError,

@@ -11,8 +11,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlencode
 
-from p2pmed.medical.exchange.epcis.query_language import QueryFault
-from p2pmed.medical.exchange.epcis.times import written
+from p2pmed.medical.exchange.epcis import QueryFault, written
 from p2pmed.medical.exchange.epcis_server.answers import EpcisError, EpcisRequest
 from p2pmed.values import Value
 

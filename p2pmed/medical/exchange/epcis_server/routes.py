@@ -16,10 +16,15 @@ from p2pmed.app.staff.tokens import EPCIS_READ, EPCIS_WRITE
 from p2pmed.app.web.guard import bearer
 from p2pmed.app.web.idempotency import Idempotent
 from p2pmed.errors import P2pmedError
-from p2pmed.medical.exchange.epcis.documents import Document, TooLarge, read_document
-from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault
-from p2pmed.medical.exchange.epcis.tally import Tally
-from p2pmed.medical.exchange.epcis.times import written
+from p2pmed.medical.exchange.epcis import (
+    CONTEXT,
+    Document,
+    Fault,
+    Tally,
+    TooLarge,
+    read_document,
+    written,
+)
 from p2pmed.medical.exchange.epcis_server import ROOT
 from p2pmed.medical.exchange.epcis_server.answers import (
     VERSIONS,

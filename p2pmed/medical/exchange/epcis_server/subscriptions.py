@@ -19,10 +19,17 @@ from aiohttp import web
 from p2pmed.app.web.stored_subscriptions import Kept, Lasting
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.transaction import LogKey
-from p2pmed.medical.exchange.epcis.documents import as_json, events_of, from_json
-from p2pmed.medical.exchange.epcis.query_language import Condition, Query, read_query
-from p2pmed.medical.exchange.epcis.subscription_request import Wanted, read_subscription
-from p2pmed.medical.exchange.epcis.times import written
+from p2pmed.medical.exchange.epcis import (
+    Condition,
+    Query,
+    Wanted,
+    as_json,
+    events_of,
+    from_json,
+    read_query,
+    read_subscription,
+    written,
+)
 from p2pmed.medical.exchange.epcis_server import KIND
 from p2pmed.medical.exchange.epcis_server.answers import (
     JSON,

@@ -22,8 +22,8 @@ from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.medical.exchange.fhir_files.file_export import Exporter
 from p2pmed.medical.exchange.fhir_files.file_import import Importer, Refused
 from p2pmed.medical.exchange.fhir_files.sources import find_files
-from p2pmed.medical.exchange.health_cards.foreign_cards import TakenCard, check_card, keep_card
-from p2pmed.medical.patient.importing.persons import Answers
+from p2pmed.medical.exchange.health_cards import TakenCard, check_card, keep_card
+from p2pmed.medical.patient.importing import Answers
 from p2pmed.node.status.progress import Report, report_figures, silent
 from p2pmed.storage.named_files import local_path
 from p2pmed.values import asdict

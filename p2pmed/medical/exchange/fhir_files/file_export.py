@@ -46,8 +46,7 @@ from p2pmed.errors import (
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.exchange.fhir_files.references import ReferenceTargets, names_of_records
 from p2pmed.medical.exchange.fhir_files.sources import ENDINGS
-from p2pmed.medical.exchange.resources.record import directory_of
-from p2pmed.medical.exchange.resources.record_indexer import known_to_ledger
+from p2pmed.medical.exchange.resources import directory_of, known_to_ledger
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.labels import KEPT, kept_as
 from p2pmed.medical.fhir.meals import with_fasting_status
@@ -55,9 +54,8 @@ from p2pmed.medical.fhir.references import is_everywhere, made_up_url
 from p2pmed.medical.fhir.resources import SKELETON_TYPE, join_bundle, read_skeleton
 from p2pmed.medical.fhir.rest import served_resources
 from p2pmed.medical.fhir.rest.reference_names import Named, by_identifier
-from p2pmed.medical.patient.importing.file_record import FILE_TYPE, FileName, read_file_record
-from p2pmed.medical.patient.importing.plan import directory
-from p2pmed.medical.patient.summaries.summary import skeleton_urls
+from p2pmed.medical.patient.importing import FILE_TYPE, FileName, directory, read_file_record
+from p2pmed.medical.patient.summaries import skeleton_urls
 from p2pmed.medical.record.access.bodies import open_all
 from p2pmed.medical.record.access.returned_records import without_withdrawn
 from p2pmed.medical.record.erasure_rules import is_erased

@@ -34,13 +34,19 @@ from p2pmed.medical.exchange.fhir_files.read_apart import Documents
 from p2pmed.medical.exchange.fhir_files.sources import FoundFile, Reader
 from p2pmed.medical.fhir.bundle_slices import refusal_with_hint
 from p2pmed.medical.fhir.resources import read_skeleton
-from p2pmed.medical.patient.importing.documents import Document
-from p2pmed.medical.patient.importing.file_record import read_file_record
-from p2pmed.medical.patient.importing.journal import ImportJournal, journal_key
-from p2pmed.medical.patient.importing.merged_people import Question
-from p2pmed.medical.patient.importing.own_system import from_own_system
-from p2pmed.medical.patient.importing.persons import Answers, Memory, Persons, UnknownPatient
-from p2pmed.medical.patient.importing.things import THINGS
+from p2pmed.medical.patient.importing import (
+    THINGS,
+    Answers,
+    Document,
+    ImportJournal,
+    Memory,
+    Persons,
+    Question,
+    UnknownPatient,
+    from_own_system,
+    journal_key,
+    read_file_record,
+)
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.erasure_rules import shreds
 from p2pmed.medical.record.links import linked_pseudonyms
@@ -50,7 +56,7 @@ from p2pmed.values import Value, replace
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
     from p2pmed.medical.patient.closing.service import Closing
-    from p2pmed.medical.patient.timelines.service import Timelines
+    from p2pmed.medical.patient.timelines import Timelines
     from p2pmed.medical.supply.medicines.service import Medicines
 
     class _ImportingContext(Records, Protocol):

@@ -26,13 +26,17 @@ from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.medical.exchange.fhir_files.left_follow_ups import finish_follow_ups
 from p2pmed.medical.exchange.fhir_files.sources import FoundFile
 from p2pmed.medical.fhir.resources import Resource
+from p2pmed.medical.patient.importing import (
+    IMPORTED,
+    ImportJournal,
+    Persons,
+    Plan,
+    Planner,
+    Row,
+    Things,
+    following_up,
+)
 from p2pmed.medical.patient.importing.file_record import FileName, file_record
-from p2pmed.medical.patient.importing.follow_ups import following_up
-from p2pmed.medical.patient.importing.journal import ImportJournal, Row
-from p2pmed.medical.patient.importing.known_resources import IMPORTED
-from p2pmed.medical.patient.importing.persons import Persons
-from p2pmed.medical.patient.importing.plan import Plan, Planner
-from p2pmed.medical.patient.importing.things import Things
 from p2pmed.medical.record.access.record_category import as_chosen, record_sealer
 from p2pmed.medical.record.access.returned_records import (
     CORRECTED,
@@ -53,7 +57,7 @@ if TYPE_CHECKING:
     from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.context import Records
     from p2pmed.medical.patient.closing.service import Closing
-    from p2pmed.medical.patient.timelines.service import Timelines
+    from p2pmed.medical.patient.timelines import Timelines
     from p2pmed.medical.supply.medicines.service import Medicines
 
     class _WritingContext(Records, Protocol):

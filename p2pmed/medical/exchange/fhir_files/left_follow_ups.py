@@ -14,14 +14,14 @@ from p2pmed.errors import INPUT_ERRORS, Denied
 from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.partly import partly
 from p2pmed.medical.fhir.resources import Resource, reread_resource
-from p2pmed.medical.patient.importing.follow_ups import FollowUp, holding, left_behind
+from p2pmed.medical.patient.importing import FollowUp, holding, left_behind
 from p2pmed.medical.record.access.refiled_categories import current_category
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
     from p2pmed.medical.patient.closing.service import Closing
-    from p2pmed.medical.patient.timelines.service import Timelines
+    from p2pmed.medical.patient.timelines import Timelines
     from p2pmed.medical.supply.medicines.service import Medicines
 
     class _FollowingContext(Records, Protocol):

@@ -13,7 +13,7 @@ from typing import Final, cast
 
 from p2pmed.errors import P2pmedError
 from p2pmed.medical.fhir.secrecy import has_choices
-from p2pmed.medical.patient.importing.documents import Document, read_document
+from p2pmed.medical.patient.importing import Document, read_document
 from p2pmed.system.child import Child, serve
 
 APART_AFTER_BYTES: Final = 2 * 1024 * 1024

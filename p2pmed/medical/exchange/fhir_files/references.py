@@ -15,7 +15,7 @@ import msgspec
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.rest.reference_names import VISIT, Leading, Named, is_own
 from p2pmed.medical.fhir.rest.served_resources import references
-from p2pmed.medical.patient.summaries.summary import skeleton_urls
+from p2pmed.medical.patient.summaries import skeleton_urls
 from p2pmed.values import Redacted
 
 _UNKNOWN_TYPE: Final = "Resource"

@@ -11,13 +11,12 @@ import msgspec
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.exchange.fhir_server.requests import Answer, FhirRequest, json_answer
-from p2pmed.medical.exchange.intake.store import FHIR_DOOR
+from p2pmed.medical.exchange.intake import FHIR_DOOR
 from p2pmed.medical.fhir.bundle_slices import split_bundle
 from p2pmed.medical.fhir.rest.changes import BUNDLE_VALUES_MAX, check_size
 from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
 from p2pmed.medical.fhir.rest.served_resources import led_to, references
-from p2pmed.medical.patient.importing.merged_people import Question
-from p2pmed.medical.patient.importing.persons import Answers, UnknownPatient
+from p2pmed.medical.patient.importing import Answers, Question, UnknownPatient
 from p2pmed.values import Value
 
 if TYPE_CHECKING:

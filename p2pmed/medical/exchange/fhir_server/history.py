@@ -13,8 +13,7 @@ from urllib.parse import urlencode
 from p2pmed.medical.exchange.fhir_server.requests import FhirRequest, version_entry
 from p2pmed.medical.exchange.fhir_server.search_results import PAGE_MIB_MAX, number_in
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Given, Store, is_given
-from p2pmed.medical.exchange.resources.index_table import Position, Row
-from p2pmed.medical.exchange.resources.record import How
+from p2pmed.medical.exchange.resources import How, Position, Row
 from p2pmed.medical.fhir.rest import sets
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.rest.parameters import resource_types

@@ -10,8 +10,7 @@ import msgspec
 
 from p2pmed.errors import Invalid, InvalidTransaction, P2pmedError
 from p2pmed.functions.purposes import reads_to
-from p2pmed.medical.care.terminology import Coding
-from p2pmed.medical.care.terminology.answers import Code, TooCostly, UnknownCode
+from p2pmed.medical.care.terminology import Code, Coding, TooCostly, UnknownCode
 from p2pmed.medical.exchange.fhir_server.requests import moved_outcome
 from p2pmed.medical.exchange.fhir_server.resource_writes import Writing
 from p2pmed.medical.exchange.fhir_server.search_results import Searching

@@ -13,7 +13,7 @@ from decimal import Decimal
 from typing import Any
 
 from p2pmed.errors import INPUT_ERRORS, Invalid, InvalidTransaction
-from p2pmed.medical.care.forms.expressions import (
+from p2pmed.medical.care.forms import (
     FORM_STEPS_MAX,
     Budget,
     Tree,

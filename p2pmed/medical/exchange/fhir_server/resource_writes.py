@@ -23,9 +23,7 @@ from p2pmed.medical.exchange.fhir_server.requests import version_of
 from p2pmed.medical.exchange.fhir_server.search_results import Searching
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Given, Store, is_given
 from p2pmed.medical.exchange.fhir_server.tasks import change_task, check_task
-from p2pmed.medical.exchange.resources.index_table import Row
-from p2pmed.medical.exchange.resources.record import AND_DELETED, DELETED, How, directory_of
-from p2pmed.medical.exchange.resources.referrals import REDACTED
+from p2pmed.medical.exchange.resources import AND_DELETED, DELETED, REDACTED, How, Row, directory_of
 from p2pmed.medical.fhir.json import canonical_json, encode_json, parse_json
 from p2pmed.medical.fhir.references import is_uuid, names_of, read_pointer, read_search
 from p2pmed.medical.fhir.resources import Resource, read_resource
@@ -48,18 +46,22 @@ from p2pmed.medical.fhir.rest.served_resources import (
 from p2pmed.medical.fhir.schema import masked
 from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.fhir.versions import is_partial
-from p2pmed.medical.patient.importing.filed_records import (
+from p2pmed.medical.patient.importing import (
+    Earlier,
     FiledRecord,
+    ImportJournal,
+    WayBack,
+    Withdrawals,
+    by_number,
+    check_record,
+    directory,
     filed_rows,
+    following_up,
+    journal_key,
     numbered_person,
     subject_numbers,
+    tied_to,
 )
-from p2pmed.medical.patient.importing.follow_ups import following_up
-from p2pmed.medical.patient.importing.journal import ImportJournal, journal_key
-from p2pmed.medical.patient.importing.plan import directory
-from p2pmed.medical.patient.importing.subjects import check_record
-from p2pmed.medical.patient.importing.ties import by_number, tied_to
-from p2pmed.medical.patient.importing.way_back import Earlier, WayBack, Withdrawals
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.access.record_category import as_chosen, decide

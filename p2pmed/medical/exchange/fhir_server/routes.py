@@ -65,7 +65,7 @@ from p2pmed.medical.exchange.fhir_server.smart import configuration
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Given, Store, confined, reading_only
 from p2pmed.medical.exchange.fhir_server.subscriptions import SUBSCRIPTION, Subscriptions
 from p2pmed.medical.exchange.fhir_server.transactions import Transactions
-from p2pmed.medical.exchange.resources.record import directory_of
+from p2pmed.medical.exchange.resources import directory_of
 from p2pmed.medical.fhir.rest import sets
 from p2pmed.medical.fhir.rest.capability import DEFINITIONS, capability
 from p2pmed.medical.fhir.rest.changes import Change, read_changes
@@ -75,7 +75,7 @@ from p2pmed.medical.fhir.rest.parameters import resource_types
 from p2pmed.medical.fhir.rest.search_parser import HARMLESS, pairs_of
 from p2pmed.medical.fhir.rest.served_resources import instant
 from p2pmed.medical.fhir.schema import is_resource_type
-from p2pmed.medical.patient.importing.merged_people import Question
+from p2pmed.medical.patient.importing import Question
 from p2pmed.node.requests import counting_as
 from p2pmed.node.roles import require, require_role
 from p2pmed.sentences import say

@@ -25,7 +25,7 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import StaffRole
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Given, Store, limit
-from p2pmed.medical.exchange.resources.index_table import Row
+from p2pmed.medical.exchange.resources import Row
 from p2pmed.medical.fhir.rest import sets
 from p2pmed.medical.fhir.rest.latest import Candidate, latest
 from p2pmed.medical.fhir.rest.outcomes import RestError, outcome

@@ -15,9 +15,7 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.purposes import reads_to
 from p2pmed.limits import SEALED_PART_BYTES_MAX
-from p2pmed.medical.exchange.resources.index_table import Row
-from p2pmed.medical.exchange.resources.record import How, chains, marks_of
-from p2pmed.medical.exchange.resources.referrals import referral_behind
+from p2pmed.medical.exchange.resources import How, Row, chains, marks_of, referral_behind
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.rest.parameters import parameters, resource_types
@@ -32,7 +30,7 @@ from p2pmed.medical.fhir.rest.served_resources import (
 )
 from p2pmed.medical.fhir.rest.tables import Limit
 from p2pmed.medical.fhir.statuses import as_written, with_status
-from p2pmed.medical.patient.importing.ties import with_numbers
+from p2pmed.medical.patient.importing import with_numbers
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.access.refiled_categories import current_category, filing_of
 from p2pmed.medical.record.access.returned_records import SENT_BACK, returned_entry

@@ -26,7 +26,7 @@ from p2pmed.functions.roles import CARE
 from p2pmed.medical.exchange.fhir_server import KIND
 from p2pmed.medical.exchange.fhir_server.requests import Answer, FhirRequest, json_answer
 from p2pmed.medical.exchange.fhir_server.search_results import singles_out
-from p2pmed.medical.exchange.resources.index_table import IndexTable, Row
+from p2pmed.medical.exchange.resources import IndexTable, Row
 from p2pmed.medical.fhir.rest import sets
 from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
 from p2pmed.medical.fhir.rest.parameters import parameters

@@ -9,8 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.receipts import Receipt
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.exchange.resources.index_table import Row
-from p2pmed.medical.exchange.resources.referrals import ANSWERED, ENDS, answer_task, note_progress
+from p2pmed.medical.exchange.resources import ANSWERED, ENDS, Row, answer_task, note_progress
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.rest.outcomes import RestError

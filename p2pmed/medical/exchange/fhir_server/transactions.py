@@ -24,8 +24,7 @@ from p2pmed.medical.exchange.fhir_server.requests import moved_outcome, still_pr
 from p2pmed.medical.exchange.fhir_server.resource_writes import CHANGED, Writing, can_be_chosen
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Store
 from p2pmed.medical.exchange.fhir_server.tasks import check_task
-from p2pmed.medical.exchange.resources.index_table import Row
-from p2pmed.medical.exchange.resources.record import directory_of
+from p2pmed.medical.exchange.resources import Row, directory_of
 from p2pmed.medical.fhir.json import members_of
 from p2pmed.medical.fhir.references import Links, Place, read_search
 from p2pmed.medical.fhir.resources import Bundle, BundleEntry, Resource
@@ -35,16 +34,20 @@ from p2pmed.medical.fhir.rest.reference_names import THINGS
 from p2pmed.medical.fhir.rest.served_resources import CHOSEN, instant, led_to, references
 from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.fhir.versions import is_withdrawn
-from p2pmed.medical.patient.importing.filed_records import (
+from p2pmed.medical.patient.importing import (
     FiledRecord,
+    Said,
+    check_days,
+    check_entries,
     filed_rows,
+    following_up,
+    lacks_keys,
+    lasting_id,
     numbered_person,
+    self_contained,
     sent_person,
     subject_numbers,
 )
-from p2pmed.medical.patient.importing.follow_ups import following_up
-from p2pmed.medical.patient.importing.subjects import check_days, check_entries
-from p2pmed.medical.patient.importing.way_back import Said, lacks_keys, lasting_id, self_contained
 from p2pmed.medical.record.access.record_category import decide_each, record_sealer
 from p2pmed.medical.record.access.returned_records import going_back, result_drafts, sealed_result
 from p2pmed.medical.record.arriving_resources import Arriving

@@ -8,9 +8,17 @@ filed elsewhere, and ``service.py`` is ``node.intake``.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
+
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.exchange.intake.store import FHIR_DOOR
+
+__all__ = ["FHIR_DOOR", "FUNCTION"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="import",

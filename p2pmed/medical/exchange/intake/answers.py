@@ -6,10 +6,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.notes import NotedAnswer
-from p2pmed.medical.care.inbox.answers import Gravity
-from p2pmed.medical.exchange.fhir_files.file_import import Refused
+from p2pmed.medical.care.inbox import Gravity
+from p2pmed.medical.exchange.fhir_files import Refused
 from p2pmed.medical.exchange.intake.store import Source
-from p2pmed.medical.patient.registration.answers import PatientRow
+from p2pmed.medical.patient.registration import PatientRow
 from p2pmed.sentences import say, say_check
 from p2pmed.values import Moment, Redacted, Value
 

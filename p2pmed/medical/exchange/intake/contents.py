@@ -7,9 +7,7 @@ from contextlib import suppress
 from typing import Any, Final
 
 from p2pmed.errors import P2pmedError
-from p2pmed.medical.care.inbox.answers import Gravity
-from p2pmed.medical.care.inbox.gravity import ranked
-from p2pmed.medical.care.inbox.resources import reported_first
+from p2pmed.medical.care.inbox import Gravity, ranked, reported_first
 from p2pmed.medical.catalogue import Catalogue
 from p2pmed.medical.exchange.intake.message_import import part_in
 from p2pmed.medical.exchange.intake.store import Message, Source
@@ -17,9 +15,9 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.display.record import resource_description
 from p2pmed.medical.fhir.json import encode_json, members_of
-from p2pmed.medical.patient.importing.documents import read_document
+from p2pmed.medical.patient.importing import read_document
 from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
+from p2pmed.medical.supply.medicines import RuleBook
 
 LINES_MAX: Final = 6
 HIDDEN: Final = "***"

@@ -21,6 +21,14 @@ from p2pmed.medical.fhir.rest.parameters import resource_types
 from p2pmed.medical.fhir.rest.served_resources import led_to, references
 from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.fhir.whole_reports import entry_name
+from p2pmed.medical.patient.importing import (
+    Imported,
+    ImportJournal,
+    Row,
+    WayBack,
+    Withdrawals,
+    own_name,
+)
 from p2pmed.medical.patient.importing.filed_records import (
     FiledRecord,
     filed_records,
@@ -28,11 +36,7 @@ from p2pmed.medical.patient.importing.filed_records import (
     numbered_person,
     subject_numbers,
 )
-from p2pmed.medical.patient.importing.journal import Imported, ImportJournal, Row
-from p2pmed.medical.patient.importing.mentions import own_name
-from p2pmed.medical.patient.importing.way_back import WayBack, Withdrawals
-from p2pmed.medical.patient.timelines.answers import TimelineItem
-from p2pmed.medical.patient.timelines.service import AMENDED
+from p2pmed.medical.patient.timelines import AMENDED, TimelineItem
 from p2pmed.medical.record.access.refiled_categories import as_refiled, current_category
 from p2pmed.medical.record.access.returned_records import returned_entry
 from p2pmed.medical.record.records import all_versions, record_row

@@ -15,7 +15,7 @@ from typing import BinaryIO, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.exchange.hl7.message import MESSAGE_BYTES_MAX, is_cut_off, messages_of
+from p2pmed.medical.exchange.hl7 import MESSAGE_BYTES_MAX, is_cut_off, messages_of
 from p2pmed.wire.saved_text import marked_encoding
 
 HEAD_BYTES: Final = 64 * 1024

@@ -16,7 +16,7 @@ from typing import Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.exchange.hl7.message import CutOff, Unwanted
+from p2pmed.medical.exchange.hl7 import CutOff, Unwanted
 from p2pmed.medical.exchange.intake.files import (
     BROKEN_MAX,
     NoHl7,

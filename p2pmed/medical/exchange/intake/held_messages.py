@@ -12,15 +12,13 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from p2pmed.errors import InvalidTransaction, P2pmedError
-from p2pmed.medical.care.inbox.answers import Gravity
-from p2pmed.medical.exchange.hl7.message import MESSAGE_BYTES_MAX, CutOff, Unwanted, by_person
+from p2pmed.medical.care.inbox import Gravity
+from p2pmed.medical.exchange.hl7 import MESSAGE_BYTES_MAX, CutOff, Unwanted, by_person
 from p2pmed.medical.exchange.intake.contents import contents
 from p2pmed.medical.exchange.intake.message_import import person_in
 from p2pmed.medical.exchange.intake.sealed_files import RefusedFile, seal_file
 from p2pmed.medical.exchange.intake.store import Header, Message, Source, Store
-from p2pmed.medical.patient.importing.bundle_division import divided
-from p2pmed.medical.patient.importing.documents import read_document
-from p2pmed.medical.patient.importing.merged_people import Question
+from p2pmed.medical.patient.importing import Question, divided, read_document
 from p2pmed.sentences import say
 from p2pmed.values import replace
 

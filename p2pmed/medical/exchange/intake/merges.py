@@ -9,12 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from p2pmed.medical.exchange.hl7.fhir_mapping import Part
+from p2pmed.medical.exchange.hl7 import Part
 from p2pmed.medical.exchange.intake.ties import Ties
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.fhir.subject import numbers_of
-from p2pmed.medical.patient.importing.merged_people import Question
-from p2pmed.medical.patient.importing.ties import identifier_of, keep_numbers, tied_numbers
+from p2pmed.medical.patient.importing import Question, identifier_of, keep_numbers, tied_numbers
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.sentences import say
 from p2pmed.values import Redacted

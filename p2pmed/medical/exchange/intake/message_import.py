@@ -13,17 +13,22 @@ from typing import TYPE_CHECKING
 from zoneinfo import ZoneInfo
 
 from p2pmed.errors import Invalid, InvalidTransaction
-from p2pmed.medical.exchange.hl7.fhir_mapping import Part, part_of
-from p2pmed.medical.exchange.hl7.message import codec_of, header_of, read_message
-from p2pmed.medical.exchange.hl7.reports import bundle_of
-from p2pmed.medical.exchange.hl7.values import Sender
+from p2pmed.medical.exchange.hl7 import (
+    Part,
+    Sender,
+    bundle_of,
+    codec_of,
+    header_of,
+    part_of,
+    read_message,
+)
 from p2pmed.medical.exchange.intake.patient_match import Router
 from p2pmed.medical.exchange.intake.registry import OwnPatients
 from p2pmed.medical.exchange.intake.report_store import ReportStore
 from p2pmed.medical.exchange.intake.store import Message, Source, Store
 from p2pmed.medical.exchange.intake.ties import Ties
 from p2pmed.medical.fhir.json import encode_json
-from p2pmed.medical.patient.importing.persons import Memory
+from p2pmed.medical.patient.importing import Memory
 
 if TYPE_CHECKING:
     from p2pmed.medical.exchange.intake.context import IntakeContext

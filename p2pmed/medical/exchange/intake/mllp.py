@@ -13,7 +13,7 @@ from ipaddress import ip_address
 from typing import Final, TypeAlias
 
 from p2pmed.errors import P2pmedError
-from p2pmed.medical.exchange.hl7.message import MESSAGE_BYTES_MAX
+from p2pmed.medical.exchange.hl7 import MESSAGE_BYTES_MAX
 
 START: Final = b"\x0b"
 END: Final = b"\x1c"

@@ -13,15 +13,15 @@ from typing import TYPE_CHECKING, Any
 
 from p2pmed.errors import Denied, InvalidTransaction, NotFound
 from p2pmed.functions.local import put_rows
-from p2pmed.medical.exchange.hl7.fhir_mapping import Part
+from p2pmed.medical.exchange.hl7 import Part
 from p2pmed.medical.exchange.intake.merges import Merges
 from p2pmed.medical.exchange.intake.ties import Ties
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.fhir.same_person import agreement
 from p2pmed.medical.fhir.subject import numbers_of
-from p2pmed.medical.patient.importing.merged_people import Question
-from p2pmed.medical.patient.importing.ties import (
+from p2pmed.medical.patient.importing import (
+    Question,
     by_value,
     keep_numbers,
     may_be_tied,

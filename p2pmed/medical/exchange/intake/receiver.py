@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import InvalidTransaction, traceback_places
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.exchange.hl7.message import (
+from p2pmed.medical.exchange.hl7 import (
     MESSAGE_BYTES_MAX,
     Unwanted,
     acknowledgements,

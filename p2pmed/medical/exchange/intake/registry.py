@@ -8,15 +8,22 @@ from typing import TYPE_CHECKING, Any
 
 from p2pmed.functions.local import put_rows
 from p2pmed.functions.purposes import reads_to
-from p2pmed.medical.exchange.fhir_files.file_import import Importer
-from p2pmed.medical.exchange.hl7.fhir_mapping import Part
+from p2pmed.medical.exchange.fhir_files import Importer
+from p2pmed.medical.exchange.hl7 import Part
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.fhir.subject import numbers_of
-from p2pmed.medical.patient.importing.journal import ImportJournal, journal_key
-from p2pmed.medical.patient.importing.persons import Answers, Memory, Persons, by_details
-from p2pmed.medical.patient.importing.subjects import check_days
-from p2pmed.medical.patient.importing.ties import by_number, by_value
+from p2pmed.medical.patient.importing import (
+    Answers,
+    ImportJournal,
+    Memory,
+    Persons,
+    by_details,
+    by_number,
+    by_value,
+    check_days,
+    journal_key,
+)
 
 if TYPE_CHECKING:
     from p2pmed.medical.exchange.intake.context import IntakeContext

@@ -15,7 +15,7 @@ import msgspec
 from p2pmed.errors import Denied, InvalidTransaction, NotFound
 from p2pmed.functions.local import put_rows
 from p2pmed.functions.purposes import reads_to
-from p2pmed.medical.exchange.hl7.reports import (
+from p2pmed.medical.exchange.hl7 import (
     WITHDRAWN,
     Members,
     ReportEntry,
@@ -34,21 +34,22 @@ from p2pmed.medical.fhir.labels import kept_as
 from p2pmed.medical.fhir.same_person import agreement
 from p2pmed.medical.fhir.subject import numbers_of
 from p2pmed.medical.fhir.whole_reports import entry_name
+from p2pmed.medical.patient.importing import (
+    WayBack,
+    by_number,
+    by_value,
+    identifier_of,
+    json_of,
+    may_be_tied,
+    names_in,
+    referred_names,
+    tied_numbers,
+)
 from p2pmed.medical.patient.importing.filed_records import (
     FiledRecord,
     filed_records,
     numbered_person,
 )
-from p2pmed.medical.patient.importing.persons import json_of, names_in
-from p2pmed.medical.patient.importing.referred_patients import referred_names
-from p2pmed.medical.patient.importing.ties import (
-    by_number,
-    by_value,
-    identifier_of,
-    may_be_tied,
-    tied_numbers,
-)
-from p2pmed.medical.patient.importing.way_back import WayBack
 from p2pmed.medical.record.access.device_box import open_here, seal_here
 from p2pmed.medical.record.access.refiled_categories import current_category
 from p2pmed.medical.record.policy import SENSITIVE

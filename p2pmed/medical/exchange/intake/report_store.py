@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import msgspec
 
-from p2pmed.medical.exchange.hl7.reports import (
+from p2pmed.medical.exchange.hl7 import (
     ReportEntry,
     ReportRow,
     SentReport,
@@ -16,7 +16,7 @@ from p2pmed.medical.exchange.hl7.reports import (
 )
 from p2pmed.medical.exchange.intake.store import EARLIER, REPORTS
 from p2pmed.medical.fhir.json import encode_json
-from p2pmed.medical.patient.importing.journal import ImportJournal, journal_key
+from p2pmed.medical.patient.importing import ImportJournal, journal_key
 from p2pmed.medical.record.access.device_box import open_here, seal_here
 from p2pmed.values import replace
 

@@ -37,10 +37,8 @@ from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.functions.typed_lookups import find_one
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.exchange.fhir_files.file_import import Importer, Refused
-from p2pmed.medical.exchange.fhir_files.import_writer import Counts
-from p2pmed.medical.exchange.fhir_files.left_follow_ups import finish_follow_ups
-from p2pmed.medical.exchange.hl7.message import Unwanted, by_person, codec_of
+from p2pmed.medical.exchange.fhir_files import Counts, Importer, Refused, finish_follow_ups
+from p2pmed.medical.exchange.hl7 import Unwanted, by_person, codec_of
 from p2pmed.medical.exchange.intake import answers as words
 from p2pmed.medical.exchange.intake.answers import (
     Answered,
@@ -80,10 +78,17 @@ from p2pmed.medical.exchange.intake.unsure import UnsureRecords
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.subject import numbers_of
-from p2pmed.medical.patient.importing.journal import ImportJournal, journal_key
-from p2pmed.medical.patient.importing.merged_people import Question
-from p2pmed.medical.patient.importing.persons import Answers, Memory, json_of
-from p2pmed.medical.patient.importing.ties import by_number, by_value, tied_numbers
+from p2pmed.medical.patient.importing import (
+    Answers,
+    ImportJournal,
+    Memory,
+    Question,
+    by_number,
+    by_value,
+    journal_key,
+    json_of,
+    tied_numbers,
+)
 from p2pmed.medical.patient.search.namesakes import namesakes
 from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.sentences import say

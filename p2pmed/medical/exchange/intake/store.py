@@ -15,23 +15,26 @@ import msgspec
 
 from p2pmed.functions.hooks import Erased
 from p2pmed.functions.local import LocalTable
-from p2pmed.medical.care.inbox.answers import Gravity
+from p2pmed.medical.care.inbox import Gravity
 from p2pmed.medical.exchange.intake.rows import QUEUE, SOURCES
-from p2pmed.medical.patient.importing.journal import (
+from p2pmed.medical.patient.importing import (
     JOURNAL,
     PREFIX,
+    TIE,
+    Answers,
     ImportJournal,
+    by_details,
     journal_key,
+    json_of,
+    names_in,
     people_in,
 )
-from p2pmed.medical.patient.importing.journal import erase as erase_journal
-from p2pmed.medical.patient.importing.persons import Answers, by_details, json_of, names_in
-from p2pmed.medical.patient.importing.ties import TIE
+from p2pmed.medical.patient.importing import erase as erase_journal
 from p2pmed.medical.record.access.device_box import open_here, seal_here
 from p2pmed.values import Redacted, Value, field, replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.care.referrals.service import Referral
+    from p2pmed.medical.care.referrals import Referral
     from p2pmed.medical.context import Records
     from p2pmed.world import Disk
 

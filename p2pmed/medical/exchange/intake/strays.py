@@ -16,9 +16,7 @@ from p2pmed.medical.exchange.intake.store import Header, Message, Store
 from p2pmed.medical.exchange.intake.ties import Ties
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.fhir.subject import numbers_of
-from p2pmed.medical.patient.importing.merged_people import Question
-from p2pmed.medical.patient.importing.persons import json_of
-from p2pmed.medical.patient.importing.ties import by_value, tied_numbers
+from p2pmed.medical.patient.importing import Question, by_value, json_of, tied_numbers
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:

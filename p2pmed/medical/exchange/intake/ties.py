@@ -11,16 +11,16 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.local import put_rows
 from p2pmed.functions.purposes import reads_to
-from p2pmed.medical.exchange.hl7.fhir_mapping import source_system
+from p2pmed.medical.exchange.hl7 import source_system
 from p2pmed.medical.exchange.intake.answers import NumberedPatient, UntiedReferral
 from p2pmed.medical.exchange.intake.report_moves import Move, Mover
 from p2pmed.medical.exchange.intake.store import Store
 from p2pmed.medical.fhir.subject import is_number, numbers_of
-from p2pmed.medical.patient.importing.persons import json_of
-from p2pmed.medical.patient.importing.ties import (
+from p2pmed.medical.patient.importing import (
     NUMBERS_MAX,
     by_value,
     identifier_of,
+    json_of,
     may_be_tied,
     set_numbers,
     tied_numbers,

@@ -10,15 +10,13 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from p2pmed.medical.care.inbox.answers import Gravity
+from p2pmed.medical.care.inbox import Gravity
 from p2pmed.medical.exchange.intake.contents import contents
 from p2pmed.medical.exchange.intake.fhir_moving import FiledResource
 from p2pmed.medical.exchange.intake.report_moves import Move, Mover
 from p2pmed.medical.exchange.intake.store import Message, Source, Store
 from p2pmed.medical.fhir.json import encode_json, members_of
-from p2pmed.medical.patient.importing.journal import ImportJournal, journal_key
-from p2pmed.medical.patient.importing.persons import json_of
-from p2pmed.medical.patient.importing.ties import tied_to
+from p2pmed.medical.patient.importing import ImportJournal, journal_key, json_of, tied_to
 from p2pmed.values import replace
 
 if TYPE_CHECKING:

@@ -42,7 +42,7 @@ from p2pmed.sentences import say
 from p2pmed.wire.codec import Count, Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.care.referrals.service import Referrals
+    from p2pmed.medical.care.referrals import Referrals
 
 
 RECALLS: Final = ("drug.recall", "device.recall", "medicine.recall")

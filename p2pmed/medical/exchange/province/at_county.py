@@ -14,7 +14,7 @@ from p2pmed.ledger.block_order import first_seq
 from p2pmed.ledger.light import handovers_to, lighten
 from p2pmed.ledger.state import APPLIED
 from p2pmed.ledger.transaction import Entry, batches
-from p2pmed.medical.exchange.couriers.labels import Reach
+from p2pmed.medical.exchange.couriers import Reach
 from p2pmed.medical.exchange.province import spends
 from p2pmed.medical.exchange.province.letters import (
     CONFLICTS_MAX,

@@ -42,7 +42,7 @@ from p2pmed.medical.exchange.province.letters import (
 from p2pmed.medical.exchange.province.spends import Twice, spent_twice
 from p2pmed.medical.record.cards import CardNotice, is_card_noticed
 from p2pmed.medical.record.withdrawn_certificates import certificate_notices
-from p2pmed.medical.supply.medicines.rules import MedicineRecall
+from p2pmed.medical.supply.medicines import MedicineRecall
 from p2pmed.mesh.membership import LogOpen, revocation_facts, revocation_of
 from p2pmed.mesh.qualifications import (
     QualificationIssue,

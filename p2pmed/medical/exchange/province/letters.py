@@ -15,7 +15,7 @@ from p2pmed.kinds.registry import Member
 from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.light import Handover, LightBlock
 from p2pmed.ledger.transaction import Entry, LogKey, open_entry
-from p2pmed.medical.exchange.couriers.labels import Reaches
+from p2pmed.medical.exchange.couriers import Reaches
 from p2pmed.medical.exchange.province.upkeep import LOCAL
 from p2pmed.medical.record.withdrawn_certificates import CertificateNotice
 from p2pmed.mesh.discrepancies import Ruling, discrepancy_id

@@ -15,12 +15,9 @@ from p2pmed.functions.desk import Desk
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.prescriptions.bodies import PrescriptionRefusal
-from p2pmed.medical.care.prescriptions.rows import facts_of
-from p2pmed.medical.care.prescriptions.supplies import Gift, Supply, excess
+from p2pmed.medical.care.prescriptions import Gift, PrescriptionRefusal, Supply, excess, facts_of
 from p2pmed.medical.exchange.province.letters import Mark, Use
-from p2pmed.medical.supply.drugs.pack_disposal import ReturnPack
-from p2pmed.medical.supply.drugs.rows import PEDIGREE, UNITS, UnitState, unit_key
+from p2pmed.medical.supply.drugs import PEDIGREE, UNITS, ReturnPack, UnitState, unit_key
 from p2pmed.values import Value
 from p2pmed.wire.hashing import digest
 

@@ -2,3 +2,50 @@
 
 The FHIR server answers searches from it, and ``node.pathways`` finds who is on a pathway.
 """
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from p2pmed.exports import on_demand
+
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.exchange.resources.index_table import IndexTable, Position, Row
+    from p2pmed.medical.exchange.resources.record import (
+        AND_DELETED,
+        DELETED,
+        How,
+        chains,
+        directory_of,
+        marks_of,
+    )
+    from p2pmed.medical.exchange.resources.record_indexer import known_to_ledger
+    from p2pmed.medical.exchange.resources.referrals import (
+        ANSWERED,
+        ENDS,
+        REDACTED,
+        answer_task,
+        note_progress,
+        referral_behind,
+    )
+
+__all__ = [
+    "AND_DELETED",
+    "ANSWERED",
+    "DELETED",
+    "ENDS",
+    "REDACTED",
+    "How",
+    "IndexTable",
+    "Position",
+    "Row",
+    "answer_task",
+    "chains",
+    "directory_of",
+    "known_to_ledger",
+    "marks_of",
+    "note_progress",
+    "referral_behind",
+]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())

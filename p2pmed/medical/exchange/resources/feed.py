@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.local import LocalTable
 from p2pmed.medical.exchange.resources.record import Held
-from p2pmed.medical.patient.importing.journal import journal_key
+from p2pmed.medical.patient.importing import journal_key
 from p2pmed.values import replace
 
 if TYPE_CHECKING:

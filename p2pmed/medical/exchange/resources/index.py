@@ -31,10 +31,10 @@ from p2pmed.medical.record.consent import Purpose
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
-    from p2pmed.medical.care.referrals.service import Referrals
+    from p2pmed.medical.care.referrals import Referrals
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.chart.service import Charts
-    from p2pmed.medical.patient.timelines.service import Timelines
+    from p2pmed.medical.patient.chart import Charts
+    from p2pmed.medical.patient.timelines import Timelines
 
     class _IndexContext(Records, Protocol):
         charts: Charts

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.medical.fhir.rest.served_resources import as_withdrawn
 from p2pmed.medical.fhir.versions import is_withdrawn
-from p2pmed.medical.patient.importing.journal import ImportJournal, journal_key
+from p2pmed.medical.patient.importing import ImportJournal, journal_key
 from p2pmed.medical.record.access.returned_records import CORRECTED, following
 from p2pmed.medical.record.records import first_version
 from p2pmed.medical.record.timeline import TimelineMark
@@ -21,7 +21,7 @@ from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 DELETED: Final = "deleted"
 """The reason of a retraction that a client asked for by DELETE."""

@@ -30,9 +30,8 @@ from p2pmed.medical.fhir.rest.reference_names import VISIT, Leading, Named
 from p2pmed.medical.fhir.rest.served_resources import as_withdrawn, references
 from p2pmed.medical.fhir.statuses import may_end
 from p2pmed.medical.fhir.subject import subjects_of
-from p2pmed.medical.patient.importing.referred_patients import remember
-from p2pmed.medical.patient.importing.ties import with_numbers
-from p2pmed.medical.patient.timelines.record_summaries import ALONE, came_with
+from p2pmed.medical.patient.importing import remember, with_numbers
+from p2pmed.medical.patient.timelines import ALONE, came_with
 from p2pmed.medical.record.access.lookups import lacks_key
 from p2pmed.medical.record.access.returned_records import WITHDRAWAL, returned_entry
 from p2pmed.medical.record.consent import Purpose
@@ -42,12 +41,11 @@ from p2pmed.values import replace
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
-    from p2pmed.medical.care.referrals.service import Referrals
+    from p2pmed.medical.care.referrals import Referrals
     from p2pmed.medical.context import Records
     from p2pmed.medical.exchange.resources.index import Index
-    from p2pmed.medical.patient.chart.service import Charts
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
-    from p2pmed.medical.patient.timelines.service import Timelines
+    from p2pmed.medical.patient.chart import Charts
+    from p2pmed.medical.patient.timelines import TimelineItem, Timelines
 
     class _ReadingContext(Records, Protocol):
         charts: Charts

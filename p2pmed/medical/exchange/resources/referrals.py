@@ -13,9 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from p2pmed.errors import REQUEST_ERRORS, DecodeError
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.medical.care.referrals import SENT
-from p2pmed.medical.care.referrals.rules import ORDERS_MAX, Letter
-from p2pmed.medical.care.referrals.service_request import request_members
+from p2pmed.medical.care.referrals import ORDERS_MAX, SENT, Letter, request_members
 from p2pmed.medical.catalogue import shipped_catalogue
 from p2pmed.medical.exchange.resources.feed import PROGRESS
 from p2pmed.medical.exchange.resources.record import Held, How
@@ -29,7 +27,7 @@ from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.care.referrals.service import Referral, Referrals
+    from p2pmed.medical.care.referrals import Referral, Referrals
     from p2pmed.medical.context import Records
 
     class _ReferralsContext(Records, Protocol):

@@ -12,9 +12,14 @@ from p2pmed.functions.columns import money
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.surgery import SurgeryNote, SurgeryPlan, note_texts, surgery_row
-from p2pmed.medical.care.surgery.formatters import shown
-from p2pmed.medical.care.surgery.texts import opens_here
+from p2pmed.medical.care.surgery import (
+    SurgeryNote,
+    SurgeryPlan,
+    note_texts,
+    opens_here,
+    shown,
+    surgery_row,
+)
 from p2pmed.medical.fhir.display.stored_summary import describe_resource
 from p2pmed.medical.insurance.arbitration.answers import (
     CopiedRecord,
@@ -29,8 +34,7 @@ from p2pmed.medical.insurance.arbitration.answers import (
 from p2pmed.medical.insurance.arbitration.file import ARBITER, ENDED, OFFICE, DisputeFile
 from p2pmed.medical.insurance.arbitration.rules import ARBITERS, Side, Step, StepRow
 from p2pmed.medical.insurance.arbitration.texts import Complaint, Copy, Opinion, Statement
-from p2pmed.medical.insurance.scheme import JudgedClaim, SchemeShow
-from p2pmed.medical.insurance.scheme.book import Book
+from p2pmed.medical.insurance.scheme import Book, JudgedClaim, SchemeShow
 from p2pmed.medical.record.access.medicine_names import free_name, open_category_keys
 from p2pmed.medical.record.access.patient_keys import UnlockedKeys, at_hand
 from p2pmed.medical.record.access.pieces import is_erased

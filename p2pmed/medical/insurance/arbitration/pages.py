@@ -27,7 +27,7 @@ from p2pmed.medical.insurance.arbitration.rules import CLAIM_SCOPE, OPERATION_SC
 from p2pmed.medical.pages.patient_page import cards_on
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import ButtonResult
-from p2pmed.medical.patient.attachments.photographs import opened_photo
+from p2pmed.medical.patient.attachments import opened_photo
 from p2pmed.medical.record.access.patient_keys import UnlockedKeys, at_hand
 from p2pmed.medical.record.records import record_row
 from p2pmed.sentences import say

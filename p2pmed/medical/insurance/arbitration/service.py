@@ -26,8 +26,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.care.surgery import surgery_row
-from p2pmed.medical.care.surgery.service import OperationId
+from p2pmed.medical.care.surgery import OperationId, surgery_row
 from p2pmed.medical.insurance.arbitration import formatters, matters, rules
 from p2pmed.medical.insurance.arbitration.answers import (
     Arbiter,

@@ -9,8 +9,7 @@ from p2pmed.medical.insurance.cashier.counter import BelongsInRecord, SoldItem
 from p2pmed.medical.pages.form_page import Fields
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import ButtonResult, button_result
-from p2pmed.medical.supply.medicines import formatters
-from p2pmed.medical.supply.medicines.gate import Against
+from p2pmed.medical.supply.medicines import Against, formatters
 from p2pmed.sentences import say
 
 

@@ -36,13 +36,13 @@ from p2pmed.medical.record.declines import declined_patients
 from p2pmed.medical.record.operations import SURGERIES
 from p2pmed.medical.record.origins import VISIT_ID, event_in
 from p2pmed.medical.record.records import first_version
-from p2pmed.medical.supply.medicines.dispensed_lots import bill_name
+from p2pmed.medical.supply.medicines import bill_name
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 
 class Bills:

@@ -27,9 +27,7 @@ from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, price_name
 from p2pmed.medical.insurance.cashier.visit_bill import PricedCharge, receipt_items
 from p2pmed.medical.insurance.scheme import ListedCharge, VisitClaim, charged_ms
 from p2pmed.medical.record.origins import first_record
-from p2pmed.medical.supply.medicines import LIST
-from p2pmed.medical.supply.medicines.dispensed_lots import bill_name, donated_in
-from p2pmed.medical.supply.medicines.earlier.old_items import is_word_of
+from p2pmed.medical.supply.medicines import LIST, bill_name, donated_in, is_word_of
 from p2pmed.medical.supply.medicines.formulary import meant, medicines_at
 from p2pmed.medical.supply.prices import TEST_LANGUAGES, has_price_from, line_price, list_currency
 from p2pmed.medical.supply.products import product_of
@@ -37,7 +35,7 @@ from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
-    from p2pmed.medical.insurance.scheme.book import Book
+    from p2pmed.medical.insurance.scheme import Book
 
 Members: TypeAlias = Mapping[str, Any]
 _GOODS: Final = (ChargeKind.MEDICINE, ChargeKind.DEVICE)

@@ -30,9 +30,17 @@ from p2pmed.medical.supply.drugs import (
     packs_at,
     read_code,
 )
-from p2pmed.medical.supply.medicines.bill_details import donated_units
+from p2pmed.medical.supply.medicines import (
+    Against,
+    Medicine,
+    Unit,
+    donated_units,
+    must_be_of_its_form,
+    names_of,
+    unit_in,
+    units_in_pack,
+)
 from p2pmed.medical.supply.medicines.dosing.bottles import bottle_size
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit, unit_in
 from p2pmed.medical.supply.medicines.formulary import (
     NAMES_MAX,
     as_item,
@@ -40,7 +48,6 @@ from p2pmed.medical.supply.medicines.formulary import (
     is_supply,
     spelled_out,
 )
-from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.medical.supply.medicines.lots.counter_lots import (
     about_medicine,
     at_hand,
@@ -54,10 +61,6 @@ from p2pmed.medical.supply.medicines.lots.stock_deductions import (
     Taken,
     lowers_stock,
 )
-from p2pmed.medical.supply.medicines.matching import must_be_of_its_form
-from p2pmed.medical.supply.medicines.names import names_of
-from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
 from p2pmed.medical.supply.medicines.table_import.known_products import KnownProducts
 from p2pmed.medical.supply.prices import price_at, service_code
 from p2pmed.medical.supply.stockbook import (

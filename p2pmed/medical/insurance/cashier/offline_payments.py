@@ -39,7 +39,7 @@ from p2pmed.sentences import say
 if TYPE_CHECKING:
     from p2pmed.functions.desk import Desk
     from p2pmed.medical.insurance.cashier.context import CashierContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 VISITS_A_DAY: Final = 2
 WATCHED_DAYS: Final = 62

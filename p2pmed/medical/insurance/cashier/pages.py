@@ -38,7 +38,7 @@ from p2pmed.medical.pages.storeroom import (
 )
 from p2pmed.medical.pages.today import picked_day
 from p2pmed.medical.record.access.shared_rows import shares_rows
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit
+from p2pmed.medical.supply.medicines import Unit
 from p2pmed.medical.supply.medicines.formulary import choices_at
 from p2pmed.medical.supply.prices import list_currency
 from p2pmed.medical.supply.stale_figures import other_givers

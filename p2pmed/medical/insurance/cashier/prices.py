@@ -19,17 +19,15 @@ from p2pmed.medical.insurance.cashier.rules import RECEIPTS, PaidLine, ReceiptCo
 from p2pmed.medical.insurance.cashier.sold_items import SoldItems
 from p2pmed.medical.insurance.cashier.views import sales_beside
 from p2pmed.medical.insurance.cashier.visit_bill import usual_fee
-from p2pmed.medical.supply.medicines.earlier.old_items import is_word_of
+from p2pmed.medical.supply.medicines import Medicine, is_word_of, units_in_pack
 from p2pmed.medical.supply.medicines.formulary import meant, spelled_out, twins_of, without_twins
-from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
 from p2pmed.medical.supply.prices import line_price, price_at, price_days, service_code
 from p2pmed.medical.supply.products import product_of
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
-    from p2pmed.medical.insurance.scheme.book import Book
+    from p2pmed.medical.insurance.scheme import Book
 
 FEE_SALES: Final = 50
 """The usual fee is that of so many of the latest sales."""

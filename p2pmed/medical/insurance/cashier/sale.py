@@ -41,8 +41,8 @@ from p2pmed.medical.insurance.cashier.unpaid_goods import (
 from p2pmed.medical.insurance.cashier.visit_bill import spread
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.supply.drugs import UNITS, UnitState, unit_key
+from p2pmed.medical.supply.medicines import Medicine
 from p2pmed.medical.supply.medicines.formulary import medicines_at
-from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.prices import TEST_LANGUAGES, list_currency
 from p2pmed.sentences import join_sentences, say, say_check, say_with_id
 from p2pmed.values import Redacted, replace

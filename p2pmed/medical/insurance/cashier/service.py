@@ -110,7 +110,7 @@ from p2pmed.wire.keyboards import ascii_form
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 __all__ = ["Cashier"]
 

@@ -13,8 +13,8 @@ from p2pmed.medical.insurance.cashier.prices import of_line
 from p2pmed.medical.insurance.cashier.receipts import SEE
 from p2pmed.medical.insurance.cashier.rules import PaidLine
 from p2pmed.medical.insurance.cashier.visit_bill import UNNAMED
+from p2pmed.medical.supply.medicines import Medicine
 from p2pmed.medical.supply.medicines.formulary import fitting, meant, unlisted
-from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.sentences import say
 from p2pmed.values import replace
 

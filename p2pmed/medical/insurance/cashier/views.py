@@ -57,7 +57,7 @@ def _charged(record: OpenedRecord) -> Iterator[Row]:
     # An idle node loads this module for ``ISSUED`` and needs none of these.
     from p2pmed.medical.care.visits import day_of_care
     from p2pmed.medical.fhir.json import parse_json
-    from p2pmed.medical.supply.medicines.dispensed_lots import BILL
+    from p2pmed.medical.supply.medicines import BILL
 
     if record.ours and record.type != "Patient":
         has_bill = record.type == "Encounter" or BILL.encode() in record.raw

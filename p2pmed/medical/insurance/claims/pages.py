@@ -29,7 +29,7 @@ from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.story import moment_of
 from p2pmed.medical.patient.chart import GONE
 from p2pmed.medical.record.origins import origin_in
-from p2pmed.medical.supply.medicines.fhir import LIST
+from p2pmed.medical.supply.medicines import LIST
 from p2pmed.sentences import say
 
 LINES: Final = 4

@@ -34,8 +34,7 @@ from p2pmed.medical.insurance.fraud.table_file import (
     read_facts,
     shared_phones,
 )
-from p2pmed.medical.insurance.scheme import HEADS, JudgedClaim, is_taken_back
-from p2pmed.medical.insurance.scheme.book import by_family
+from p2pmed.medical.insurance.scheme import HEADS, JudgedClaim, by_family, is_taken_back
 from p2pmed.medical.offices import stands_for
 from p2pmed.medical.record.names.search_terms import person_of_resource
 from p2pmed.mesh.membership import member

@@ -14,8 +14,7 @@ from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.insurance.fraud.facts import NO_END, Fact, Sort
 from p2pmed.medical.insurance.fraud.rules import FACTS_MAX
 from p2pmed.medical.insurance.fraud.signs import PHONE_FAMILIES
-from p2pmed.medical.insurance.scheme import NAMES
-from p2pmed.medical.insurance.scheme.book import Book
+from p2pmed.medical.insurance.scheme import NAMES, Book
 from p2pmed.medical.offices import stands_for
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.sentences import say

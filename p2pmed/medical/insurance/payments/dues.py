@@ -22,7 +22,7 @@ from p2pmed.values import Redacted, replace
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
-    from p2pmed.medical.insurance.scheme.book import Book
+    from p2pmed.medical.insurance.scheme import Book
 
 
 class Found(Redacted, kw_only=True):

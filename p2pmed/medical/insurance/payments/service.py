@@ -95,7 +95,7 @@ from p2pmed.wire.codec import Wire
 from p2pmed.wire.text import nfc_text, printable
 
 if TYPE_CHECKING:
-    from p2pmed.medical.insurance.scheme.service import Scheme
+    from p2pmed.medical.insurance.scheme import Scheme
 
 __all__ = ["Payments"]
 

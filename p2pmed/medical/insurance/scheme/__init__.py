@@ -17,7 +17,7 @@ from p2pmed.identity.roles import Role
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.insurance.scheme.argument_types import ClaimId
-    from p2pmed.medical.insurance.scheme.book import charged_ms
+    from p2pmed.medical.insurance.scheme.book import Book, by_family, charged_ms
     from p2pmed.medical.insurance.scheme.charge_items import ListedCharge, VisitClaim
     from p2pmed.medical.insurance.scheme.claim_answers import (
         JudgedClaim,
@@ -38,21 +38,25 @@ if TYPE_CHECKING:  # what other functions may import
         note_dispute,
         order,
     )
+    from p2pmed.medical.insurance.scheme.service import Scheme
 
 __all__ = [
     "CLAIMS",
     "FUNCTION",
     "HEADS",
     "NAMES",
+    "Book",
     "ClaimId",
     "JudgedClaim",
     "Kept",
     "ListedCharge",
     "Order",
+    "Scheme",
     "SchemeReport",
     "SchemeShow",
     "Status",
     "VisitClaim",
+    "by_family",
     "charged_ms",
     "claim_head",
     "cost_of",

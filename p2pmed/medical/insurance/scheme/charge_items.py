@@ -18,7 +18,7 @@ from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.insurance.scheme.claim_answers import JudgedClaim
 from p2pmed.medical.insurance.scheme.terms import CoverTerms, Item
 from p2pmed.medical.insurance.scheme.ties import items_by_key, listed_key, medicine_key
-from p2pmed.medical.patient.chart.problems import diagnoses_in
+from p2pmed.medical.patient.chart import diagnoses_in
 from p2pmed.medical.supply.medicines import LIST
 from p2pmed.values import Redacted, replace
 

@@ -58,19 +58,20 @@ from p2pmed.medical.insurance.scheme.reasons import sentence
 from p2pmed.medical.insurance.scheme.rules import ORDERS
 from p2pmed.medical.insurance.scheme.scheme_keys import MemberKeys
 from p2pmed.medical.insurance.scheme.terms import CoverTerms, Place
-from p2pmed.medical.patient.chart import age_of, origins_of
-from p2pmed.medical.patient.chart.problems import diagnoses_in
-from p2pmed.medical.patient.chart.service import OpenedChart
-from p2pmed.medical.patient.chart.sources import SourceRecord, days_of
+from p2pmed.medical.patient.chart import (
+    OpenedChart,
+    SourceRecord,
+    age_of,
+    days_of,
+    diagnoses_in,
+    origins_of,
+)
 from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.access.refiled_categories import written_ms
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.records import first_version
-from p2pmed.medical.supply.drugs.dispensed_packs import HANDED, KIND, PACK_SYSTEM
-from p2pmed.medical.supply.drugs.pack_disposal import ReturnPack
-from p2pmed.medical.supply.drugs.queries import pedigree
-from p2pmed.medical.supply.medicines.dispensed_lots import donated_in
-from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
+from p2pmed.medical.supply.drugs import HANDED, KIND, PACK_SYSTEM, ReturnPack, pedigree
+from p2pmed.medical.supply.medicines import donated_in, units_in_pack
 from p2pmed.mesh.colleagues import place_when, places_of
 from p2pmed.sentences import say, say_check
 from p2pmed.values import Redacted, replace

@@ -6,8 +6,8 @@ The product's code joins the item's other names, by which every facility's recor
 from __future__ import annotations
 
 from p2pmed.functions.importing.column_mapping import MappedSheet, Row
+from p2pmed.medical.supply.medicines import without_pack
 from p2pmed.medical.supply.medicines.table_import.known_products import KnownProducts
-from p2pmed.medical.supply.medicines.table_import.spare_columns import without_pack
 from p2pmed.medical.supply.medicines.table_import.table_products import ProductStep, TableOf
 
 

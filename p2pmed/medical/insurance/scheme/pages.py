@@ -39,9 +39,8 @@ from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import ButtonResult, StoreroomForm, button_result, show_result
 from p2pmed.medical.record.access.parties import is_own_place
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit, unit_in
+from p2pmed.medical.supply.medicines import Medicine, Unit, unit_in
 from p2pmed.medical.supply.medicines.formulary import medicines_at
-from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.sentences import say
 from p2pmed.values import replace
 

@@ -86,7 +86,7 @@ from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.access.refiled_categories import closed_since
 from p2pmed.medical.record.keys.case_keys import RecordKey
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.supply.medicines.names import spellings_of
+from p2pmed.medical.supply.medicines import spellings_of
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import local_path

@@ -13,7 +13,7 @@ from p2pmed.medical.catalogue import Catalogue, ConceptRow
 from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.catalogue.results import TESTS
 from p2pmed.medical.insurance.scheme.terms import CoverTerms, Item
-from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.medicines import Medicine
 from p2pmed.wire.hashing import digest
 
 

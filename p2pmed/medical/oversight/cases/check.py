@@ -31,21 +31,20 @@ from p2pmed.ledger.genesis import ledger_id
 from p2pmed.ledger.light import LightBlock, check_placed
 from p2pmed.ledger.state import APPLIED, BlockContext, EmptyState, Layer, VerdictStatus
 from p2pmed.ledger.transaction import Entry, LogKey, open_entry
-from p2pmed.medical.care.surgery import rules as surgery
-from p2pmed.medical.care.surgery.checklist import SCOPE_OF_ROLE, TeamRole
-from p2pmed.medical.care.surgery.rules import (
-    SurgeryChecklist,
-    SurgeryClose,
-    missing_steps,
-    signers_fault,
-)
-from p2pmed.medical.care.surgery.theatre import (
+from p2pmed.medical.care.surgery import (
+    SCOPE_OF_ROLE,
     SURGERY_BODIES,
     OperationFindings,
+    SurgeryChecklist,
+    SurgeryClose,
+    TeamRole,
     Written,
     assess,
+    missing_steps,
     number_of,
+    signers_fault,
 )
+from p2pmed.medical.care.surgery import rules as surgery
 from p2pmed.medical.oversight.cases import rules as cases
 from p2pmed.medical.oversight.cases.file import (
     CASE_BYTES_MAX,

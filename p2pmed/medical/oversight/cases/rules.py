@@ -19,7 +19,7 @@ from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import View
-from p2pmed.medical.care.surgery.rules import DEVICES_MAX, Number, surgery_row
+from p2pmed.medical.care.surgery import DEVICES_MAX, Number, surgery_row
 from p2pmed.medical.record.patients import about_patient
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.traits import PublicReason

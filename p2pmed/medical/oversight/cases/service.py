@@ -27,9 +27,13 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.light import Handover, LightBlock
 from p2pmed.ledger.transaction import Entry, LogKey
-from p2pmed.medical.care.surgery.rules import SurgeryChecklist, SurgeryClose
-from p2pmed.medical.care.surgery.service import OperationId
-from p2pmed.medical.care.surgery.theatre import SURGERY_BODIES, number_of
+from p2pmed.medical.care.surgery import (
+    SURGERY_BODIES,
+    OperationId,
+    SurgeryChecklist,
+    SurgeryClose,
+    number_of,
+)
 from p2pmed.medical.oversight.cases.answers import WrittenCase
 from p2pmed.medical.oversight.cases.check import check_case
 from p2pmed.medical.oversight.cases.file import (

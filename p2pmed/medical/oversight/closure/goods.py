@@ -6,11 +6,18 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.medical.oversight.closure.holdings import loose_goods, packs_in
-from p2pmed.medical.supply.drugs.contents import CONTENTS, PackContents, contents_of
-from p2pmed.medical.supply.drugs.custody import UNITS_MAX, Ship
-from p2pmed.medical.supply.drugs.pack_disposal import DestroyPacks
-from p2pmed.medical.supply.drugs.queries import UnitStatus, unit_status
-from p2pmed.medical.supply.drugs.rows import Pack, UnitState
+from p2pmed.medical.supply.drugs import (
+    CONTENTS,
+    UNITS_MAX,
+    DestroyPacks,
+    Pack,
+    PackContents,
+    Ship,
+    UnitState,
+    UnitStatus,
+    contents_of,
+    unit_status,
+)
 from p2pmed.medical.supply.stockbook import (
     EndKind,
     MovementEnd,

@@ -20,8 +20,7 @@ from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.facilities import FacilityKey, facility_keys
 from p2pmed.medical.record.patients import GRANTS, REGISTRATION_PURPOSE
 from p2pmed.medical.record.referrals import REFERRALS
-from p2pmed.medical.supply.drugs.queries import shelf_of, stock
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState, unit_key
+from p2pmed.medical.supply.drugs import UNITS, Pack, UnitState, shelf_of, stock, unit_key
 from p2pmed.medical.supply.shops import facility_of, store_of
 from p2pmed.medical.supply.stockbook import KEEPERS, SHELVES, LotOnShelf, shelves_now
 from p2pmed.mesh.membership import MEMBERS, member

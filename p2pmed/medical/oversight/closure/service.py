@@ -24,11 +24,15 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.care.appointments import Note, SlotNote, slots_near
 from p2pmed.medical.care.appointments import State as SlotState
-from p2pmed.medical.care.prescriptions.bodies import PrescriptionRelease
-from p2pmed.medical.care.prescriptions.prescription_answer import OVER
-from p2pmed.medical.care.prescriptions.prescription_lookup import is_voided
-from p2pmed.medical.care.prescriptions.rows import PRESCRIPTIONS, Facts, facts_of
-from p2pmed.medical.care.prescriptions.sheet import number_of
+from p2pmed.medical.care.prescriptions import (
+    OVER,
+    PRESCRIPTIONS,
+    Facts,
+    PrescriptionRelease,
+    facts_of,
+    is_voided,
+    number_of,
+)
 from p2pmed.medical.functions import functions
 from p2pmed.medical.oversight.closure import formatters
 from p2pmed.medical.oversight.closure.answers import (
@@ -43,10 +47,15 @@ from p2pmed.medical.oversight.closure.patients import WITHHELD, Patients, reader
 from p2pmed.medical.record.access.guard import for_all_patients
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.referrals import REFERRALS, as_it_stands
-from p2pmed.medical.supply.drugs.custody import Ship
-from p2pmed.medical.supply.drugs.pack_disposal import DestroyPacks
-from p2pmed.medical.supply.drugs.queries import shelf_of
-from p2pmed.medical.supply.drugs.rows import OPENED, SHIPMENTS, UnitState, unit_key
+from p2pmed.medical.supply.drugs import (
+    OPENED,
+    SHIPMENTS,
+    DestroyPacks,
+    Ship,
+    UnitState,
+    shelf_of,
+    unit_key,
+)
 from p2pmed.medical.supply.shops import facility_of
 from p2pmed.medical.supply.stockbook import EndKind, StockMove, cite_deliveries, shelves
 from p2pmed.mesh.county import closed_into

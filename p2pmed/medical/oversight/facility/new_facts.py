@@ -21,7 +21,7 @@ from p2pmed.medical.record.records import RecordAmend
 if TYPE_CHECKING:
     from p2pmed.medical.oversight.facility.answers import WaitingChange
     from p2pmed.medical.oversight.facility.context import FacilitiesContext
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 _VOID: Final = "prescription.void"
 MAY_BE_FACTS: Final = frozenset({"record.amend", _VOID})

@@ -5,9 +5,17 @@ The types of transactions are in ``qualifications.py``.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
+
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.oversight.qualifications.answers import KnownQualification
+
+__all__ = ["FUNCTION", "KnownQualification"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="qual",

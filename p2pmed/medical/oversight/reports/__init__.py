@@ -15,10 +15,68 @@ from p2pmed.functions.function import CLINICS, Function
 from p2pmed.identity.roles import Role
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.oversight.reports.rules import Wrap
-    from p2pmed.medical.oversight.reports.sealed_sums import Cell, Sums
+    from p2pmed.medical.oversight.reports.answers import NotCounted
+    from p2pmed.medical.oversight.reports.definitions import (
+        OTHER,
+        SHEET,
+        WAITS,
+        codes_in,
+        has_illness,
+        months_of,
+        must_be_understood,
+        read_lines,
+    )
+    from p2pmed.medical.oversight.reports.events import History, has_name, illness_of
+    from p2pmed.medical.oversight.reports.facts import FACTS, FEVER, Fact, Person, ordinal
+    from p2pmed.medical.oversight.reports.formatters import uncounted_lines
+    from p2pmed.medical.oversight.reports.periods import Period, period_named, period_on
+    from p2pmed.medical.oversight.reports.rules import (
+        COMPRESSED_BYTES_MAX,
+        LONG_LINES_MAX,
+        Line,
+        ReportDefine,
+        ReportSign,
+        Wrap,
+        signed,
+    )
+    from p2pmed.medical.oversight.reports.sealed_sums import Cell, Sums, noted
+    from p2pmed.medical.oversight.reports.tally import Cells
 
-__all__ = ["FUNCTION", "Cell", "Sums", "Wrap"]
+__all__ = [
+    "COMPRESSED_BYTES_MAX",
+    "FACTS",
+    "FEVER",
+    "FUNCTION",
+    "LONG_LINES_MAX",
+    "OTHER",
+    "SHEET",
+    "WAITS",
+    "Cell",
+    "Cells",
+    "Fact",
+    "History",
+    "Line",
+    "NotCounted",
+    "Period",
+    "Person",
+    "ReportDefine",
+    "ReportSign",
+    "Sums",
+    "Wrap",
+    "codes_in",
+    "has_illness",
+    "has_name",
+    "illness_of",
+    "months_of",
+    "must_be_understood",
+    "noted",
+    "ordinal",
+    "period_named",
+    "period_on",
+    "read_lines",
+    "signed",
+    "uncounted_lines",
+]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

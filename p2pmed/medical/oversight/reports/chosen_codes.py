@@ -12,7 +12,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.catalogue import shipped_catalogue
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.oversight.reports.facts import FACTS, Fact, facts_in
-from p2pmed.medical.patient.importing.way_back import WayBack
+from p2pmed.medical.patient.importing import WayBack
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.records import RecordAmend, first_version
 from p2pmed.values import Redacted

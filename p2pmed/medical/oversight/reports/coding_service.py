@@ -28,13 +28,12 @@ from p2pmed.medical.oversight.reports import formatters, period_reader
 from p2pmed.medical.oversight.reports.answers import Coded, ToBeCoded, Uncoded
 from p2pmed.medical.oversight.reports.chosen_codes import CODED
 from p2pmed.medical.oversight.reports.facts import CODED_WITH, FACTS, IS_DIAGNOSED
-from p2pmed.medical.patient.importing.way_back import WayBack
+from p2pmed.medical.patient.importing import WayBack
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.returned_records import CORRECTED, returned_entry
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import first_version
-from p2pmed.medical.supply.medicines import all_allergens, all_substances, kept_name
-from p2pmed.medical.supply.medicines.names import medicine_name
+from p2pmed.medical.supply.medicines import all_allergens, all_substances, kept_name, medicine_name
 from p2pmed.sentences import say
 from p2pmed.values import asdict
 

@@ -15,9 +15,7 @@ import msgspec
 
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.care.vaccines.doses import TD
-from p2pmed.medical.care.vaccines.engine import Shot, Verdict, accepts, schedule_progress
-from p2pmed.medical.care.vaccines.schedule import Vaccine
+from p2pmed.medical.care.vaccines import TD, Shot, Vaccine, Verdict, accepts, schedule_progress
 from p2pmed.medical.catalogue import Catalogue, ConceptRow, shipped_catalogue
 from p2pmed.medical.catalogue.name_spelling import every_word, normalised_name
 from p2pmed.medical.catalogue.results import key_of_test
@@ -25,13 +23,22 @@ from p2pmed.medical.oversight.reports.definitions import WAITS, has_illness
 from p2pmed.medical.oversight.reports.facts import Fact, Person, born_on
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import Line
-from p2pmed.medical.patient.chart import Pregnancy, age_of, days_of
-from p2pmed.medical.patient.chart.pregnancy import pregnancy_by
-from p2pmed.medical.patient.chart.pregnancy_clues import Clue, Says
-from p2pmed.medical.patient.chart.problems import problems_of
+from p2pmed.medical.patient.chart import (
+    Clue,
+    Pregnancy,
+    Says,
+    age_of,
+    days_of,
+    pregnancy_by,
+    problems_of,
+)
 from p2pmed.medical.record.timeline import is_late
-from p2pmed.medical.supply.medicines import MedicineResolver, medicine_name, shipped_substances
-from p2pmed.medical.supply.medicines.tables import Substance
+from p2pmed.medical.supply.medicines import (
+    MedicineResolver,
+    Substance,
+    medicine_name,
+    shipped_substances,
+)
 from p2pmed.values import Redacted, replace
 
 BACK_DAYS: Final = 28

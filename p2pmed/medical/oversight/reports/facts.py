@@ -10,7 +10,7 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.functions.views import OpenedRecord, Row, View
-from p2pmed.medical.care.vaccines.doses import dose_of
+from p2pmed.medical.care.vaccines import dose_of
 from p2pmed.medical.care.visits import FactKind, day_sent_on, facts_of, has_fever
 from p2pmed.medical.catalogue import (
     Catalogue,
@@ -41,14 +41,18 @@ from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.meals import Meal, meal_marked
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.subject import names_own_patient
-from p2pmed.medical.patient.chart.pregnancy_clues import TOLD_IN, Says, clues_in
-from p2pmed.medical.patient.chart.problems import is_cure
-from p2pmed.medical.patient.chart.sources import days_of, moment_of
-from p2pmed.medical.patient.importing.own_system import is_from_own_system
+from p2pmed.medical.patient.chart import TOLD_IN, Says, clues_in, days_of, is_cure, moment_of
+from p2pmed.medical.patient.importing import is_from_own_system
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.origins import NO_ORIGIN, event_in, origin_in
-from p2pmed.medical.supply.medicines import LIST, MedicineResolver, allergens_in, medicine_name
-from p2pmed.medical.supply.medicines.fhir import given_in, is_deducted
+from p2pmed.medical.supply.medicines import (
+    LIST,
+    MedicineResolver,
+    allergens_in,
+    given_in,
+    is_deducted,
+    medicine_name,
+)
 from p2pmed.sentences import first_term
 from p2pmed.values import Redacted, replace
 

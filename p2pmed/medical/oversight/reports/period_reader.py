@@ -43,8 +43,7 @@ from p2pmed.medical.oversight.reports.facts import (
 )
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import Line
-from p2pmed.medical.patient.chart import age_of
-from p2pmed.medical.patient.chart.earlier.guessed_origins import visit_before
+from p2pmed.medical.patient.chart import age_of, visit_before
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.lent_records import LATE_DAYS
 from p2pmed.medical.record.access.refiled_categories import finished_ms
@@ -55,8 +54,8 @@ from p2pmed.sentences import say, say_as
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.care.phones.service import Phones
-    from p2pmed.medical.care.terminology.service import Terminology
+    from p2pmed.medical.care.phones import Phones
+    from p2pmed.medical.care.terminology import Terminology
     from p2pmed.medical.context import Records
     from p2pmed.medical.oversight.reports.context import ReportsContext
     from p2pmed.medical.supply.medicines.service import Medicines

@@ -8,7 +8,7 @@ from p2pmed.functions.views import OpenedRecord
 from p2pmed.medical.care.referrals import ANSWERS
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.oversight.reports.facts import Fact, facts_in
-from p2pmed.medical.patient.importing.own_system import CASES
+from p2pmed.medical.patient.importing import CASES
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.values import replace
 

@@ -81,8 +81,7 @@ from p2pmed.medical.oversight.reports.sealed_sums import (
 from p2pmed.medical.oversight.reports.stock import has_stock_book, named, not_deducted, stock_cells
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.supply.stockbook import own_place, stock_items
-from p2pmed.medical.supply.stockbook.views import BOOK
+from p2pmed.medical.supply.stockbook import BOOK, own_place, stock_items
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
 from p2pmed.storage.files import make_folder
@@ -92,7 +91,7 @@ from p2pmed.values import Moment, replace
 
 if TYPE_CHECKING:
     from p2pmed.functions.receipts import Receipt
-    from p2pmed.medical.care.vaccines.schedule import Vaccine
+    from p2pmed.medical.care.vaccines import Vaccine
     from p2pmed.medical.oversight.reports.context import ReportsContext
 
 SIGNED_GAPS: Final = ("uncoded", "no_outcome", "proposed", "undiagnosed", "imported")

@@ -13,19 +13,20 @@ from p2pmed.medical.oversight.reports.answers import NotDeducted
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import ReportDefine
 from p2pmed.medical.supply.drugs import COVER_MONTHS, full_months
-from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.medicines import Medicine
 from p2pmed.medical.supply.shops import store_place
-from p2pmed.medical.supply.stockbook.flows import (
+from p2pmed.medical.supply.stockbook import (
     Pending,
+    first_days,
+    last_days,
     measures,
     medicine_changes,
     own_sizes,
     pack_scales,
+    times_by_item,
+    usable_stock,
     with_joined,
 )
-from p2pmed.medical.supply.stockbook.undeducted_medicines import last_days, times_by_item
-from p2pmed.medical.supply.stockbook.usable import usable_stock
-from p2pmed.medical.supply.stockbook.views import first_days
 
 if TYPE_CHECKING:
     from p2pmed.medical.oversight.reports.context import ReportsContext

@@ -11,7 +11,7 @@ from typing import Final, TypeAlias
 
 import msgspec
 
-from p2pmed.medical.care.vaccines.schedule import Vaccine
+from p2pmed.medical.care.vaccines import Vaccine
 from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.fhir.repeats import remembering
 from p2pmed.medical.oversight.reports.answers import NotCounted, Report, ReportRow, StockRow
@@ -28,7 +28,7 @@ from p2pmed.medical.oversight.reports.facts import Fact
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import Line, ReportDefine
 from p2pmed.medical.supply.medicines import shipped_substances
-from p2pmed.medical.supply.stockbook.flows import RARE
+from p2pmed.medical.supply.stockbook import RARE
 from p2pmed.values import replace
 from p2pmed.wire.hashing import digest
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from p2pmed.functions.as_of import OWN, AsOf
 from p2pmed.functions.desk import Device
-from p2pmed.medical.oversight.qualifications.answers import KnownQualification
+from p2pmed.medical.oversight.qualifications import KnownQualification
 from p2pmed.values import Moment, Value
 
 __all__ = ["Audited", "LateVisits", "Reader", "Seal", "Unqualified", "Unreviewed"]

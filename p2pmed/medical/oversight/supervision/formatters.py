@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, TypeAlias
 
 from p2pmed.functions.columns import columns, day, device_text, local_iso_time
-from p2pmed.medical.patient.audit.formatters import PURPOSES
+from p2pmed.medical.patient.audit import PURPOSES
 from p2pmed.sentences import say, say_check, say_code
 
 ResultJson: TypeAlias = Mapping[str, Any]

@@ -19,7 +19,7 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.author_log import is_copy_log
 from p2pmed.ledger.transaction import LogKey
-from p2pmed.medical.oversight.qualifications.answers import KnownQualification
+from p2pmed.medical.oversight.qualifications import KnownQualification
 from p2pmed.medical.oversight.supervision import formatters, seals
 from p2pmed.medical.oversight.supervision.answers import (
     Audited,

@@ -11,10 +11,26 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 
 if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.patient.attachments.case_files import (
+        FHIR_TYPE,
+        SHORT_BYTES_MAX,
+        Files,
+        attached,
+        write_attached,
+    )
     from p2pmed.medical.patient.attachments.photographs import opened_photo
     from p2pmed.medical.patient.attachments.xrays import BYTES_MAX
 
-__all__ = ["BYTES_MAX", "FUNCTION", "opened_photo"]
+__all__ = [
+    "BYTES_MAX",
+    "FHIR_TYPE",
+    "FUNCTION",
+    "SHORT_BYTES_MAX",
+    "Files",
+    "attached",
+    "opened_photo",
+    "write_attached",
+]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

@@ -2,9 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
+
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.patient.audit.answers import ReadsOf
+    from p2pmed.medical.patient.audit.changes import rights_changed
+    from p2pmed.medical.patient.audit.formatters import PURPOSES, reads
+
+__all__ = ["FUNCTION", "PURPOSES", "ReadsOf", "reads", "rights_changed"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="audit",

@@ -5,11 +5,17 @@ What a card is, and its rules, is in ``record/cards.py``.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.patient.cards.service import Cards
+
+__all__ = ["FUNCTION", "Cards"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="card",

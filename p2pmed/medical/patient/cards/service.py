@@ -54,16 +54,16 @@ from p2pmed.medical.patient.cards.answers import PrintedCard as Printed
 from p2pmed.medical.patient.cards.custodians import Custodians
 from p2pmed.medical.patient.cards.formatters import listed, request_lines, scanned
 from p2pmed.medical.patient.chart import ChartItem, FactState
-from p2pmed.medical.patient.importing.subjects import Sure
-from p2pmed.medical.patient.registration import Typed
-from p2pmed.medical.patient.registration.argument_types import (
+from p2pmed.medical.patient.importing import Sure
+from p2pmed.medical.patient.registration import (
     ClockBehind,
     Compared,
     OpenDetails,
     PatientFile,
+    Typed,
+    new_person,
 )
-from p2pmed.medical.patient.registration.service import new_person
-from p2pmed.medical.patient.search.formatters import alike
+from p2pmed.medical.patient.search import alike
 from p2pmed.medical.record.access.medicine_names import secrets_used
 from p2pmed.medical.record.access.patient_keys import Custody, UnlockedKeys
 from p2pmed.medical.record.access.visitor_records import fetch_record, patient_thing
@@ -104,7 +104,7 @@ from p2pmed.wire.typed_codes import read_digits
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.cards.context import CardsContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
     from p2pmed.node.desk import NodeDesk
 
 

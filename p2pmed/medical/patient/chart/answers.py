@@ -8,7 +8,7 @@ from p2pmed.functions.as_of import OWN, AsOf
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.patient.chart.family import Relative
 from p2pmed.medical.patient.chart.sources import FactState
-from p2pmed.medical.patient.search.answers import PagedAnswer, RecordFound
+from p2pmed.medical.patient.search import PagedAnswer, RecordFound
 from p2pmed.values import Redacted
 
 __all__ = [

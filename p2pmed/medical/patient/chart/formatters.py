@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from p2pmed.functions.columns import columns, death, is_set_by_gap, sex, sync_lines
-from p2pmed.medical.patient.search.formatters import outdated, page_lines, status_mark
-from p2pmed.medical.patient.timelines.formatters import missing
+from p2pmed.medical.patient.search import outdated, page_lines, status_mark
+from p2pmed.medical.patient.timelines import missing
 from p2pmed.sentences import join_sentences, say
 
 CLOSED_MEDICINES: Final = say(

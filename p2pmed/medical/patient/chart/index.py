@@ -27,7 +27,7 @@ from p2pmed.medical.patient.chart.appointments import APPOINTMENT, OPEN
 from p2pmed.medical.patient.chart.record_status import Standing
 from p2pmed.medical.patient.chart.sources import item_of
 from p2pmed.medical.patient.chart.terms import Topic
-from p2pmed.medical.patient.search.answers import PAGE_MAX, RecordFound
+from p2pmed.medical.patient.search import PAGE_MAX, RecordFound
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.role_limit import role_shows
 from p2pmed.medical.record.links import linked_pseudonyms
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.chart import Chart
     from p2pmed.medical.patient.chart.context import ChartsContext
     from p2pmed.medical.patient.chart.service import OpenedChart
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 PSEUDONYM_BYTES: Final = 16
 _LAST: Final = b"\xff" * 64

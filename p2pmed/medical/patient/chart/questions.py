@@ -28,8 +28,14 @@ from p2pmed.medical.patient.chart.measurements import (
 )
 from p2pmed.medical.patient.chart.sources import FactState, moment_of
 from p2pmed.medical.patient.chart.terms import Topic
-from p2pmed.medical.patient.search.answers import PAGE, Cursor, Limit, RecordFound, RecordsFound
-from p2pmed.medical.patient.search.details import listed_details
+from p2pmed.medical.patient.search import (
+    PAGE,
+    Cursor,
+    Limit,
+    RecordFound,
+    RecordsFound,
+    listed_details,
+)
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.values import replace
 

@@ -9,8 +9,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import members_of
 from p2pmed.medical.fhir.secrecy import STAY_OPEN
-from p2pmed.medical.patient.timelines.answers import TimelineItem
-from p2pmed.medical.patient.timelines.restrictions import for_this_role
+from p2pmed.medical.patient.timelines import TimelineItem, for_this_role
 from p2pmed.medical.record.access.quoted_copies import EntryCopy, current_copies
 from p2pmed.medical.record.access.record_category import carried_category
 from p2pmed.medical.record.referrals import REFERRALS

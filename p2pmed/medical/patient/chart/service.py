@@ -51,9 +51,8 @@ from p2pmed.medical.patient.chart.sources import days_of, first_day, moment_of
 from p2pmed.medical.patient.chart.statuses import CHARTED, DATED, statuses_of, unlisted_standing
 from p2pmed.medical.patient.chart.treatments import supply_days
 from p2pmed.medical.patient.chart.writing_order import positions_of
-from p2pmed.medical.patient.search.uncompared_patients import earlier_namesakes
-from p2pmed.medical.patient.timelines.answers import TimelineItem
-from p2pmed.medical.patient.timelines.record_summaries import Said, said_of
+from p2pmed.medical.patient.search import earlier_namesakes
+from p2pmed.medical.patient.timelines import Said, TimelineItem, said_of
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, is_taken_over
 from p2pmed.medical.record.access.dates import check_dates

@@ -14,7 +14,7 @@ from p2pmed.medical.record.origins import VISIT_ID, event_in
 from p2pmed.request import current_request
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 
 class Position(NamedTuple):

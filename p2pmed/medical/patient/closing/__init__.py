@@ -11,9 +11,11 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 
 if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.patient.closing.answers import StillRead
     from p2pmed.medical.patient.closing.copies import diagnosed_on
+    from p2pmed.medical.patient.closing.formatters import still_pregnant
 
-__all__ = ["FUNCTION", "diagnosed_on"]
+__all__ = ["FUNCTION", "StillRead", "diagnosed_on", "still_pregnant"]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

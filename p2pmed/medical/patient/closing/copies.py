@@ -21,8 +21,7 @@ from p2pmed.medical.fhir.secrecy import (
     secret_in,
     with_restriction_choices,
 )
-from p2pmed.medical.patient.chart import LONGEST_DAYS, Heir, names_illness
-from p2pmed.medical.patient.chart.pregnancy_clues import Says, clues_in
+from p2pmed.medical.patient.chart import LONGEST_DAYS, Heir, Says, clues_in, names_illness
 from p2pmed.medical.record.origins import event_in, origin_in
 
 VISITS: Final = ("Encounter", "Appointment")

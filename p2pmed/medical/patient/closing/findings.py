@@ -11,14 +11,14 @@ from p2pmed.medical.fhir.derived_findings import as_closed_as_sources
 from p2pmed.medical.fhir.display.references import Filed, References
 from p2pmed.medical.fhir.labels import KEPT
 from p2pmed.medical.fhir.resources import Resource
-from p2pmed.medical.patient.timelines.record_summaries import ALONE, came_with
+from p2pmed.medical.patient.timelines import ALONE, came_with
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.arriving_resources import Arriving
 from p2pmed.medical.record.records import all_versions, first_version
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 SOURCES: Final = FINDINGS | {
     *("CarePlan", "DeviceRequest", "ImmunizationRecommendation", "MedicationRequest"),

@@ -13,8 +13,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import Resource
-from p2pmed.medical.patient.chart import LONGEST_DAYS, TOLD_IN
-from p2pmed.medical.patient.chart.pregnancy_clues import Says, clues_in
+from p2pmed.medical.patient.chart import LONGEST_DAYS, TOLD_IN, Says, clues_in
 from p2pmed.medical.patient.closing.copies import end_days, pregnancy_ended_by, without_pregnancy
 from p2pmed.medical.record.access.medicine_names import open_category_keys
 from p2pmed.medical.record.access.opener import parse_record
@@ -25,7 +24,7 @@ from p2pmed.medical.record.policy import SENSITIVE
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.closing.context import ClosingContext
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
     from p2pmed.medical.record.arriving_resources import Arriving
 
 type Ending = tuple[bytes, Category]

@@ -9,7 +9,7 @@ from p2pmed.medical.catalogue import Catalogue
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import encode_json, members_of, parse_json
 from p2pmed.medical.fhir.labels import meta_of
-from p2pmed.medical.patient.chart.complaints import (
+from p2pmed.medical.patient.chart import (
     complaint_entry,
     not_among,
     open_illnesses,
@@ -20,7 +20,7 @@ from p2pmed.medical.patient.chart.complaints import (
 from p2pmed.medical.record.origins import VISIT_ID, event_in
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 
 class SplitEntry(NamedTuple):

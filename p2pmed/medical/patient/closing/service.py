@@ -40,8 +40,7 @@ from p2pmed.medical.fhir.secrecy import (
     secret_of,
     with_restriction_choices,
 )
-from p2pmed.medical.patient.chart import ORDERS, TOLD_IN, with_restriction
-from p2pmed.medical.patient.chart.inheritance import restricted_visits
+from p2pmed.medical.patient.chart import ORDERS, TOLD_IN, restricted_visits, with_restriction
 from p2pmed.medical.patient.closing import formatters
 from p2pmed.medical.patient.closing.answers import (
     Audiences,
@@ -102,7 +101,7 @@ from p2pmed.values import Moment, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.closing.context import ClosingContext
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 TEXTS_MAX: Final = 200
 PREVIEW_CHARS_MAX: Final = 65_536

@@ -28,9 +28,7 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.argument_types import Card, CategoryName, DeviceKey, Patient, ReaderKey
-from p2pmed.medical.patient.audit.answers import ReadsOf
-from p2pmed.medical.patient.audit.changes import rights_changed
-from p2pmed.medical.patient.audit.formatters import reads
+from p2pmed.medical.patient.audit import ReadsOf, reads, rights_changed
 from p2pmed.medical.patient.consent.answers import (
     Delegated,
     OpenedCategory,

@@ -5,9 +5,17 @@ Its commands stand among those of patients. The rules are in ``record/disputes.p
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
+
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.patient.disputes.service import DisputeId
+
+__all__ = ["FUNCTION", "DisputeId"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="patient",

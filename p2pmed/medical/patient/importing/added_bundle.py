@@ -25,7 +25,7 @@ from p2pmed.medical.record.records import RecordAdd
 if TYPE_CHECKING:
     from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.linking.service import Linking
+    from p2pmed.medical.patient.linking import Linking
 
     class _AddingContext(Records, Protocol):
         linking: Linking

@@ -28,7 +28,7 @@ from p2pmed.values import replace
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
     from p2pmed.medical.fhir.resources import BundleEntry, Resource
-    from p2pmed.medical.patient.linking.service import Linking
+    from p2pmed.medical.patient.linking import Linking
 
     class _SubjectsContext(Records, Protocol):
         linking: Linking

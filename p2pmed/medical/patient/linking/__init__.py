@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
+
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.patient.linking.service import Linking
+
+__all__ = ["FUNCTION", "Linking"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="link",

@@ -37,9 +37,13 @@ from p2pmed.medical.patient.linking.visitors import (
     report_lost_cards,
     sharing,
 )
-from p2pmed.medical.patient.search.details import AT_ONCE, compared_details
-from p2pmed.medical.patient.search.names import NAMES
-from p2pmed.medical.patient.search.uncompared_patients import UNCOMPARED, earlier_namesakes
+from p2pmed.medical.patient.search import (
+    AT_ONCE,
+    NAMES,
+    UNCOMPARED,
+    compared_details,
+    earlier_namesakes,
+)
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.medicine_names import with_card
 from p2pmed.medical.record.access.people import sources_of
@@ -83,7 +87,7 @@ from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.linking.context import LinkingContext
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 SLICE = 16
 SUBMIT_AT_ONCE = 128

@@ -11,9 +11,26 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 
 if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.patient.registration.answers import PatientRow
+    from p2pmed.medical.patient.registration.argument_types import (
+        ClockBehind,
+        Compared,
+        OpenDetails,
+        PatientFile,
+    )
+    from p2pmed.medical.patient.registration.service import new_person
     from p2pmed.medical.patient.registration.typed_person import Typed
 
-__all__ = ["FUNCTION", "Typed"]
+__all__ = [
+    "FUNCTION",
+    "ClockBehind",
+    "Compared",
+    "OpenDetails",
+    "PatientFile",
+    "PatientRow",
+    "Typed",
+    "new_person",
+]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.notes import NotedAnswer
-from p2pmed.medical.patient.closing.answers import StillRead
+from p2pmed.medical.patient.closing import StillRead
 from p2pmed.medical.patient.search import PersonFound
 from p2pmed.values import Redacted
 

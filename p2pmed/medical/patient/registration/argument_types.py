@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, TypeAlias
 from p2pmed.functions.argument_types import Resource as ResourceFile
 from p2pmed.functions.function import Says
 from p2pmed.functions.wide_parameters import OneOrMore
-from p2pmed.medical.patient.disputes.service import DisputeId
+from p2pmed.medical.patient.disputes import DisputeId
 from p2pmed.medical.patient.registration.given_records import new_person as new_person
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.fhir.json import members_of
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.fhir.statuses import as_written, may_end, with_status
-from p2pmed.medical.patient.importing.subjects import Sure, check_days
+from p2pmed.medical.patient.importing import Sure, check_days
 from p2pmed.medical.patient.registration.typed_person import Typed
 from p2pmed.medical.record.access.returned_records import SENT_BACK
 from p2pmed.medical.record.operations import PLANNED

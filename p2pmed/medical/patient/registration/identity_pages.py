@@ -21,7 +21,7 @@ from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.registration.pages import typed_identity
 from p2pmed.medical.patient.registration.typed_person import DEATHS, with_identity
-from p2pmed.medical.patient.search.namesakes import must_have_own_number
+from p2pmed.medical.patient.search import must_have_own_number
 from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.medical.record.person import Correction

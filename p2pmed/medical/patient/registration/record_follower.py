@@ -24,8 +24,7 @@ from p2pmed.medical.patient.registration.feed.stream import (
     resource_type,
     shared_key,
 )
-from p2pmed.medical.patient.timelines.answers import TimelineItem
-from p2pmed.medical.patient.timelines.service import RECORDS
+from p2pmed.medical.patient.timelines import RECORDS, TimelineItem
 from p2pmed.medical.record.access import lookups, visitor_records
 from p2pmed.medical.record.access.pieces import is_keyless
 from p2pmed.medical.record.consent import grants

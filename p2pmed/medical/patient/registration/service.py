@@ -30,9 +30,13 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored_summary import describe_person, is_directory
 from p2pmed.medical.fhir.json import canonical_json
 from p2pmed.medical.fhir.resources import Resource, without_files
-from p2pmed.medical.patient.importing.added_bundle import add_bundle
-from p2pmed.medical.patient.importing.follow_ups import following_up, if_restricted
-from p2pmed.medical.patient.importing.subjects import Sure, check_record
+from p2pmed.medical.patient.importing import (
+    Sure,
+    add_bundle,
+    check_record,
+    following_up,
+    if_restricted,
+)
 from p2pmed.medical.patient.registration import formatters
 from p2pmed.medical.patient.registration.answers import (
     Added,
@@ -71,11 +75,15 @@ from p2pmed.medical.patient.registration.typed_person import (
     has_identity,
     with_identity,
 )
-from p2pmed.medical.patient.search import PersonFound
-from p2pmed.medical.patient.search.details import AT_ONCE, SLICE, listed_details
-from p2pmed.medical.patient.search.namesakes import must_have_own_number
-from p2pmed.medical.patient.search.uncompared_patients import note_if_uncompared
-from p2pmed.medical.patient.timelines.answers import TimelineItem
+from p2pmed.medical.patient.search import (
+    AT_ONCE,
+    SLICE,
+    PersonFound,
+    listed_details,
+    must_have_own_number,
+    note_if_uncompared,
+)
+from p2pmed.medical.patient.timelines import TimelineItem
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.colleague_notes import submit_if_noted, submit_noted
 from p2pmed.medical.record.access.gap_cautions import note_answers

@@ -2,13 +2,67 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 from p2pmed.medical.patient.search.answers import PersonFound
 from p2pmed.medical.patient.search.formatters import alike
 
-__all__ = ["FUNCTION", "PersonFound", "alike"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.patient.search.answers import (
+        PAGE,
+        PAGE_MAX,
+        Cursor,
+        Limit,
+        PagedAnswer,
+        RecordFound,
+        RecordsFound,
+    )
+    from p2pmed.medical.patient.search.details import (
+        AT_ONCE,
+        SLICE,
+        compared_details,
+        listed_details,
+    )
+    from p2pmed.medical.patient.search.formatters import outdated, page_lines, status_mark
+    from p2pmed.medical.patient.search.names import NAMES
+    from p2pmed.medical.patient.search.namesakes import FoundPatient, must_have_own_number
+    from p2pmed.medical.patient.search.service import Search
+    from p2pmed.medical.patient.search.uncompared_patients import (
+        UNCOMPARED,
+        earlier_namesakes,
+        note_if_uncompared,
+    )
+
+__all__ = [
+    "AT_ONCE",
+    "FUNCTION",
+    "NAMES",
+    "PAGE",
+    "PAGE_MAX",
+    "SLICE",
+    "UNCOMPARED",
+    "Cursor",
+    "FoundPatient",
+    "Limit",
+    "PagedAnswer",
+    "PersonFound",
+    "RecordFound",
+    "RecordsFound",
+    "Search",
+    "alike",
+    "compared_details",
+    "earlier_namesakes",
+    "listed_details",
+    "must_have_own_number",
+    "note_if_uncompared",
+    "outdated",
+    "page_lines",
+    "status_mark",
+]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="find",

@@ -32,7 +32,7 @@ from p2pmed.wire.typed_codes import read_digits, read_hex, read_number
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.cards.service import Cards
+    from p2pmed.medical.patient.cards import Cards
     from p2pmed.medical.patient.search.service import Search
 
     class _NamingContext(Records, Protocol):

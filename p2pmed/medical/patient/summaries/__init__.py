@@ -8,10 +8,11 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.patient.summaries.summary import skeleton_head
+    from p2pmed.medical.patient.summaries.formatters import LEFT_OUT, notes, shown
+    from p2pmed.medical.patient.summaries.summary import skeleton_head, skeleton_urls
     from p2pmed.medical.patient.summaries.summary_parts import entry_url
 
-__all__ = ["FUNCTION", "entry_url", "skeleton_head"]
+__all__ = ["FUNCTION", "LEFT_OUT", "entry_url", "notes", "shown", "skeleton_head", "skeleton_urls"]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

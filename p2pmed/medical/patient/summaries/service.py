@@ -23,17 +23,15 @@ from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored_summary import describe_person, is_directory
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.patient.importing.shared_drugs import with_shared_drugs
-from p2pmed.medical.patient.search.uncompared_patients import earlier_namesakes
+from p2pmed.medical.patient.importing import with_shared_drugs
+from p2pmed.medical.patient.search import earlier_namesakes
 from p2pmed.medical.patient.summaries.answers import CodeSaid, HeadingSaid, SummarySaid
 from p2pmed.medical.patient.summaries.formatters import code, summary
 from p2pmed.medical.patient.summaries.ips_profile import profile_faults
 from p2pmed.medical.patient.summaries.summary import Summary, assemble
 from p2pmed.medical.patient.summaries.summary_code import code_of, described, parse_code, print_code
 from p2pmed.medical.patient.summaries.summary_parts import Kept, Maker
-from p2pmed.medical.patient.timelines.answers import TimelineItem
-from p2pmed.medical.patient.timelines.record_summaries import ALONE, came_with
-from p2pmed.medical.patient.timelines.service import for_paper
+from p2pmed.medical.patient.timelines import ALONE, TimelineItem, came_with, for_paper
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.medical.record.timeline import TimelineMark

@@ -31,8 +31,15 @@ from p2pmed.medical.fhir.display.references import References
 from p2pmed.medical.fhir.display.sections import SECTIONS, is_from_home, newest_of_each, section_of
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import read_skeleton, shown_day
-from p2pmed.medical.patient.chart import MEDICINES, BarReason, Chart, FactState, chart_of
-from p2pmed.medical.patient.chart.allergies import ALLERGIES, reaction_texts
+from p2pmed.medical.patient.chart import (
+    ALLERGIES,
+    MEDICINES,
+    BarReason,
+    Chart,
+    FactState,
+    chart_of,
+    reaction_texts,
+)
 from p2pmed.medical.patient.summaries.summary_document import (
     TERMINOLOGY,
     Writer,

@@ -8,20 +8,52 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 
 if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.patient.timelines.answers import TimelineItem
     from p2pmed.medical.patient.timelines.changed_details import with_changes
-    from p2pmed.medical.patient.timelines.record_summaries import describe_items
+    from p2pmed.medical.patient.timelines.formatters import missing
+    from p2pmed.medical.patient.timelines.record_summaries import (
+        ALONE,
+        Said,
+        came_with,
+        describe_items,
+        describe_together,
+        read_together,
+        said_of,
+    )
     from p2pmed.medical.patient.timelines.restrictions import (
+        for_this_role,
         heirs_of,
         inherited_among,
         order_history,
     )
+    from p2pmed.medical.patient.timelines.service import (
+        AMENDED,
+        RECORDS,
+        OrdinaryRecords,
+        Timelines,
+        for_paper,
+    )
 
 __all__ = [
+    "ALONE",
+    "AMENDED",
     "FUNCTION",
+    "RECORDS",
+    "OrdinaryRecords",
+    "Said",
+    "TimelineItem",
+    "Timelines",
+    "came_with",
     "describe_items",
+    "describe_together",
+    "for_paper",
+    "for_this_role",
     "heirs_of",
     "inherited_among",
+    "missing",
     "order_history",
+    "read_together",
+    "said_of",
     "with_changes",
 ]
 if not TYPE_CHECKING:

@@ -25,7 +25,7 @@ from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
     from p2pmed.medical.access_context import RecordAccess
-    from p2pmed.medical.care.terminology.service import Terminology
+    from p2pmed.medical.care.terminology import Terminology
     from p2pmed.medical.patient.timelines.answers import TimelineItem
     from p2pmed.medical.patient.timelines.service import Timelines
 

@@ -7,10 +7,18 @@ clinic; ``contacts.py`` is the follow-up. ``service.py`` is ``node.outbreaks``.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import CLINICS, Function
 from p2pmed.identity.roles import Role
+
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.public_health.outbreaks.answers import Alert
+
+__all__ = ["FUNCTION", "Alert"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="outbreaks",

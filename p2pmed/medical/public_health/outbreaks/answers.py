@@ -5,7 +5,7 @@ from __future__ import annotations
 from p2pmed.functions.answers import Written
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import IgnoredContent
-from p2pmed.medical.oversight.reports.answers import NotCounted
+from p2pmed.medical.oversight.reports import NotCounted
 from p2pmed.values import Moment, Redacted, Value
 
 

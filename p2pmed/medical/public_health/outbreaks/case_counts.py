@@ -17,12 +17,20 @@ import msgspec
 
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.medical.fhir.repeats import remembering
-from p2pmed.medical.oversight.reports import period_reader, tally
-from p2pmed.medical.oversight.reports.definitions import has_illness, months_of
-from p2pmed.medical.oversight.reports.events import History, illness_of
-from p2pmed.medical.oversight.reports.facts import FACTS, Fact, Person, ordinal
-from p2pmed.medical.oversight.reports.periods import Period
-from p2pmed.medical.oversight.reports.sealed_sums import Cell
+from p2pmed.medical.oversight.reports import (
+    FACTS,
+    Cell,
+    Fact,
+    History,
+    Period,
+    Person,
+    has_illness,
+    illness_of,
+    months_of,
+    ordinal,
+    period_reader,
+    tally,
+)
 from p2pmed.medical.patient.chart import days_of
 from p2pmed.medical.public_health.outbreaks.rules import VILLAGES_MAX, Threshold
 from p2pmed.medical.public_health.outbreaks.signals import Counts, date_of, monday, runs

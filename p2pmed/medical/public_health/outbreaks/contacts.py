@@ -15,7 +15,7 @@ from p2pmed.medical.fhir.common_elements import own_codes, time_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record_status import stands_in_summary
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.oversight.reports.facts import ordinal
+from p2pmed.medical.oversight.reports import ordinal
 from p2pmed.medical.public_health.outbreaks import reported_cases
 from p2pmed.medical.public_health.outbreaks.rules import Threshold
 from p2pmed.medical.public_health.outbreaks.signals import date_of

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, TypeAlias
 
 from p2pmed.functions.columns import columns
-from p2pmed.medical.oversight.reports.formatters import uncounted_lines
+from p2pmed.medical.oversight.reports import uncounted_lines
 from p2pmed.sentences import say, say_check, say_code, say_instead
 
 ResultJson: TypeAlias = Mapping[str, Any]

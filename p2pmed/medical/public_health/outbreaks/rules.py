@@ -22,7 +22,7 @@ from p2pmed.kinds.roles import SUPERVISORS, Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.oversight.reports.rules import COMPRESSED_BYTES_MAX, LONG_LINES_MAX
+from p2pmed.medical.oversight.reports import COMPRESSED_BYTES_MAX, LONG_LINES_MAX
 from p2pmed.wire.codec import Bytes16, Wire
 from p2pmed.wire.compressed_tables import compress, decompress, fits
 

@@ -27,9 +27,7 @@ from p2pmed.functions.typed_lookups import find_one, own_place
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.credentials import place_covers
 from p2pmed.medical.catalogue import PROBLEMS, ConceptRow
-from p2pmed.medical.oversight.reports import period_reader
-from p2pmed.medical.oversight.reports.answers import NotCounted
-from p2pmed.medical.oversight.reports.sealed_sums import Sums, noted
+from p2pmed.medical.oversight.reports import NotCounted, Sums, noted, period_reader
 from p2pmed.medical.public_health.outbreaks import (
     case_counts,
     contacts,
@@ -66,7 +64,7 @@ from p2pmed.medical.public_health.outbreaks.signals import (
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.supply.medicines.rulebook.in_force import law_at
+from p2pmed.medical.supply.medicines import law_at
 from p2pmed.sentences import say
 from p2pmed.values import asdict, replace
 

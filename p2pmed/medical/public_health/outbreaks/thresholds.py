@@ -15,15 +15,16 @@ from p2pmed.functions.importing.cells import Cells, cannot_be
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.catalogue import Catalogue, ConceptRow, shipped_catalogue
-from p2pmed.medical.oversight.reports.definitions import (
+from p2pmed.medical.oversight.reports import (
+    FEVER,
+    Line,
+    ReportDefine,
     codes_in,
     has_illness,
+    has_name,
     months_of,
     must_be_understood,
 )
-from p2pmed.medical.oversight.reports.events import has_name
-from p2pmed.medical.oversight.reports.facts import FEVER
-from p2pmed.medical.oversight.reports.rules import Line, ReportDefine
 from p2pmed.medical.public_health.outbreaks.rules import (
     LONG_THRESHOLDS_MAX,
     OutbreakDefine,

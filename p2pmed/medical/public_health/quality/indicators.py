@@ -9,9 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, TypeAlias
 
-from p2pmed.medical.oversight.reports.definitions import WAITS
-from p2pmed.medical.oversight.reports.rules import Line
-from p2pmed.medical.oversight.reports.tally import Cells
+from p2pmed.medical.oversight.reports import WAITS, Cells, Line
 from p2pmed.medical.public_health.quality.answers import Indicator, Indicators, Score, Waiting
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace

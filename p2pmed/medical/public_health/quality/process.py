@@ -14,9 +14,8 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.oversight.reports.periods import Period, period_on
-from p2pmed.medical.oversight.reports.rules import ReportSign, signed
-from p2pmed.medical.public_health.outbreaks.answers import Alert
+from p2pmed.medical.oversight.reports import Period, ReportSign, period_on, signed
+from p2pmed.medical.public_health.outbreaks import Alert
 from p2pmed.medical.public_health.quality.indicators import Counts, Definition
 from p2pmed.medical.record.emergency import REVIEW_MS
 from p2pmed.medical.supply.stockbook import norm

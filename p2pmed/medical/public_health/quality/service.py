@@ -11,8 +11,8 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.oversight.reports import Cells
 from p2pmed.medical.oversight.reports import formatters as report_words
-from p2pmed.medical.oversight.reports.tally import Cells
 from p2pmed.medical.public_health.quality import formatters, indicators, process
 from p2pmed.medical.public_health.quality.answers import Indicator, Indicators, Measures
 from p2pmed.medical.public_health.quality.indicators import Counts, Definition

@@ -18,7 +18,7 @@ from p2pmed.medical.pages.storeroom import (
     add_storeroom_page,
     button_result,
 )
-from p2pmed.medical.patient.chart.sources import BarReason
+from p2pmed.medical.patient.chart import BarReason
 from p2pmed.medical.public_health.reactions import formatters
 from p2pmed.medical.public_health.reactions.records import Seriousness
 from p2pmed.medical.record.typed.documents import AllergyIntolerance

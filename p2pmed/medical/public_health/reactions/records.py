@@ -21,9 +21,9 @@ from p2pmed.medical.fhir.display.record_status import stands_in_summary
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.patient.chart.allergies import event_texts, is_harmless, suspected
+from p2pmed.medical.patient.chart import event_texts, is_harmless, suspected
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference, without_empty
-from p2pmed.medical.supply.medicines.fhir import LIST, LOT, given_in
+from p2pmed.medical.supply.medicines import LIST, LOT, given_in
 from p2pmed.sentences import first_term
 
 NAME_CHARS_MAX: Final = 80

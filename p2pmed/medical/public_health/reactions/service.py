@@ -20,9 +20,13 @@ from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.functions.typed_lookups import day_at, day_of, day_text, own_place
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.care.vaccines import SYMPTOMS_MAX, Dose, SeriousReaction
-from p2pmed.medical.care.vaccines.answers import AdverseEvent
-from p2pmed.medical.care.vaccines.reactions import valid_reactions
+from p2pmed.medical.care.vaccines import (
+    SYMPTOMS_MAX,
+    AdverseEvent,
+    Dose,
+    SeriousReaction,
+    valid_reactions,
+)
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.oversight.reports import Cell, Sums
 from p2pmed.medical.public_health.reactions import formatters, records, upkeep

@@ -23,10 +23,11 @@ from p2pmed.medical.supply.stockbook import (
     EndKind,
     MovementEnd,
     item_of,
+    measures,
     norm,
+    stock_changes,
     stock_quantity_text,
 )
-from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.sentences import say, say_as
 

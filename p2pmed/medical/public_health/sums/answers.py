@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.table_files import IgnoredContent
-from p2pmed.medical.oversight.reports.answers import NotCounted
+from p2pmed.medical.oversight.reports import NotCounted
 from p2pmed.values import Redacted, Value
 
 __all__ = ["Regression", "Sum", "SumAsked", "SumCell", "SumGiven", "SumList", "SumWork"]

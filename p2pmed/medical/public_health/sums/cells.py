@@ -8,8 +8,7 @@ from itertools import combinations
 from typing import Final
 
 from p2pmed.errors import Invalid
-from p2pmed.medical.oversight.reports import tally
-from p2pmed.medical.oversight.reports.definitions import OTHER, must_be_understood
+from p2pmed.medical.oversight.reports import OTHER, must_be_understood, tally
 from p2pmed.medical.public_health.sums.rules import CELLS_MAX, SumOpen
 from p2pmed.sentences import say
 

@@ -7,7 +7,7 @@ from typing import Any, TypeAlias
 
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
-from p2pmed.medical.oversight.reports.formatters import uncounted_lines
+from p2pmed.medical.oversight.reports import uncounted_lines
 from p2pmed.sentences import say, say_check
 
 ResultJson: TypeAlias = Mapping[str, Any]

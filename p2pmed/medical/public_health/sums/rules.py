@@ -20,7 +20,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import Role, roles
 from p2pmed.kinds.tables import Newest, Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.oversight.reports.rules import ReportDefine
+from p2pmed.medical.oversight.reports import ReportDefine
 from p2pmed.medical.public_health.shares import COUNTERS, PAIR_BYTES, THRESHOLD
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, Wire

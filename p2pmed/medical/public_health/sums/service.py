@@ -29,8 +29,7 @@ from p2pmed.identity import sealing
 from p2pmed.identity.credentials import place_covers
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.offices import stands_for
-from p2pmed.medical.oversight.reports.definitions import SHEET, read_lines
-from p2pmed.medical.oversight.reports.rules import ReportDefine
+from p2pmed.medical.oversight.reports import SHEET, ReportDefine, read_lines
 from p2pmed.medical.public_health.shares import COUNTERS
 from p2pmed.medical.public_health.sums import cells, formatters, question_answers, steps
 from p2pmed.medical.public_health.sums.answers import Sum, SumAsked, SumGiven, SumList, SumWork

@@ -15,7 +15,7 @@ from p2pmed.errors import Conflict, Invalid, InvalidTransaction
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import Day
-from p2pmed.medical.oversight.reports.periods import Period, period_named
+from p2pmed.medical.oversight.reports import Period, period_named
 from p2pmed.medical.public_health import shares
 from p2pmed.medical.public_health.shares import COUNTERS, PAIR_BYTES, THRESHOLD, Pair
 from p2pmed.medical.public_health.sums import cells

@@ -14,8 +14,8 @@ from p2pmed.functions.answers import plain
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_lookups import calendar_day, own_place
 from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS
-from p2pmed.medical.care.forms.answer_parser import shown as answer_shown
-from p2pmed.medical.care.forms.pages import add_time, answers_of, is_news
+from p2pmed.medical.care.forms import add_time, answers_of, is_news
+from p2pmed.medical.care.forms import shown as answer_shown
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import (
     ButtonResult,

@@ -23,8 +23,7 @@ from p2pmed.functions.typed_lookups import (
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.medical.care.forms import Filled, Questionnaire
-from p2pmed.medical.care.forms.service import checked_form
+from p2pmed.medical.care.forms import Filled, Questionnaire, checked_form
 from p2pmed.medical.offices import holder_of, stands_for
 from p2pmed.medical.public_health.trials import formatters, packets, rules, trial_answers
 from p2pmed.medical.public_health.trials.answers import (

@@ -36,10 +36,12 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import GOODS, Function
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.supply.coldchain.budgets import used_of
-    from p2pmed.medical.supply.coldchain.limits import Effect
+    from p2pmed.medical.supply.coldchain.answers import ReadOut
+    from p2pmed.medical.supply.coldchain.budgets import cold_lots, used_of
+    from p2pmed.medical.supply.coldchain.limits import Effect, read_limits, who
     from p2pmed.medical.supply.coldchain.outreach_goods import ColdOutside, outside_until
     from p2pmed.medical.supply.coldchain.rows import (
+        LIMITS,
         STAYS,
         ColdItem,
         Hold,
@@ -53,10 +55,12 @@ if TYPE_CHECKING:  # what other functions may import
         lot_holds,
     )
     from p2pmed.medical.supply.coldchain.rules import ColdDecide, ColdHold, ColdRefusal
+    from p2pmed.medical.supply.coldchain.service import SensorEnding
 
 __all__ = [
     "FUNCTION",
     "KEEPERS",
+    "LIMITS",
     "STAYS",
     "ColdDecide",
     "ColdHold",
@@ -66,15 +70,20 @@ __all__ = [
     "Effect",
     "Hold",
     "HoldRow",
+    "ReadOut",
+    "SensorEnding",
     "Stage",
     "Stay",
+    "cold_lots",
     "holds_of",
     "is_discarded",
     "item_holds",
     "limits_of",
     "lot_holds",
     "outside_until",
+    "read_limits",
     "used_of",
+    "who",
 ]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())

@@ -15,10 +15,26 @@ from p2pmed.functions.function import GOODS, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.drugs.alerts import REACHED
-    from p2pmed.medical.supply.drugs.codes import PackCode, is_hibcc, pack_readings, typed_expiry
+    from p2pmed.medical.supply.drugs.answers import LotAccount, ShelfLot, SoldOnDay
+    from p2pmed.medical.supply.drugs.box_rules import PackBox, UnpackBox
+    from p2pmed.medical.supply.drugs.codes import (
+        PackCode,
+        expiry_day,
+        is_hibcc,
+        pack_readings,
+        typed_expiry,
+    )
     from p2pmed.medical.supply.drugs.cold_chain_packs import kept_cold
+    from p2pmed.medical.supply.drugs.contents import CONTENTS, PackContents, contents_of
     from p2pmed.medical.supply.drugs.county_lookups import look_up_pack
-    from p2pmed.medical.supply.drugs.custody import one_shelf
+    from p2pmed.medical.supply.drugs.custody import (
+        UNITS_MAX,
+        PartialReceive,
+        Receive,
+        Ship,
+        one_shelf,
+        shares_shelf,
+    )
     from p2pmed.medical.supply.drugs.devices import (
         devices_among,
         implant_of,
@@ -27,7 +43,14 @@ if TYPE_CHECKING:  # what other functions may import
         is_recalled,
         take_from_shelf,
     )
-    from p2pmed.medical.supply.drugs.dispensed_packs import GTIN_SYSTEM, is_customer
+    from p2pmed.medical.supply.drugs.dispensed_packs import (
+        GTIN_SYSTEM,
+        HANDED,
+        KIND,
+        PACK_SYSTEM,
+        is_customer,
+        taking_back,
+    )
     from p2pmed.medical.supply.drugs.order_proposal import (
         COVER_MONTHS,
         MONTH_DAYS,
@@ -36,7 +59,7 @@ if TYPE_CHECKING:  # what other functions may import
         monthly_use,
         to_order,
     )
-    from p2pmed.medical.supply.drugs.pack_disposal import ReturnPack
+    from p2pmed.medical.supply.drugs.pack_disposal import DestroyPacks, ReturnPack
     from p2pmed.medical.supply.drugs.pack_notes import (
         DroppedPack,
         PackLine,
@@ -46,14 +69,35 @@ if TYPE_CHECKING:  # what other functions may import
         pack_lines,
     )
     from p2pmed.medical.supply.drugs.pack_trace import lot_standing, lots_on, patient_of
-    from p2pmed.medical.supply.drugs.packs import DISPENSE_SCOPE
-    from p2pmed.medical.supply.drugs.queries import UnitStatus, holders_of_lot, pedigree, shelf_of
-    from p2pmed.medical.supply.drugs.questions import pack_shown, pack_thing, read_code
+    from p2pmed.medical.supply.drugs.packs import (
+        DISPENSE_SCOPE,
+        Commission,
+        Dispense,
+        DispenseOnPrescription,
+        Recall,
+    )
+    from p2pmed.medical.supply.drugs.queries import (
+        UnitStatus,
+        holders_of_lot,
+        left_in,
+        pedigree,
+        shelf_of,
+        stock,
+        unit_status,
+    )
+    from p2pmed.medical.supply.drugs.questions import (
+        ask_which_lot,
+        ask_which_pack,
+        pack_shown,
+        pack_thing,
+        read_code,
+    )
     from p2pmed.medical.supply.drugs.rows import (
         LOT_UNITS,
         LOTS,
         OPENED,
         PARTS,
+        PEDIGREE,
         SHIPMENTS,
         UNITS,
         Pack,
@@ -62,6 +106,7 @@ if TYPE_CHECKING:  # what other functions may import
         unit_key,
     )
     from p2pmed.medical.supply.drugs.sales import is_sale, lot_of_pack, pack_sale, sales_undone
+    from p2pmed.medical.supply.drugs.service import Drugs
     from p2pmed.medical.supply.drugs.shelf_answers import OrderLine
     from p2pmed.medical.supply.drugs.stock_lists import (
         PackHolding,
@@ -72,36 +117,64 @@ if TYPE_CHECKING:  # what other functions may import
         packs_at,
     )
     from p2pmed.medical.supply.drugs.transfers import Transfer, shipped_again
-    from p2pmed.medical.supply.drugs.views import passing, recalled_lots
+    from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, PartOver, is_for_customer
+    from p2pmed.medical.supply.drugs.views import packs_numbered, passing, recalled_lots, under_way
 
 __all__ = [
+    "CONTENTS",
     "COVER_MONTHS",
     "DISPENSE_SCOPE",
     "FUNCTION",
     "GTIN_SYSTEM",
+    "HANDED",
+    "KIND",
     "LOTS",
     "LOT_UNITS",
     "MONTH_DAYS",
     "OPENED",
+    "PACK_SYSTEM",
     "PARTS",
+    "PEDIGREE",
     "REACHED",
     "SHIPMENTS",
     "UNITS",
+    "UNITS_MAX",
     "WATCHED_DAYS",
+    "Commission",
+    "DestroyPacks",
+    "Dispense",
+    "DispenseOnPrescription",
     "DroppedPack",
+    "Drugs",
+    "HandOver",
+    "LotAccount",
     "OrderLine",
     "Pack",
+    "PackBox",
     "PackCode",
+    "PackContents",
     "PackHolding",
     "PackLine",
     "PackStay",
+    "PartOver",
+    "PartialReceive",
+    "Recall",
+    "Receive",
     "ReturnPack",
+    "ShelfLot",
+    "Ship",
+    "SoldOnDay",
     "Transfer",
     "UnitState",
     "UnitStatus",
+    "UnpackBox",
+    "ask_which_lot",
+    "ask_which_pack",
+    "contents_of",
     "copy_pack",
     "devices_among",
     "drop_pack",
+    "expiry_day",
     "full_months",
     "gtins_at",
     "has_packs",
@@ -109,11 +182,13 @@ __all__ = [
     "implant_of",
     "is_customer",
     "is_device",
+    "is_for_customer",
     "is_hibcc",
     "is_pack_of",
     "is_recalled",
     "is_sale",
     "kept_cold",
+    "left_in",
     "look_up_pack",
     "lot_key",
     "lot_of_pack",
@@ -129,18 +204,24 @@ __all__ = [
     "pack_stays",
     "pack_thing",
     "packs_at",
+    "packs_numbered",
     "passing",
     "patient_of",
     "pedigree",
     "read_code",
     "recalled_lots",
     "sales_undone",
+    "shares_shelf",
     "shelf_of",
     "shipped_again",
+    "stock",
     "take_from_shelf",
+    "taking_back",
     "to_order",
     "typed_expiry",
+    "under_way",
     "unit_key",
+    "unit_status",
 ]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())

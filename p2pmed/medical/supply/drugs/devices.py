@@ -20,14 +20,14 @@ from p2pmed.medical.supply.drugs import dispensed_packs
 from p2pmed.medical.supply.drugs.codes import PackCode
 from p2pmed.medical.supply.drugs.queries import shelf_of
 from p2pmed.medical.supply.drugs.rows import UNITS, UnitState, unit_key
-from p2pmed.medical.supply.medicines.dispensed_lots import bill_json, bill_name
+from p2pmed.medical.supply.medicines import bill_json, bill_name
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.products import product_of, singular
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 DEVICE_UNIT: Final = "device"
 """The unit that marks a product as a device. A contraceptive "implant" is a medicine."""

@@ -44,10 +44,9 @@ from p2pmed.medical.supply.drugs.unlinkable_dispense import (
     seal_note,
     seal_patient,
 )
-from p2pmed.medical.supply.medicines.dispensed_lots import GTIN_SYSTEM as GTIN_SYSTEM
-from p2pmed.medical.supply.medicines.dispensed_lots import bill_json, new_bill
-from p2pmed.medical.supply.medicines.fhir import pack_text
-from p2pmed.medical.supply.medicines.stored_medication import PACK_SYSTEM as PACK_SYSTEM
+from p2pmed.medical.supply.medicines import GTIN_SYSTEM as GTIN_SYSTEM
+from p2pmed.medical.supply.medicines import PACK_SYSTEM as PACK_SYSTEM
+from p2pmed.medical.supply.medicines import bill_json, new_bill, pack_text
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import first_term, say, say_as

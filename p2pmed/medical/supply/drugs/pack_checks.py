@@ -32,8 +32,8 @@ from p2pmed.medical.supply.drugs.queries import UnitStatus, VerifyReason, shelf_
 from p2pmed.medical.supply.drugs.questions import GTIN_DIGITS, pack_shown, pack_thing, read_code
 from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, UnitRow, UnitState, lot_key, unit_key
 from p2pmed.medical.supply.drugs.unbooked_packs import dispensed_by_lost_device, dispensed_elsewhere
+from p2pmed.medical.supply.medicines import pack_name
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
-from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import replace

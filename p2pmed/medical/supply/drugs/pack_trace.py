@@ -36,7 +36,7 @@ from p2pmed.medical.supply.drugs.rivals import COPIES
 from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, Pack, UnitState, lot_key, unit_key
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, PartOver, sealed_patient
 from p2pmed.medical.supply.drugs.views import under_way
-from p2pmed.medical.supply.medicines.rules import pack_name
+from p2pmed.medical.supply.medicines import pack_name
 from p2pmed.medical.supply.products import product_of
 
 STEPS: Final = {

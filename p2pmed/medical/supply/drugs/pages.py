@@ -33,11 +33,9 @@ from p2pmed.medical.supply.drugs.argument_types import find_shipment
 from p2pmed.medical.supply.drugs.box_service import box_or_pack
 from p2pmed.medical.supply.drugs.questions import read_code
 from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
+from p2pmed.medical.supply.medicines import Against, Medicine, bodies_of, pack_answer, units_in_pack
 from p2pmed.medical.supply.medicines.formulary import name_in, row_for, unlisted
-from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
-from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.medicines.shared_answers import bodies_of, pack_answer, units_in_pack
 from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.stockbook import name_item, own_size
 from p2pmed.medical.supply.stockbook.pages import delivery_shown

@@ -99,14 +99,19 @@ from p2pmed.medical.supply.drugs.unbooked_packs import (
     dispensed_elsewhere,
     late_hand_overs,
 )
-from p2pmed.medical.supply.medicines.argument_types import Because, Happened, Second
-from p2pmed.medical.supply.medicines.fhir import pack_members, pack_text
-from p2pmed.medical.supply.medicines.gate import CheckedMedicine
+from p2pmed.medical.supply.medicines import (
+    Because,
+    CheckedMedicine,
+    Happened,
+    MedicationOrder,
+    ProductOrder,
+    Second,
+    pack_members,
+    pack_name,
+    pack_text,
+    units_in_pack,
+)
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
-from p2pmed.medical.supply.medicines.order_values import MedicationOrder
-from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
-from p2pmed.medical.supply.medicines.rules import pack_name
-from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
 from p2pmed.medical.supply.products import Product, product_of
 from p2pmed.medical.supply.stockbook import (
     Orders,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Device
 from p2pmed.medical.supply.drugs.answers import ShelfLot
-from p2pmed.medical.supply.stockbook.answers import Lying
+from p2pmed.medical.supply.stockbook import Lying
 from p2pmed.values import Moment, Value
 
 __all__ = [

@@ -21,11 +21,9 @@ from p2pmed.medical.pages.storeroom import (
     button_result,
 )
 from p2pmed.medical.pages.today import choice
+from p2pmed.medical.supply.coldchain import ReadOut, SensorEnding, cold_lots
 from p2pmed.medical.supply.coldchain import formatters as cold_words
-from p2pmed.medical.supply.coldchain.answers import ReadOut
-from p2pmed.medical.supply.coldchain.budgets import cold_lots
 from p2pmed.medical.supply.coldchain.named_lots import name_lots, named_lots
-from p2pmed.medical.supply.coldchain.service import SensorEnding
 from p2pmed.medical.supply.drugs import shelf_formatters
 from p2pmed.medical.supply.stockbook.pages import COUNT_ALL, table_shown
 from p2pmed.sentences import say

@@ -45,7 +45,7 @@ from p2pmed.medical.supply.drugs.shelf_answers import (
     Picks,
 )
 from p2pmed.medical.supply.drugs.stock_lists import handed_over, picks
-from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
+from p2pmed.medical.supply.medicines import units_in_pack
 from p2pmed.medical.supply.stale_figures import is_behind
 from p2pmed.medical.supply.stockbook import Orders, PackLoss, expiring_here, without_opened
 from p2pmed.medical.supply.typed_lots import typed_code

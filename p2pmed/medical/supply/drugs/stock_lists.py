@@ -29,8 +29,8 @@ from p2pmed.medical.supply.drugs.rows import (
 )
 from p2pmed.medical.supply.drugs.shelf_answers import HandedOver, Picked, Picks, Signature
 from p2pmed.medical.supply.drugs.views import GTIN_DIGITS, packs_of, packs_since, under_way
+from p2pmed.medical.supply.medicines import pack_name
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
-from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.shops import facility_of, store_of
 from p2pmed.mesh.membership import MEMBERS

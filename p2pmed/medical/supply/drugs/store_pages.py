@@ -23,8 +23,8 @@ from p2pmed.medical.supply.drugs.argument_types import find_taker
 from p2pmed.medical.supply.drugs.box_service import box_or_pack
 from p2pmed.medical.supply.drugs.boxes import packs_in
 from p2pmed.medical.supply.drugs.questions import pack_thing, traced_thing
-from p2pmed.medical.supply.prices.service import chain_lines, compared_lines, prices_shown
-from p2pmed.medical.supply.products.rows import products
+from p2pmed.medical.supply.prices import chain_lines, compared_lines, prices_shown
+from p2pmed.medical.supply.products import products
 from p2pmed.sentences import say
 
 TICKED: Final = "pack "

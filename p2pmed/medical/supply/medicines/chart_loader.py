@@ -12,8 +12,7 @@ from p2pmed.errors import InvalidArgument
 from p2pmed.ledger.partly import partly
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.secrecy import is_medicine
-from p2pmed.medical.patient.chart import EndReason
-from p2pmed.medical.patient.chart.service import weighted_count
+from p2pmed.medical.patient.chart import EndReason, weighted_count
 from p2pmed.medical.record.origins import first_record, is_dose, origin_in
 from p2pmed.medical.supply.medicines.checks import AN_ENTRY
 from p2pmed.medical.supply.medicines.gate import is_delicate
@@ -24,8 +23,8 @@ from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.chart.service import Charts, OpenedChart
-    from p2pmed.medical.patient.timelines.service import Timelines
+    from p2pmed.medical.patient.chart import Charts, OpenedChart
+    from p2pmed.medical.patient.timelines import Timelines
 
     class _KnowingContext(Records, Protocol):
         charts: Charts

@@ -21,8 +21,7 @@ from p2pmed.medical.fhir.display.record_status import is_empty
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import secret_of
-from p2pmed.medical.patient.chart.medicines import ADMINISTERED, ORDERED, STATED
-from p2pmed.medical.patient.chart.treatments import COURSE
+from p2pmed.medical.patient.chart import ADMINISTERED, COURSE, ORDERED, STATED
 from p2pmed.medical.record.access import recall_contacts
 from p2pmed.medical.record.origins import DOSE, is_dose
 from p2pmed.medical.record.typed.fields import (

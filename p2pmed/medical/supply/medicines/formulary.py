@@ -54,9 +54,9 @@ from p2pmed.medical.supply.medicines.starter import LANGUAGES, StarterPart, code
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import gtin_in, products
 from p2pmed.medical.supply.shops import facility_of
+from p2pmed.medical.supply.stockbook import NAME_CHARS_MAX as ITEM_NAME_CHARS_MAX
 from p2pmed.medical.supply.stockbook import StockItem, item_of, own_place, shortened, stock_items
 from p2pmed.medical.supply.stockbook import Unit as CountedIn
-from p2pmed.medical.supply.stockbook.short_names import NAME_CHARS_MAX as ITEM_NAME_CHARS_MAX
 from p2pmed.sentences import say
 from p2pmed.values import Value
 

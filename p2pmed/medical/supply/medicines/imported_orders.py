@@ -21,8 +21,7 @@ from p2pmed.medical.fhir.display.findings import warned_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record_status import is_only_planned
 from p2pmed.medical.fhir.resources import Resource, occurred_day
-from p2pmed.medical.patient.chart import EndReason
-from p2pmed.medical.patient.chart.medicines import ORDERED, STATED, medicine_item
+from p2pmed.medical.patient.chart import ORDERED, STATED, EndReason, medicine_item
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.supply.medicines import fhir
 from p2pmed.medical.supply.medicines.gate import CheckedMedicine
@@ -30,9 +29,7 @@ from p2pmed.medical.supply.medicines.stored_medication import doses_in
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.chart import Chart
-    from p2pmed.medical.patient.chart.service import OpenedChart
-    from p2pmed.medical.patient.chart.sources import ChartItem
+    from p2pmed.medical.patient.chart import Chart, ChartItem, OpenedChart
     from p2pmed.medical.supply.medicines.checks import CheckedOrder
     from p2pmed.medical.supply.medicines.context import MedicinesContext
     from p2pmed.medical.supply.medicines.ordered_product import ProductOrder

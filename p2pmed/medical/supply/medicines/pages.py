@@ -12,8 +12,7 @@ from p2pmed.medical import catalogue
 from p2pmed.medical.countries import countries
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import OperationButton, add_storeroom_page
-from p2pmed.medical.supply.coldchain.limits import read_limits, who
-from p2pmed.medical.supply.coldchain.rows import LIMITS
+from p2pmed.medical.supply.coldchain import LIMITS, read_limits, who
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.stockbook.pages import ADD_MEDICINE, STOP_LOT, table_shown
 from p2pmed.medical.supply.stockbook.sheet_pages import receive_line

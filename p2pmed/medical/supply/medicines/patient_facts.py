@@ -25,35 +25,37 @@ from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_sentence
 from p2pmed.medical.fhir.repeats import remembering
 from p2pmed.medical.patient.chart import (
+    ADMINISTERED,
+    MEDICINE,
+    ORDERED,
+    RECENT_DAYS,
+    STATED,
+    UNNAMED,
     Age,
+    Allergy,
     BarReason,
     Chart,
     ChartItem,
     EndReason,
     FactState,
-    moment_of,
-)
-from p2pmed.medical.patient.chart.allergens import Allergy, allergy_for, allergy_in
-from p2pmed.medical.patient.chart.allergies import was_asked
-from p2pmed.medical.patient.chart.illnesses import (
+    Measured,
     NamedIllness,
-    is_diagnosed,
-    is_drug_allergy,
-    proposed_in,
-)
-from p2pmed.medical.patient.chart.medicines import (
-    ADMINISTERED,
-    MEDICINE,
-    ORDERED,
-    STATED,
+    allergy_for,
+    allergy_in,
     assumed_over,
     begins_on,
     fills_order,
+    first_day,
+    is_diagnosed,
+    is_drug_allergy,
+    may_last,
+    moment_of,
     orders_of,
+    proposed_in,
+    says_lasting,
+    start_of,
+    was_asked,
 )
-from p2pmed.medical.patient.chart.results import RECENT_DAYS, UNNAMED, Measured
-from p2pmed.medical.patient.chart.sources import first_day
-from p2pmed.medical.patient.chart.treatments import may_last, says_lasting, start_of
 from p2pmed.medical.record.origins import first_record, is_dose, origin_in
 from p2pmed.medical.supply.medicines.names import MedicineResolver
 from p2pmed.medical.supply.medicines.orders import Frequency, Intake, Schedule

@@ -16,8 +16,7 @@ from p2pmed.medical.clinic_time import doubts_of_today
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.patient.chart import Chart
-from p2pmed.medical.patient.chart.medicines import fills_order, without_extra_doses
+from p2pmed.medical.patient.chart import Chart, fills_order, without_extra_doses
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.supply.medicines.chart_loader import has_restricted
 from p2pmed.medical.supply.medicines.checks import SafetyFinding
@@ -30,8 +29,8 @@ from p2pmed.wire import cbor
 if TYPE_CHECKING:
     from p2pmed.functions.desk import Desk
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.chart.service import Charts, OpenedChart
-    from p2pmed.medical.patient.timelines.service import Timelines
+    from p2pmed.medical.patient.chart import Charts, OpenedChart
+    from p2pmed.medical.patient.timelines import Timelines
     from p2pmed.medical.record.keys.category_keys import CategoryKey
     from p2pmed.medical.supply.medicines.gate import CheckedMedicine
     from p2pmed.medical.supply.medicines.patient_facts import PatientFacts

@@ -140,9 +140,15 @@ from p2pmed.medical.supply.medicines.starter import StarterPart
 from p2pmed.medical.supply.medicines.stored_medication import doses_in
 from p2pmed.medical.supply.medicines.tables import FindingLevel
 from p2pmed.medical.supply.medicines.unordered_infusion import with_infusion
-from p2pmed.medical.supply.stockbook import MovementEnd, Orders, in_store, own_place, usable_stock
-from p2pmed.medical.supply.stockbook.packs import pack_of
-from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings
+from p2pmed.medical.supply.stockbook import (
+    MovementEnd,
+    Orders,
+    in_store,
+    may_lack_dispensings,
+    own_place,
+    pack_of,
+    usable_stock,
+)
 from p2pmed.mesh.qualifications import qualification_fault
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import local_path
@@ -151,7 +157,7 @@ from p2pmed.wire import cbor
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
     from p2pmed.medical.supply.medicines.context import MedicinesContext
 
 PURPOSE: Final = "prescription.accept"

@@ -12,8 +12,12 @@ from p2pmed.medical.catalogue.rows import SUBSTANCE
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart.allergies import POSITIVE_SKIN_TEST, tested_in
-from p2pmed.medical.patient.chart.illnesses import NEGATIVE_SKIN_TEST, passed_in
+from p2pmed.medical.patient.chart import (
+    NEGATIVE_SKIN_TEST,
+    POSITIVE_SKIN_TEST,
+    passed_in,
+    tested_in,
+)
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.typed.fields import (
     TERMINOLOGY,
@@ -39,8 +43,8 @@ from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.chart.service import Charts
-    from p2pmed.medical.patient.timelines.service import Timelines
+    from p2pmed.medical.patient.chart import Charts
+    from p2pmed.medical.patient.timelines import Timelines
     from p2pmed.medical.supply.medicines.service import Medicines
 
     class _SkinTestsContext(Records, Protocol):

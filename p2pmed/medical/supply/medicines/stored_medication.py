@@ -20,9 +20,7 @@ from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.values import dosage_text, is_ingredient, quantity_text
 from p2pmed.medical.fhir.json import decimal_of
 from p2pmed.medical.fhir.repeats import cached_by_resource
-from p2pmed.medical.patient.chart.medicines import MEDICINE, dosages_of, ordered_days
-from p2pmed.medical.patient.chart.sources import first_day
-from p2pmed.medical.patient.chart.treatments import start_of
+from p2pmed.medical.patient.chart import MEDICINE, dosages_of, first_day, ordered_days, start_of
 from p2pmed.medical.record.access.recall_contacts import MEDICINE as LIST
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.checked_product import checked_of, product_in

@@ -19,17 +19,20 @@ from p2pmed.medical.record.access.shared_rows import send_rows
 from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.drugs import full_months, lots_on, shelf_of
 from p2pmed.medical.supply.shops import is_shop, store_place
-from p2pmed.medical.supply.stockbook.counts import counted_items, has_timed_counts, settlements
-from p2pmed.medical.supply.stockbook.current_shelf import (
+from p2pmed.medical.supply.stockbook import (
     BACK,
     UNBOOKED,
+    StockUndo,
+    counted_items,
+    first_days,
+    has_timed_counts,
+    notify_new_readers,
+    read_notes,
     repeated_bookings,
+    rest_entries,
+    settlements,
     unbooked_moves,
 )
-from p2pmed.medical.supply.stockbook.rests import rest_entries
-from p2pmed.medical.supply.stockbook.rules import StockUndo
-from p2pmed.medical.supply.stockbook.shelf_notes import notify_new_readers, read_notes
-from p2pmed.medical.supply.stockbook.views import first_days
 
 if TYPE_CHECKING:
     from p2pmed.medical.supply.medicines.context import MedicinesContext

@@ -24,6 +24,7 @@ if TYPE_CHECKING:  # what other functions may import
         price_days,
         unit_gtin,
     )
+    from p2pmed.medical.supply.prices.service import chain_lines, compared_lines, prices_shown
     from p2pmed.medical.supply.prices.services import TEST_LANGUAGES, service_code
     from p2pmed.medical.supply.prices.table_file import loose_gtin
 
@@ -32,6 +33,8 @@ __all__ = [
     "PRICES_SET",
     "TEST_LANGUAGES",
     "PriceMistake",
+    "chain_lines",
+    "compared_lines",
     "first_priced_day",
     "has_price_from",
     "line_price",
@@ -43,6 +46,7 @@ __all__ = [
     "price_at",
     "price_days",
     "price_text",
+    "prices_shown",
     "service_code",
     "unit_gtin",
 ]

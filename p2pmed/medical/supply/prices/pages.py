@@ -18,10 +18,8 @@ from p2pmed.medical.pages.storeroom import (
     StoreroomForm,
     add_storeroom_page,
 )
-from p2pmed.medical.supply.medicines.earlier.old_items import STOCK_BOOK
+from p2pmed.medical.supply.medicines import STOCK_BOOK, Medicine, line_answers
 from p2pmed.medical.supply.medicines.formulary import choices_at, medicines_at, twins_of
-from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.medicines.shared_answers import line_answers
 from p2pmed.medical.supply.prices.rules import (
     ListPrice,
     LoosePrice,

@@ -21,8 +21,14 @@ from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.supply.drugs import look_up_pack, pack_thing, pedigree, read_code
-from p2pmed.medical.supply.medicines import shared_answers
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit
+from p2pmed.medical.supply.medicines import (
+    ROWS_MAX,
+    Medicine,
+    MedicineList,
+    Unit,
+    pack_name,
+    shared_answers,
+)
 from p2pmed.medical.supply.medicines.formulary import (
     MedicineIndex,
     medicines_at,
@@ -30,7 +36,6 @@ from p2pmed.medical.supply.medicines.formulary import (
     twins_of,
     unlisted,
 )
-from p2pmed.medical.supply.medicines.rules import ROWS_MAX, Medicine, MedicineList, pack_name
 from p2pmed.medical.supply.medicines.table_import.table_products import Decided, decided
 from p2pmed.medical.supply.prices.history import PRICES_SET, mistakes_before
 from p2pmed.medical.supply.prices.price_comparison import (

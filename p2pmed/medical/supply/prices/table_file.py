@@ -19,12 +19,15 @@ from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.functions.typed_lookups import calendar_day
 from p2pmed.functions.typed_numbers import decimal_meanings
-from p2pmed.medical.supply.medicines.dosing.quantities import unit_in
+from p2pmed.medical.supply.medicines import (
+    NAME_CHARS_MAX,
+    Medicine,
+    must_be_of_its_form,
+    refuse_unread_packs,
+    unit_in,
+)
 from p2pmed.medical.supply.medicines.formulary import MedicineIndex, without_twins
-from p2pmed.medical.supply.medicines.matching import must_be_of_its_form
-from p2pmed.medical.supply.medicines.rules import NAME_CHARS_MAX, Medicine
 from p2pmed.medical.supply.medicines.table_import.known_products import KnownProducts
-from p2pmed.medical.supply.medicines.table_import.spare_columns import refuse_unread_packs
 from p2pmed.medical.supply.medicines.table_import.table_products import (
     PACK_MAX,
     LineKind,

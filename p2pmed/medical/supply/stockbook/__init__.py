@@ -32,8 +32,9 @@ from p2pmed.functions.function import GOODS, Function
 from p2pmed.functions.typed_lookups import own_place
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.supply.stockbook.answers import Moved
+    from p2pmed.medical.supply.stockbook.answers import Lying, Moved
     from p2pmed.medical.supply.stockbook.box_counts import PackLoss
+    from p2pmed.medical.supply.stockbook.boxes import boxed_products
     from p2pmed.medical.supply.stockbook.cold_chain_lots import (
         is_held,
         kept_cold,
@@ -42,12 +43,44 @@ if TYPE_CHECKING:  # what other functions may import
         which_lot,
     )
     from p2pmed.medical.supply.stockbook.count_rules import newest_count
-    from p2pmed.medical.supply.stockbook.counts import WaitingMove, handed_at
+    from p2pmed.medical.supply.stockbook.counts import (
+        DISPENSE_TIMES,
+        DispensedAt,
+        WaitingMove,
+        counted_items,
+        handed_at,
+        has_timed_counts,
+        settlements,
+    )
     from p2pmed.medical.supply.stockbook.current_shelf import (
+        BACK,
+        UNBOOKED,
+        Dispensing,
+        LotPart,
+        Return,
         Unbooked,
+        counted_ms,
+        dispensings,
+        is_written_off,
+        last_count,
         lots_at,
+        may_book,
+        repeated_bookings,
+        returns,
         shelves_now,
+        to_undo,
+        unbooked,
         unbooked_moves,
+    )
+    from p2pmed.medical.supply.stockbook.flows import (
+        RARE,
+        Pending,
+        measures,
+        medicine_changes,
+        own_sizes,
+        pack_scales,
+        stock_changes,
+        with_joined,
     )
     from p2pmed.medical.supply.stockbook.formatters import moved as moved_lines
     from p2pmed.medical.supply.stockbook.lineage import (
@@ -59,7 +92,7 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.stockbook.lot_account import LotAccounts
     from p2pmed.medical.supply.stockbook.lot_allocation import moves_of
     from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER, lot_number
-    from p2pmed.medical.supply.stockbook.lot_packs import item_meant
+    from p2pmed.medical.supply.stockbook.lot_packs import LotPacks, item_meant, lot_item
     from p2pmed.medical.supply.stockbook.movement_entry import (
         MoreThanBooked,
         MovementArguments,
@@ -70,13 +103,27 @@ if TYPE_CHECKING:  # what other functions may import
     )
     from p2pmed.medical.supply.stockbook.norms import CLASSES, is_published, norm, norms_under
     from p2pmed.medical.supply.stockbook.orders import Orders
-    from p2pmed.medical.supply.stockbook.own_packs import item_at, own_size
-    from p2pmed.medical.supply.stockbook.packs import in_lot_packs, name_item
-    from p2pmed.medical.supply.stockbook.patients import patient_of
+    from p2pmed.medical.supply.stockbook.own_packs import (
+        item_at,
+        items_used_here,
+        own_size,
+        packs_named,
+    )
+    from p2pmed.medical.supply.stockbook.packs import in_lot_packs, name_item, pack_of
+    from p2pmed.medical.supply.stockbook.patients import (
+        had_before,
+        patient_of,
+        seal_for_place,
+        sealed_patient,
+    )
     from p2pmed.medical.supply.stockbook.published_norms import write
     from p2pmed.medical.supply.stockbook.quantities import (
         in_unit,
+        is_pack_unit,
+        pack_in,
+        packs_and_singles,
         read_quantity,
+        read_unit,
         stock_quantity_text,
     )
     from p2pmed.medical.supply.stockbook.queries import (
@@ -103,14 +150,18 @@ if TYPE_CHECKING:  # what other functions may import
         doses_from,
         new_rest,
         rest_changes,
+        rest_entries,
         wasted_rest,
     )
     from p2pmed.medical.supply.stockbook.rules import (
+        COUNTS,
         KEEPERS,
         LOT_PACKS,
+        MOVED,
         SHELVES,
         BookRow,
         EndKind,
+        Held,
         MovementEnd,
         StockCount,
         StockItem,
@@ -126,11 +177,23 @@ if TYPE_CHECKING:  # what other functions may import
         keeps_all,
     )
     from p2pmed.medical.supply.stockbook.second_signer import Second, Signed, second_signed, who
-    from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings, read_some_notes
-    from p2pmed.medical.supply.stockbook.short_names import shortened
+    from p2pmed.medical.supply.stockbook.shelf_notes import (
+        may_lack_dispensings,
+        notes_for,
+        notify_new_readers,
+        read_notes,
+        read_some_notes,
+    )
+    from p2pmed.medical.supply.stockbook.short_names import NAME_CHARS_MAX, shortened
     from p2pmed.medical.supply.stockbook.stock_answers import expiring_here
     from p2pmed.medical.supply.stockbook.stock_lookup import Goods, end_text, find_end, find_goods
-    from p2pmed.medical.supply.stockbook.undeducted_medicines import copy_recorded, supplied_row
+    from p2pmed.medical.supply.stockbook.undeducted_medicines import (
+        SUPPLIED,
+        copy_recorded,
+        last_days,
+        supplied_row,
+        times_by_item,
+    )
     from p2pmed.medical.supply.stockbook.usable import (
         NO_STOCK,
         in_store,
@@ -138,9 +201,14 @@ if TYPE_CHECKING:  # what other functions may import
         without_opened,
     )
     from p2pmed.medical.supply.stockbook.views import (
+        BOOK,
         DOSE_BYTES,
         NO_VIAL,
+        bookings,
         cancelling,
+        entries_of_lot,
+        entries_since,
+        first_days,
         is_dose,
         last_arrival,
         lots_after,
@@ -150,24 +218,39 @@ if TYPE_CHECKING:  # what other functions may import
     )
 
 __all__ = [
+    "BACK",
+    "BOOK",
     "BROUGHT_ALONG",
     "CLASSES",
+    "COUNTS",
+    "DISPENSE_TIMES",
     "DOSE_BYTES",
     "EXTRA_DOSE",
     "FUNCTION",
     "KEEPERS",
     "LOT_PACKS",
+    "MOVED",
+    "NAME_CHARS_MAX",
     "NO_NUMBER",
     "NO_STOCK",
     "NO_VIAL",
+    "RARE",
     "REFUNDED",
     "SCANNED",
     "SHELVES",
+    "SUPPLIED",
+    "UNBOOKED",
     "BookRow",
+    "DispensedAt",
+    "Dispensing",
     "EndKind",
     "Goods",
+    "Held",
     "LotAccounts",
     "LotOnShelf",
+    "LotPacks",
+    "LotPart",
+    "Lying",
     "MoreThanBooked",
     "Moved",
     "MovementArguments",
@@ -175,7 +258,9 @@ __all__ = [
     "MovementReason",
     "Orders",
     "PackLoss",
+    "Pending",
     "Rest",
+    "Return",
     "Second",
     "Signed",
     "StockCount",
@@ -192,39 +277,58 @@ __all__ = [
     "balance",
     "balances_at",
     "book",
+    "bookings",
+    "boxed_products",
     "cancelling",
     "cite_deliveries",
     "coded",
     "copy_recorded",
+    "counted_items",
+    "counted_ms",
+    "dispensings",
     "doses_from",
     "end_text",
+    "entries_of_lot",
+    "entries_since",
     "expiring_here",
     "expiry_of",
     "find_end",
     "find_goods",
+    "first_days",
     "goods_key",
+    "had_before",
     "handed_at",
+    "has_timed_counts",
     "history",
     "in_lot_packs",
     "in_store",
     "in_unit",
     "is_dose",
     "is_held",
+    "is_pack_unit",
     "is_published",
+    "is_written_off",
     "item_at",
     "item_meant",
     "item_of",
+    "items_used_here",
     "keeps",
     "keeps_all",
     "kept_cold",
     "last_arrival",
+    "last_count",
+    "last_days",
     "least_of",
     "level_name",
+    "lot_item",
     "lot_number",
     "lots_after",
     "lots_at",
     "lots_to_give",
+    "may_book",
     "may_lack_dispensings",
+    "measures",
+    "medicine_changes",
     "moved_lines",
     "moves_of",
     "moves_of_gift",
@@ -234,22 +338,42 @@ __all__ = [
     "newest_count",
     "norm",
     "norms_under",
+    "notes_for",
+    "notify_new_readers",
     "number_of",
     "own_place",
     "own_size",
+    "own_sizes",
+    "pack_in",
+    "pack_of",
+    "pack_scales",
+    "packs_and_singles",
+    "packs_named",
     "patient_of",
+    "read_notes",
     "read_quantity",
     "read_some_notes",
+    "read_unit",
     "record",
+    "repeated_bookings",
     "rest_changes",
+    "rest_entries",
+    "returns",
     "rows_by_item",
+    "seal_for_place",
+    "sealed_patient",
     "second_signed",
+    "settlements",
     "shelves",
     "shelves_now",
     "shortened",
+    "stock_changes",
     "stock_items",
     "stock_quantity_text",
     "supplied_row",
+    "times_by_item",
+    "to_undo",
+    "unbooked",
     "unbooked_moves",
     "unfit",
     "usable_stock",
@@ -258,6 +382,7 @@ __all__ = [
     "ways_of",
     "which_lot",
     "who",
+    "with_joined",
     "without_opened",
     "without_redating",
     "write",

@@ -8,8 +8,8 @@ from typing import Final, NamedTuple
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit as MedicineUnit
-from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.medicines import Medicine
+from p2pmed.medical.supply.medicines import Unit as MedicineUnit
 from p2pmed.medical.supply.stockbook.own_packs import item_at, own_size, with_packs
 from p2pmed.medical.supply.stockbook.published_norms import write
 from p2pmed.medical.supply.stockbook.rules import Unit

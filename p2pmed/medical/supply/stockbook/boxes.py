@@ -36,9 +36,8 @@ def boxed_products(desk: Desk, place: str, gtins: Iterable[str]) -> dict[str, Bo
     """Find the listed medicine of each GTIN. Implants and unnamed products are left out."""
     # An idle node loads this module, and needs no list of medicines.
     from p2pmed.medical.supply.drugs import is_device
-    from p2pmed.medical.supply.medicines.earlier.old_items import is_counted_in, is_word_of
+    from p2pmed.medical.supply.medicines import is_counted_in, is_word_of, units_in_pack
     from p2pmed.medical.supply.medicines.formulary import medicines_at
-    from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
     from p2pmed.medical.supply.products import product_of
     from p2pmed.medical.supply.stockbook.queries import item_of
 

@@ -9,7 +9,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import is_on_page
 from p2pmed.medical.record.access.shared_rows import SHARED_ROWS, share_row
 from p2pmed.medical.supply.drugs import pack_stays
-from p2pmed.medical.supply.medicines.rules import compared_lot
+from p2pmed.medical.supply.medicines import compared_lot
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.boxes import boxed_lots, boxed_products
 from p2pmed.medical.supply.stockbook.current_shelf import shelves_now

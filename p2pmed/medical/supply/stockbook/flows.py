@@ -21,9 +21,8 @@ from p2pmed.medical.supply.drugs import (
     pack_stays,
     to_order,
 )
-from p2pmed.medical.supply.medicines.earlier.old_items import is_counted_in
+from p2pmed.medical.supply.medicines import is_counted_in, joined_to
 from p2pmed.medical.supply.medicines.formulary import as_item, medicines_at, stock_code
-from p2pmed.medical.supply.medicines.rules import joined_to
 from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.box_history import Stays, openings, stays_by_lot

@@ -14,12 +14,13 @@ from p2pmed.medical.supply.drugs import (
     OPENED,
     PARTS,
     UNITS,
+    LotAccount,
+    SoldOnDay,
     UnitState,
     lot_key,
     pedigree,
     unit_key,
 )
-from p2pmed.medical.supply.drugs.answers import LotAccount, SoldOnDay
 from p2pmed.medical.supply.medicines.formulary import medicines_at
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.shops import store_of, store_place

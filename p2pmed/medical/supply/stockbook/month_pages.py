@@ -12,7 +12,7 @@ from p2pmed.functions.importing.vocabulary import vocabulary
 from p2pmed.functions.typed_lookups import calendar_day, day_text
 from p2pmed.medical.pages.downloads import download
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.supply.medicines.forms import with_container
+from p2pmed.medical.supply.medicines import with_container
 from p2pmed.medical.supply.stockbook.flows import RARE, measures, medicine_changes
 
 _FIGURES: Final = ("opening", "received", "used", "discarded", *RARE, "adjusted", "closing")

@@ -30,8 +30,7 @@ from p2pmed.functions.typed_lookups import day_text, moment_ms, validated_body
 from p2pmed.functions.wide_parameters import TextOrDate
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import join_parts
-from p2pmed.medical.supply.medicines.rules import compared_lot
-from p2pmed.medical.supply.medicines.table_import.spare_columns import may_say_packs
+from p2pmed.medical.supply.medicines import compared_lot, may_say_packs
 from p2pmed.medical.supply.medicines.table_import.table_products import Decided, TableOf, decided
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.box_counts import Compared, WithPacks, compared_with

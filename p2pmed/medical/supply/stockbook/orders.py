@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.drugs import OrderLine, full_months, to_order
-from p2pmed.medical.supply.medicines.rules import Medicine, pack_name
+from p2pmed.medical.supply.medicines import Medicine, pack_name
 from p2pmed.medical.supply.products import product_of, singular
 from p2pmed.medical.supply.shops import facility_of, store_place
 from p2pmed.medical.supply.stockbook.boxes import boxed_products

@@ -13,8 +13,7 @@ from typing import Final
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.rules import written_row
+from p2pmed.medical.supply.medicines import starter, written_row
 from p2pmed.medical.supply.shops import facility_of, store_place
 from p2pmed.medical.supply.stockbook.queries import item_of
 from p2pmed.medical.supply.stockbook.rules import StockItem, Unit

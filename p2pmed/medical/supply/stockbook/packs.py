@@ -6,9 +6,8 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.countries import country_at
-from p2pmed.medical.supply.medicines import starter
+from p2pmed.medical.supply.medicines import Medicine, starter
 from p2pmed.medical.supply.medicines.formulary import as_item, medicines_at
-from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.cold_chain_lots import which_lot
 from p2pmed.medical.supply.stockbook.lot_names import is_unnumbered

@@ -19,12 +19,17 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.roles import STOCK
 from p2pmed.functions.typed_lookups import validated_body
-from p2pmed.medical.supply.medicines import formulary
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit as MedicineUnit
-from p2pmed.medical.supply.medicines.earlier.old_items import is_outer_pack, is_word_of
-from p2pmed.medical.supply.medicines.names import OTHER
-from p2pmed.medical.supply.medicines.rules import JOINED as JOINED_TO
-from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList, joined_to
+from p2pmed.medical.supply.medicines import JOINED as JOINED_TO
+from p2pmed.medical.supply.medicines import (
+    OTHER,
+    Medicine,
+    MedicineList,
+    formulary,
+    is_outer_pack,
+    is_word_of,
+    joined_to,
+)
+from p2pmed.medical.supply.medicines import Unit as MedicineUnit
 from p2pmed.medical.supply.medicines.table_import.known_products import KnownProducts
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.cold_chain_lots import is_held

@@ -14,7 +14,7 @@ from typing import Final
 from p2pmed.errors import Invalid
 from p2pmed.functions.importing.vocabulary import LANGUAGES, vocabulary
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.medical.supply.medicines.forms import container_of
+from p2pmed.medical.supply.medicines import container_of
 from p2pmed.medical.supply.products import singular
 from p2pmed.medical.supply.stockbook.rules import QUANTITY_MAX, StockItem, Unit
 from p2pmed.sentences import join_sentences, say, say_amount, say_as, say_instead

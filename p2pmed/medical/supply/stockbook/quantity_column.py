@@ -14,7 +14,7 @@ from p2pmed.functions.importing.column_mapping import MappedSheet
 from p2pmed.functions.importing.fields import SKIP, fits, folded_name
 from p2pmed.functions.importing.spellings import read_thousands
 from p2pmed.functions.table_files import LOOSE_UNITS, WHOLE_PACKS
-from p2pmed.medical.supply.medicines.table_import.spare_columns import is_pack_size
+from p2pmed.medical.supply.medicines import is_pack_size
 from p2pmed.sentences import say
 from p2pmed.values import replace
 

@@ -26,12 +26,16 @@ from p2pmed.medical.countries.folders import brand_in
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.records import RECORDS
 from p2pmed.medical.supply.drugs import typed_expiry
-from p2pmed.medical.supply.medicines.argument_types import Because, Second
-from p2pmed.medical.supply.medicines.dosing.quantities import unit_in
+from p2pmed.medical.supply.medicines import (
+    Because,
+    MedicationOrder,
+    Medicine,
+    Second,
+    must_be_of_its_form,
+    names_a_pack,
+    unit_in,
+)
 from p2pmed.medical.supply.medicines.formulary import name_like, stock_code
-from p2pmed.medical.supply.medicines.matching import must_be_of_its_form, names_a_pack
-from p2pmed.medical.supply.medicines.order_values import MedicationOrder
-from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.table_import.known_products import ADOPT_FIRST, KnownProducts
 from p2pmed.medical.supply.shops import StockShop, shops_at, store_place
 from p2pmed.medical.supply.stale_figures import BEHIND

@@ -16,8 +16,8 @@ from p2pmed.functions.sheet_files import csv_of
 from p2pmed.medical.pages.form_page import Fields
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import ButtonResult, StoreroomForm, button_result
+from p2pmed.medical.supply.medicines import product_of
 from p2pmed.medical.supply.medicines.formulary import fitting, unlisted
-from p2pmed.medical.supply.medicines.order_reader import product_of
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import formatters
 from p2pmed.medical.supply.stockbook.box_contents import name_vials, read_box

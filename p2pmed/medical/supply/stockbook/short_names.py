@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from p2pmed.medical.supply.medicines.earlier.old_items import code_for
+from p2pmed.medical.supply.medicines import code_for
 
 NAME_CHARS_MAX: Final = 40
 """Of an item's name in the ledger."""

@@ -8,9 +8,8 @@ from typing import TYPE_CHECKING
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.identity.credentials import place_covers
+from p2pmed.medical.supply.medicines import Medicine, units_in_pack
 from p2pmed.medical.supply.medicines.formulary import as_item, medicines_at
-from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
 from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.shops import store_of, store_place
 from p2pmed.medical.supply.stockbook import current_shelf

@@ -17,7 +17,7 @@ from p2pmed.functions.importing.fields import folded_name
 from p2pmed.functions.importing.spellings import respell
 from p2pmed.functions.importing.unread import Fault, ask_about_unread
 from p2pmed.kinds.fields import SET_82
-from p2pmed.medical.supply.medicines.earlier.old_items import code_for
+from p2pmed.medical.supply.medicines import code_for
 from p2pmed.medical.supply.medicines.formulary import code_with_unit
 from p2pmed.medical.supply.medicines.table_import.known_products import KnownProducts
 from p2pmed.medical.supply.medicines.table_import.table_products import (

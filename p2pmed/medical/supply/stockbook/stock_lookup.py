@@ -13,7 +13,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.countries import national_pack
 from p2pmed.medical.supply.drugs import is_hibcc, pack_readings, typed_expiry
-from p2pmed.medical.supply.medicines.earlier.old_items import code_for
+from p2pmed.medical.supply.medicines import code_for
 from p2pmed.medical.supply.medicines.formulary import medicines_at
 from p2pmed.medical.supply.shops import facility_of, shop_of, shops_at
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY

@@ -9,8 +9,7 @@ from fractions import Fraction
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.supply.drugs import PackHolding
-from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
+from p2pmed.medical.supply.medicines import Medicine, units_in_pack
 from p2pmed.medical.supply.prices import listed_price, loose_price
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.current_shelf import shelves_now

@@ -12,10 +12,9 @@ import msgspec
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.fhir.display.parts import join_parts
-from p2pmed.medical.supply.drugs import MONTH_DAYS, OrderLine, full_months
-from p2pmed.medical.supply.drugs.answers import ShelfLot
+from p2pmed.medical.supply.drugs import MONTH_DAYS, OrderLine, ShelfLot, full_months
+from p2pmed.medical.supply.medicines import Medicine
 from p2pmed.medical.supply.medicines.formulary import name_in
-from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY, Low, Lying
 from p2pmed.medical.supply.stockbook.norms import norm
@@ -31,7 +30,7 @@ from p2pmed.values import Value
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
-    from p2pmed.medical.supply.drugs.service import Drugs
+    from p2pmed.medical.supply.drugs import Drugs
     from p2pmed.medical.supply.medicines.service import Medicines
     from p2pmed.medical.supply.stockbook.service import Stockbook
 

@@ -23,16 +23,21 @@ from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.supply.drugs import typed_expiry
-from p2pmed.medical.supply.medicines import formulary, shared_answers
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit as MedicineUnit
-from p2pmed.medical.supply.medicines.dosing.quantities import unit_in
+from p2pmed.medical.supply.medicines import (
+    ROWS_MAX,
+    Medicine,
+    MedicineList,
+    Substance,
+    formulary,
+    refuse_unread_packs,
+    rules_at,
+    shared_answers,
+    unit_in,
+)
+from p2pmed.medical.supply.medicines import Unit as MedicineUnit
 from p2pmed.medical.supply.medicines.earlier import old_items
-from p2pmed.medical.supply.medicines.rulebook.in_force import rules_at
-from p2pmed.medical.supply.medicines.rules import ROWS_MAX, Medicine, MedicineList
 from p2pmed.medical.supply.medicines.table_import.known_products import ADOPT_FIRST, KnownProducts
-from p2pmed.medical.supply.medicines.table_import.spare_columns import refuse_unread_packs
 from p2pmed.medical.supply.medicines.table_import.table_products import Decided, TableOf
-from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import gtin_in
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.current_shelf import shelves_now

@@ -14,9 +14,8 @@ from functools import cache, partial
 from typing import Final
 
 from p2pmed.functions.desk import Desk
-from p2pmed.medical.supply.drugs import PackHolding, packs_at
-from p2pmed.medical.supply.drugs.answers import ShelfLot
-from p2pmed.medical.supply.medicines.earlier.old_items import is_counted_in
+from p2pmed.medical.supply.drugs import PackHolding, ShelfLot, packs_at
+from p2pmed.medical.supply.medicines import is_counted_in
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.products import product_of, singular
 from p2pmed.medical.supply.shops import store_place

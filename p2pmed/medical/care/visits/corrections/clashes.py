@@ -36,8 +36,8 @@ from p2pmed.medical.patient.chart import (
     ChartItems,
     EndReason,
     FactState,
+    OpenedChart,
 )
-from p2pmed.medical.patient.chart.service import OpenedChart
 from p2pmed.medical.patient.search.namesakes import namesakes
 from p2pmed.medical.record.access.concurrent_writes import TimeApart, times_apart
 from p2pmed.medical.record.access.shared_rows import read_rows

@@ -31,16 +31,15 @@ from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.shared_rows import read_rows
 from p2pmed.medical.record.attendance import as_joined
 from p2pmed.medical.record.origins import VISIT_ID, event_in, first_record, origin_in, with_origin
+from p2pmed.medical.supply.medicines import order_in, stored_infusions
 from p2pmed.medical.supply.medicines.dispense_reversal import returning
-from p2pmed.medical.supply.medicines.infusions import stored_infusions
-from p2pmed.medical.supply.medicines.stored_medication import order_in
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Redacted, replace
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 GIVEN: Final = ("MedicationDispense", "MedicationAdministration")
 

@@ -14,11 +14,11 @@ from p2pmed.medical.record.origins import (
     origin_in,
     with_origin,
 )
-from p2pmed.medical.supply.medicines.fhir import unanswered
+from p2pmed.medical.supply.medicines import unanswered
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.chart.service import OpenedChart
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.chart import OpenedChart
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 
 def doses_under(opened: OpenedChart, parts: Iterable[TimelineItem]) -> list[TimelineItem]:

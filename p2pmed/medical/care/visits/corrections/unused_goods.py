@@ -15,13 +15,12 @@ from p2pmed.medical.care.visits.orders.stored_orders import StoredOrder
 from p2pmed.medical.care.visits.sheet import VisitSheet, own_visits
 from p2pmed.medical.care.visits.stored_visit import read_visit
 from p2pmed.medical.patient.chart import Chart, EndReason, origins_of
-from p2pmed.medical.supply.medicines.order_values import MedicationOrder
-from p2pmed.medical.supply.medicines.stored_medication import order_in
+from p2pmed.medical.supply.medicines import MedicationOrder, order_in
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 
 class UnusedGoods(Redacted, kw_only=True):

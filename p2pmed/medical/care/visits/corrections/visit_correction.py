@@ -60,35 +60,43 @@ from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.parts import json_objects, member_text, text_or_empty
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.patient.chart import SourceRecord, names_illness, origins_of
-from p2pmed.medical.patient.chart.allergies import tested_in
-from p2pmed.medical.patient.chart.complaints import not_among
-from p2pmed.medical.patient.chart.illnesses import passed_in
-from p2pmed.medical.patient.chart.medicines import MEDICINE
+from p2pmed.medical.patient.chart import (
+    MEDICINE,
+    SourceRecord,
+    names_illness,
+    not_among,
+    origins_of,
+    passed_in,
+    tested_in,
+)
 from p2pmed.medical.record.attendance import attendance_in
 from p2pmed.medical.record.origins import Origin, first_record, origin_in
 from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retractions import retraction
 from p2pmed.medical.supply.drugs import read_code
+from p2pmed.medical.supply.medicines import (
+    LOT,
+    CheckedMedicine,
+    PrescriptionTerms,
+    ProductOrder,
+    booking_of,
+    dispense_json,
+    is_dispense_done,
+    order_in,
+    planned,
+    read_orders,
+    was_given,
+    with_infusions,
+)
 from p2pmed.medical.supply.medicines.dispense_reversal import returning
-from p2pmed.medical.supply.medicines.fhir import LOT, dispense_json, is_dispense_done
-from p2pmed.medical.supply.medicines.gate import CheckedMedicine
-from p2pmed.medical.supply.medicines.infusions import with_infusions
-from p2pmed.medical.supply.medicines.lots.booking_numbers import booking_of
-from p2pmed.medical.supply.medicines.objections import was_given
-from p2pmed.medical.supply.medicines.order_figures import planned
-from p2pmed.medical.supply.medicines.order_reader import read_orders
-from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms
-from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
 from p2pmed.medical.supply.medicines.skin_tests import assigned, is_positive
-from p2pmed.medical.supply.medicines.stored_medication import order_in
 from p2pmed.sentences import join_sentences, say
 from p2pmed.values import asdict, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
     from p2pmed.medical.supply.medicines.lots.stock_deductions import Taken
 
 DRAFTED: Final = (

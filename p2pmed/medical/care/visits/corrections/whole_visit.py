@@ -38,11 +38,16 @@ from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import GONE, moment_of, orders_of, origins_of
-from p2pmed.medical.patient.chart.earlier.guessed_origins import is_prescribed_at
-from p2pmed.medical.patient.chart.medicines import MEDICINE
-from p2pmed.medical.patient.chart.service import OpenedChart
-from p2pmed.medical.patient.timelines.answers import TimelineItem
+from p2pmed.medical.patient.chart import (
+    GONE,
+    MEDICINE,
+    OpenedChart,
+    is_prescribed_at,
+    moment_of,
+    orders_of,
+    origins_of,
+)
+from p2pmed.medical.patient.timelines import TimelineItem
 from p2pmed.medical.record.access.record_batch import RecordBatch, must_be_short
 from p2pmed.medical.record.access.refiled_categories import as_refiled
 from p2pmed.medical.record.access.returned_records import SENT_BACK
@@ -59,14 +64,14 @@ from p2pmed.medical.record.origins import (
 )
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.unlinkable_notes import NOTE
+from p2pmed.medical.supply.medicines import unanswered
 from p2pmed.medical.supply.medicines.dispense_reversal import returning
-from p2pmed.medical.supply.medicines.fhir import unanswered
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
     from p2pmed.functions.receipts import Receipt
-    from p2pmed.medical.care.prescriptions.visit_cancellation import Voiding
+    from p2pmed.medical.care.prescriptions import Voiding
     from p2pmed.medical.care.visits.context import VisitsContext
     from p2pmed.medical.context import Records
 

@@ -50,7 +50,7 @@ from p2pmed.medical.care.visits.day_lists.other_supplies import OtherSupplies
 from p2pmed.medical.care.visits.day_lists.patient_rows import rows_about
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.patient.chart.pregnancy import OVERDUE_WEEKS
+from p2pmed.medical.patient.chart import OVERDUE_WEEKS
 from p2pmed.medical.record.access.refiled_categories import finished_ms, written_ms
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import linked_pseudonyms

@@ -16,10 +16,15 @@ from p2pmed.medical.care.visits.day_lists.lists import Row
 from p2pmed.medical.care.visits.day_lists.patient_rows import rows_about
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.patient.chart import FactState, chart_of
-from p2pmed.medical.patient.chart.allergies import BARRING, has_own_allergies
-from p2pmed.medical.patient.chart.chart_builder import bearing_on_bars
-from p2pmed.medical.patient.chart.medicines import bars, product_of
+from p2pmed.medical.patient.chart import (
+    BARRING,
+    FactState,
+    bars,
+    bearing_on_bars,
+    chart_of,
+    has_own_allergies,
+    product_of,
+)
 from p2pmed.sentences import say
 from p2pmed.values import replace
 

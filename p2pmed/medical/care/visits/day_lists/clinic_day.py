@@ -35,7 +35,7 @@ from p2pmed.medical.fhir.display.names import is_former_name, name_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.patient.search.answers import PAGE, Cursor, Limit
+from p2pmed.medical.patient.search import PAGE, Cursor, Limit
 from p2pmed.medical.record.access.people import Life, entries_in
 from p2pmed.medical.record.access.recall_contacts import Contact, contacts
 from p2pmed.medical.record.access.role_limit import role_limit
@@ -47,7 +47,7 @@ from p2pmed.values import Moment, Redacted, asdict, replace
 from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
-    from p2pmed.medical.care.inbox.service import Unseen
+    from p2pmed.medical.care.inbox import Unseen
     from p2pmed.medical.care.referrals.endings import ReferralEnding
     from p2pmed.medical.care.referrals.service import Referral
     from p2pmed.medical.care.visits.context import VisitsContext

@@ -18,8 +18,8 @@ from p2pmed.medical.care.visits.day_lists.lists import PLANNED, DayList, Row
 from p2pmed.medical.care.visits.orders.course_doses import courses_of, dose_count, is_given_by_staff
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart.medicines import HANDED_OUT
-from p2pmed.medical.supply.medicines.stored_medication import is_free_text, order_in
+from p2pmed.medical.patient.chart import HANDED_OUT
+from p2pmed.medical.supply.medicines import is_free_text, order_in
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:

@@ -32,9 +32,13 @@ from p2pmed.medical.fhir.meals import Meal, meal_in
 from p2pmed.medical.fhir.observations import number_in, observations_in
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
 from p2pmed.medical.fhir.subject import names_own_patient
-from p2pmed.medical.patient.chart import MEDICINES, appointments
-from p2pmed.medical.patient.chart.measurements import is_impossible, measured_codes
-from p2pmed.medical.patient.chart.supplies import supply_in
+from p2pmed.medical.patient.chart import (
+    MEDICINES,
+    appointments,
+    is_impossible,
+    measured_codes,
+    supply_in,
+)
 from p2pmed.medical.record.typed.fields import Coding
 from p2pmed.medical.supply.medicines import MedicineResolver
 from p2pmed.sentences import packed, unpacked

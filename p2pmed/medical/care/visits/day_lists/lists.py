@@ -11,7 +11,7 @@ from enum import StrEnum
 from itertools import islice
 from typing import Final
 
-from p2pmed.medical.care.inbox.answers import Headline
+from p2pmed.medical.care.inbox import Headline
 from p2pmed.medical.care.visits.day_lists.facts import Fact, FactKind, until, when
 from p2pmed.medical.care.visits.privacy import (
     IN_THE_RECORD,
@@ -22,17 +22,17 @@ from p2pmed.medical.care.visits.privacy import (
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.catalogue.medicines import ProductCode
 from p2pmed.medical.fhir.display.parts import join_parts
-from p2pmed.medical.patient.chart.appointments import (
+from p2pmed.medical.patient.chart import (
     CALLED_OFF,
+    ENDED,
     Booking,
     Contact,
     Writing,
     came_on,
     moved_on,
     needless_on,
+    supply_end,
 )
-from p2pmed.medical.patient.chart.medicines import supply_end
-from p2pmed.medical.patient.chart.supplies import ENDED
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Redacted, replace
 

@@ -11,8 +11,7 @@ from typing import Final
 
 from p2pmed.functions.views import OpenedRecord
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.patient.chart.pregnancy import LONGEST_DAYS, OVERDUE_WEEKS
-from p2pmed.medical.patient.chart.pregnancy_clues import TOLD_IN, Says, clues_in
+from p2pmed.medical.patient.chart import LONGEST_DAYS, OVERDUE_WEEKS, TOLD_IN, Says, clues_in
 
 TABLES: Final = {"day_pregnancy": "says INT, day INT, begun INT"}
 """The chart's clues; days are ordinals."""

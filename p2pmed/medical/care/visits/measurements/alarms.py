@@ -42,13 +42,13 @@ from p2pmed.medical.patient.chart import Pregnancy, SourceRecord
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.origins import VISIT_ID, event_in
 from p2pmed.medical.record.records import later_versions, record_row
-from p2pmed.medical.supply.medicines.shipped_tables import read_ahead
+from p2pmed.medical.supply.medicines import read_ahead
 from p2pmed.sentences import first_term, terms_of
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 Members: TypeAlias = Mapping[str, Any]
 Occasion: TypeAlias = tuple[str, str]

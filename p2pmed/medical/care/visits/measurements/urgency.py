@@ -28,8 +28,7 @@ from p2pmed.medical.catalogue import LabResult, result_of
 from p2pmed.medical.catalogue.proposals import proposed_test
 from p2pmed.medical.fhir.common_elements import own_codes
 from p2pmed.medical.fhir.display.record import flag_texts
-from p2pmed.medical.patient.chart import FactState, Pregnancy, could_bear
-from p2pmed.medical.patient.chart.service import OpenedChart
+from p2pmed.medical.patient.chart import FactState, OpenedChart, Pregnancy, could_bear
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.origins import event_in
 from p2pmed.sentences import say, say_as

@@ -7,8 +7,7 @@ from contextlib import suppress
 from p2pmed.errors import INPUT_ERRORS
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.care.visits.orders.medicine_fields import Typed, rows_in
-from p2pmed.medical.supply.medicines.earlier.old_items import is_counted_in
-from p2pmed.medical.supply.medicines.order_reader import RowOf
+from p2pmed.medical.supply.medicines import RowOf, is_counted_in
 from p2pmed.medical.supply.stockbook import item_at, item_meant, lots_to_give, read_quantity
 
 

@@ -22,26 +22,41 @@ from p2pmed.medical.catalogue.medicines import codes_of
 from p2pmed.medical.clinic_time import if_timed, local_time
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import Chart, ChartItem, EndReason, SourceRecord, moment_of
-from p2pmed.medical.patient.chart.medicines import MEDICINE, fills_order, is_single_dose
-from p2pmed.medical.patient.chart.sources import first_day
+from p2pmed.medical.patient.chart import (
+    MEDICINE,
+    Chart,
+    ChartItem,
+    EndReason,
+    SourceRecord,
+    fills_order,
+    first_day,
+    is_single_dose,
+    moment_of,
+)
 from p2pmed.medical.record.origins import event_in, first_record, is_dose, origin_in
-from p2pmed.medical.supply.medicines.dosing.dosage import is_unedited
-from p2pmed.medical.supply.medicines.fhir import LIST, LOT, given_in, is_dispense_done
-from p2pmed.medical.supply.medicines.forms import INSULIN, Dose, Route
-from p2pmed.medical.supply.medicines.infusions import stored_infusions
-from p2pmed.medical.supply.medicines.order_values import MedicationOrder
-from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
-from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
-from p2pmed.medical.supply.medicines.parts import additive_of
-from p2pmed.medical.supply.medicines.repeats import marks_in, marks_of
-from p2pmed.medical.supply.medicines.stored_medication import (
+from p2pmed.medical.supply.medicines import (
+    INSULIN,
+    LIST,
+    LOT,
+    Dose,
+    FindingLevel,
+    Frequency,
+    MedicationOrder,
+    MedicineOrder,
+    ProductOrder,
+    Route,
+    additive_of,
     as_entered,
+    given_in,
+    is_dispense_done,
     is_free_text,
     is_repeatable,
+    is_unedited,
+    marks_in,
+    marks_of,
     order_in,
+    stored_infusions,
 )
-from p2pmed.medical.supply.medicines.tables import FindingLevel
 from p2pmed.medical.supply.stockbook import unfit
 from p2pmed.sentences import error_text, say, say_as
 from p2pmed.values import Redacted, replace
@@ -49,7 +64,7 @@ from p2pmed.values import Redacted, replace
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
     from p2pmed.medical.care.visits.patient_context import PatientContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 
 class Progress(Redacted, kw_only=True):

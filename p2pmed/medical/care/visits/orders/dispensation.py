@@ -15,23 +15,30 @@ from p2pmed.medical.care.visits.orders.repeat_orders import additives_in
 from p2pmed.medical.care.visits.resources import VisitSubject
 from p2pmed.medical.fhir.display.parts import one_line
 from p2pmed.medical.fhir.json import encode_json
-from p2pmed.medical.patient.chart import Chart, ChartItem, EndReason
-from p2pmed.medical.patient.chart.medicines import may_still_be_taken, treatments_by_day
-from p2pmed.medical.patient.chart.service import OpenedChart
+from p2pmed.medical.patient.chart import (
+    Chart,
+    ChartItem,
+    EndReason,
+    OpenedChart,
+    may_still_be_taken,
+    treatments_by_day,
+)
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.origins import Origin, first_record
 from p2pmed.medical.supply.drugs import UnitStatus
-from p2pmed.medical.supply.medicines.chart_loader import open_for_checks
-from p2pmed.medical.supply.medicines.fhir import reordered, reworded
-from p2pmed.medical.supply.medicines.gate import CheckedMedicine, Giving
-from p2pmed.medical.supply.medicines.infusions import (
+from p2pmed.medical.supply.medicines import (
     WAITS,
     WAITS_FOR_ADDITIVE,
+    CheckedMedicine,
+    Giving,
+    ProductOrder,
     infusions_in,
+    open_for_checks,
+    reordered,
+    reworded,
     with_whole_infusions,
 )
 from p2pmed.medical.supply.medicines.lots.stock_deductions import Taken
-from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
 from p2pmed.medical.supply.medicines.skin_tests import is_positive
 from p2pmed.sentences import error_text, say, say_as
 from p2pmed.values import Redacted, replace

@@ -18,17 +18,30 @@ from p2pmed.medical.care.visits.orders.course_doses import courses_of, due_under
 from p2pmed.medical.care.visits.orders.repeat_orders import infusion_of, repeats
 from p2pmed.medical.care.visits.value import MedicationOrder
 from p2pmed.medical.patient.chart import Chart
-from p2pmed.medical.supply.medicines.carriers import AssignedTests
+from p2pmed.medical.supply.medicines import (
+    ADDITIVE,
+    FIELDS,
+    INJECTION,
+    AssignedTests,
+    DoseStep,
+    DoseUnit,
+    Frequency,
+    MedicineOrder,
+    Part,
+    PrescriptionTerms,
+    ProductOrder,
+    Route,
+    RowOf,
+    apart,
+    infusions_of,
+    joined,
+    must_be_one,
+    order_of_row,
+    read_order,
+    read_orders,
+    with_infusions,
+)
 from p2pmed.medical.supply.medicines.dosing import quantities
-from p2pmed.medical.supply.medicines.entry import ADDITIVE, FIELDS, order_of_row
-from p2pmed.medical.supply.medicines.forms import INJECTION, DoseUnit, Route
-from p2pmed.medical.supply.medicines.infusions import with_infusions
-from p2pmed.medical.supply.medicines.joined_medicines import apart, must_be_one
-from p2pmed.medical.supply.medicines.order_reader import RowOf, read_order, read_orders
-from p2pmed.medical.supply.medicines.order_values import DoseStep, PrescriptionTerms
-from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
-from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
-from p2pmed.medical.supply.medicines.parts import Part, infusions_of, joined
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from p2pmed.errors import NotFound
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.care.visits.orders import unsigned_orders
-from p2pmed.medical.supply.medicines.order_values import MedicationOrder
+from p2pmed.medical.supply.medicines import MedicationOrder
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:

@@ -14,26 +14,34 @@ from p2pmed.medical.care.prescriptions import is_own_request
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.dose_timing import figure, inner
-from p2pmed.medical.patient.chart import Chart, ChartItem, orders_of
-from p2pmed.medical.patient.chart.medicines import dosages_of, without_extra_doses
+from p2pmed.medical.patient.chart import (
+    Chart,
+    ChartItem,
+    dosages_of,
+    orders_of,
+    without_extra_doses,
+)
 from p2pmed.medical.record.origins import is_dose
-from p2pmed.medical.supply.medicines.dosing.dosage import is_unedited
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit
-from p2pmed.medical.supply.medicines.fhir import is_deducted, is_dispense_done
-from p2pmed.medical.supply.medicines.infusions import stored_infusions
-from p2pmed.medical.supply.medicines.lots.booking_numbers import booking_of
-from p2pmed.medical.supply.medicines.order_reader import RowOf, read_order
-from p2pmed.medical.supply.medicines.order_values import MedicationOrder
-from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
-from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
-from p2pmed.medical.supply.medicines.parts import Part
-from p2pmed.medical.supply.medicines.repeats import marks_of
-from p2pmed.medical.supply.medicines.stored_medication import (
+from p2pmed.medical.supply.medicines import (
+    Frequency,
+    MedicationOrder,
+    MedicineOrder,
+    Part,
+    ProductOrder,
+    RowOf,
     StoredMedicine,
+    Unit,
+    booking_of,
     entered_in,
+    is_deducted,
+    is_dispense_done,
     is_free_text,
     is_repeatable,
+    is_unedited,
+    marks_of,
     order_in,
+    read_order,
+    stored_infusions,
     with_days,
 )
 from p2pmed.sentences import say

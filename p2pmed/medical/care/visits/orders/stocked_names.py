@@ -14,14 +14,11 @@ from p2pmed.errors import INPUT_ERRORS
 from p2pmed.medical.care.visits.orders.medicine_fields import Typed, texts_of
 from p2pmed.medical.countries import GENERAL
 from p2pmed.medical.countries.folders import brand_in
-from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit
+from p2pmed.medical.supply.medicines import ProductFinder, Unit, read_name, starter
 from p2pmed.medical.supply.medicines.formulary import name_like
-from p2pmed.medical.supply.medicines.matching import ProductFinder
-from p2pmed.medical.supply.medicines.order_reader import read_name
 
 if TYPE_CHECKING:
-    from p2pmed.medical.supply.medicines.rules import Medicine
+    from p2pmed.medical.supply.medicines import Medicine
     from p2pmed.medical.supply.medicines.service import Medicines
 
 _GRAMS: Final = re.compile(r"(?<![a-z])(?:g|gram(?:me)?s?)\b|(?<![毫微])克", re.IGNORECASE)

@@ -18,17 +18,23 @@ from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.values import is_ingredient
 from p2pmed.medical.patient.chart import SourceRecord
 from p2pmed.medical.record.origins import is_dose, origin_in
-from p2pmed.medical.supply.medicines.fhir import is_dispense_done, is_from_its_order, named_lot
-from p2pmed.medical.supply.medicines.infusions import stored_infusions
-from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms
-from p2pmed.medical.supply.medicines.parts import additive_of
-from p2pmed.medical.supply.medicines.repeats import marks_in
-from p2pmed.medical.supply.medicines.stored_medication import entered_in, order_in, with_days
+from p2pmed.medical.supply.medicines import (
+    PrescriptionTerms,
+    additive_of,
+    entered_in,
+    is_dispense_done,
+    is_from_its_order,
+    marks_in,
+    named_lot,
+    order_in,
+    stored_infusions,
+    with_days,
+)
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
 
 
 class StoredOrder(Redacted, kw_only=True):

@@ -28,20 +28,23 @@ from p2pmed.medical.care.visits.resources import VisitSubject
 from p2pmed.medical.care.visits.unfinished_forms import FORMS
 from p2pmed.medical.record.access.colleague_notes import PlainNote, seal_notes
 from p2pmed.medical.record.origins import Origin
-from p2pmed.medical.supply.medicines.earlier.old_orders import order_in_json
-from p2pmed.medical.supply.medicines.order_reader import read_order, read_part
-from p2pmed.medical.supply.medicines.order_values import MedicationOrder
-from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
-from p2pmed.medical.supply.medicines.parts import Part
-from p2pmed.medical.supply.medicines.stored_medication import as_entered
+from p2pmed.medical.supply.medicines import (
+    MedicationOrder,
+    Part,
+    ProductOrder,
+    as_entered,
+    order_in_json,
+    read_order,
+    read_part,
+)
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, asdict, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart
     from p2pmed.medical.record.access.record_batch import RecordBatch
-    from p2pmed.medical.supply.medicines.gate import CheckedMedicine
+    from p2pmed.medical.supply.medicines import CheckedMedicine
 
 FORM: Final = b"unsigned"
 _ENCODER: Final = msgspec.json.Encoder(decimal_format="number", enc_hook=str)

@@ -13,8 +13,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.patient.timelines.answers import TimelineItem
-from p2pmed.medical.patient.timelines.service import RECORDS, OrdinaryRecords
+from p2pmed.medical.patient.timelines import RECORDS, OrdinaryRecords, TimelineItem
 from p2pmed.medical.record.access import visitor_records
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.columns import DECIMALS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.instants import instant_of
-from p2pmed.medical.patient.timelines.answers import TimelineItem
+from p2pmed.medical.patient.timelines import TimelineItem
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.referrals import REFERRALS

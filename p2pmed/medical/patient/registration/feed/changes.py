@@ -30,8 +30,7 @@ from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.revisions import revision, revision_count
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.patient.chart.record_status import CLINICAL_TABLES
-from p2pmed.medical.patient.chart.sources import first_day
+from p2pmed.medical.patient.chart import CLINICAL_TABLES, first_day
 from p2pmed.medical.patient.registration.feed.current_records import CurrentRecords
 from p2pmed.medical.patient.registration.feed.events import (
     CaughtUp,

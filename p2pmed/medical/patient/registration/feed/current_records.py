@@ -12,12 +12,12 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.patient import chart
-from p2pmed.medical.patient.chart.service import OF_FILES, status_today
+from p2pmed.medical.patient.chart import OF_FILES, status_today
 from p2pmed.medical.patient.registration.feed import cases
 from p2pmed.medical.patient.registration.feed.events import CurrentRecord, PatientChanged
 from p2pmed.medical.patient.registration.feed.owners import Owners, undone_by
 from p2pmed.medical.patient.registration.feed.stream import own_places
-from p2pmed.medical.patient.timelines.answers import TimelineItem
+from p2pmed.medical.patient.timelines import TimelineItem
 from p2pmed.medical.record.access.grant_times import grant_times
 from p2pmed.medical.record.access.medicine_list import is_list_awaited, is_list_closed
 from p2pmed.medical.record.consent import grants
@@ -31,8 +31,7 @@ from p2pmed.mesh.files import FILES, AttachmentDrop, may_be_encrypted
 from p2pmed.values import asdict, replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.chart.answers import PatientChart
-    from p2pmed.medical.patient.chart.service import OpenedChart
+    from p2pmed.medical.patient.chart import OpenedChart, PatientChart
     from p2pmed.medical.patient.registration.context import RegistrationContext
 
 

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
-from p2pmed.medical.patient.chart import Standing
-from p2pmed.medical.patient.chart.answers import PatientChart
-from p2pmed.medical.patient.timelines.answers import TimelineItem
+from p2pmed.medical.patient.chart import PatientChart, Standing
+from p2pmed.medical.patient.timelines import TimelineItem
 from p2pmed.values import Redacted
 
 

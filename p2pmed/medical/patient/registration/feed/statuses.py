@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.functions.purposes import reads_to
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.patient.chart.service import needs_chart, status_today
+from p2pmed.medical.patient.chart import needs_chart, status_today
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart import Standing
     from p2pmed.medical.patient.registration.context import RegistrationContext
-    from p2pmed.medical.patient.timelines.answers import TimelineItem
+    from p2pmed.medical.patient.timelines import TimelineItem
     from p2pmed.node.lifecycle.news import Unread
 
 KEPT_MAX: Final = 65_536

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from p2pmed.medical.catalogue.medicines import ProductCode, stands_in
-from p2pmed.medical.patient.chart.treatments import LONG_DAYS, SHORT_DAYS
+from p2pmed.medical.patient.chart import LONG_DAYS, SHORT_DAYS
 from p2pmed.medical.supply.medicines.checks.conditions import meets
 from p2pmed.medical.supply.medicines.checks.exposures import lasting_level
 from p2pmed.medical.supply.medicines.checks.findings import (

@@ -12,9 +12,7 @@ from p2pmed.medical.supply.medicines.forms import Route
 from p2pmed.medical.supply.medicines.gate import CheckedMedicine
 from p2pmed.medical.supply.medicines.lots.stock_deductions import Taken
 from p2pmed.medical.supply.medicines.orders import Frequency
-from p2pmed.medical.supply.stockbook.cold_chain_lots import lots_to_give
-from p2pmed.medical.supply.stockbook.lot_packs import lot_item
-from p2pmed.medical.supply.stockbook.own_packs import item_at
+from p2pmed.medical.supply.stockbook import item_at, lot_item, lots_to_give
 from p2pmed.values import replace
 
 BOTTLE_ML_MAX: Final = 250

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple, TypeAlias
 
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.dose_timing import figure, rate_of, repeat_in
-from p2pmed.medical.patient.chart.treatments import says_lasting, supply_days
+from p2pmed.medical.patient.chart import says_lasting, supply_days
 from p2pmed.medical.supply.medicines.dosing.dosage import (
     ADDED_TO,
     STEPS_MAX,

@@ -25,9 +25,16 @@ from p2pmed.medical.fhir.dose_timing import (
     rate_of,
     repeat_in,
 )
-from p2pmed.medical.patient.chart.medicines import dosages_of, fills_order, ordered_days
-from p2pmed.medical.patient.chart.sources import first_day
-from p2pmed.medical.patient.chart.treatments import COURSE, says_lasting, start_of, supply_days
+from p2pmed.medical.patient.chart import (
+    COURSE,
+    dosages_of,
+    fills_order,
+    first_day,
+    ordered_days,
+    says_lasting,
+    start_of,
+    supply_days,
+)
 from p2pmed.medical.record.typed.fields import DOSE_UNITS, SNOMED_CT, without_empty
 from p2pmed.medical.supply.medicines.dosing.notations import frequency_in, route_in
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit, decimal, fraction, how_often

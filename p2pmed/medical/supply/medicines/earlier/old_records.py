@@ -15,7 +15,7 @@ from typing import Any, Final
 from p2pmed.errors import INPUT_ERRORS
 from p2pmed.medical.fhir.display.parts import json_objects, member_text, one_line, text_or_empty
 from p2pmed.medical.fhir.dose_timing import rate_of
-from p2pmed.medical.patient.chart.medicines import ORDERED, dosages_of
+from p2pmed.medical.patient.chart import ORDERED, dosages_of
 from p2pmed.medical.supply.medicines.dosing.coded_doses import without_doses
 from p2pmed.medical.supply.medicines.dosing.dosage import given_dosages
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit

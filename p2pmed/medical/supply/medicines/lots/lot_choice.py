@@ -12,10 +12,16 @@ from p2pmed.medical.supply.medicines.earlier.old_items import is_counted_in
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import compared_lot
 from p2pmed.medical.supply.medicines.tables import FindingLevel
-from p2pmed.medical.supply.stockbook import LotOnShelf, MovementEnd, item_of, warm_percent
-from p2pmed.medical.supply.stockbook.cold_chain_lots import unfit
-from p2pmed.medical.supply.stockbook.current_shelf import lots_at
-from p2pmed.medical.supply.stockbook.views import entries_of_lot, lots_after
+from p2pmed.medical.supply.stockbook import (
+    LotOnShelf,
+    MovementEnd,
+    entries_of_lot,
+    item_of,
+    lots_after,
+    lots_at,
+    unfit,
+    warm_percent,
+)
 from p2pmed.sentences import error_text, say, say_check
 
 if TYPE_CHECKING:

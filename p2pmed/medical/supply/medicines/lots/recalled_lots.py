@@ -33,8 +33,7 @@ from p2pmed.medical.supply.medicines.table_import.descriptions import describe, 
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.shops import facility_of
-from p2pmed.medical.supply.stockbook.lot_names import lot_number
-from p2pmed.medical.supply.stockbook.queries import item_of, stock_items
+from p2pmed.medical.supply.stockbook import item_of, lot_number, stock_items
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 

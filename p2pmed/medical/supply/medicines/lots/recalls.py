@@ -22,9 +22,14 @@ from p2pmed.medical.supply.medicines.rules import (
 from p2pmed.medical.supply.medicines.shared_answers import bodies_of, recalled_product
 from p2pmed.medical.supply.medicines.table_import.known_products import KnownProducts
 from p2pmed.medical.supply.shops import store_place
-from p2pmed.medical.supply.stockbook import SHELVES, EndKind, balances_at, find_goods
-from p2pmed.medical.supply.stockbook.lot_names import lot_number
-from p2pmed.medical.supply.stockbook.rules import Held
+from p2pmed.medical.supply.stockbook import (
+    SHELVES,
+    EndKind,
+    Held,
+    balances_at,
+    find_goods,
+    lot_number,
+)
 from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.mesh.membership import member
 from p2pmed.request import running_call

@@ -30,57 +30,54 @@ from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.shops import facility_of, store_place
 from p2pmed.medical.supply.stale_figures import is_behind
 from p2pmed.medical.supply.stockbook import (
+    BACK,
+    COUNTS,
+    DISPENSE_TIMES,
+    MOVED,
+    SUPPLIED,
+    UNBOOKED,
+    BookRow,
+    DispensedAt,
+    Dispensing,
     EndKind,
     LotOnShelf,
+    LotPart,
     MovementEnd,
     MovementReason,
+    Return,
     StockMove,
     StockUndo,
-    balances_at,
-    item_of,
-    moves_of,
-)
-from p2pmed.medical.supply.stockbook.boxes import boxed_products
-from p2pmed.medical.supply.stockbook.count_rules import newest_count
-from p2pmed.medical.supply.stockbook.counts import (
-    DISPENSE_TIMES,
-    DispensedAt,
     WaitingMove,
-    handed_at,
-)
-from p2pmed.medical.supply.stockbook.current_shelf import (
-    BACK,
-    UNBOOKED,
-    Dispensing,
-    LotPart,
-    Return,
+    balances_at,
+    bookings,
+    boxed_products,
     counted_ms,
     dispensings,
+    entries_of_lot,
+    entries_since,
+    goods_key,
+    had_before,
+    handed_at,
     is_written_off,
+    item_of,
     last_count,
     may_book,
+    moves_of,
+    name_item,
+    newest_count,
+    notes_for,
+    notify_new_readers,
+    patient_of,
+    read_notes,
+    read_some_notes,
     returns,
+    seal_for_place,
+    sealed_patient,
     shelves_now,
     to_undo,
     unbooked,
     unbooked_moves,
 )
-from p2pmed.medical.supply.stockbook.packs import name_item
-from p2pmed.medical.supply.stockbook.patients import (
-    had_before,
-    patient_of,
-    seal_for_place,
-    sealed_patient,
-)
-from p2pmed.medical.supply.stockbook.rules import COUNTS, MOVED, BookRow, goods_key
-from p2pmed.medical.supply.stockbook.shelf_notes import (
-    notes_for,
-    notify_new_readers,
-    read_notes,
-    read_some_notes,
-)
-from p2pmed.medical.supply.stockbook.undeducted_medicines import SUPPLIED
-from p2pmed.medical.supply.stockbook.views import bookings, entries_of_lot, entries_since
 from p2pmed.sentences import say
 from p2pmed.wire import codec
 

@@ -28,12 +28,16 @@ from p2pmed.medical.supply.medicines.table_import.descriptions import Described
 from p2pmed.medical.supply.medicines.table_import.spare_columns import without_pack
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.medicines.unlisted_units import unit_of_unlisted
-from p2pmed.medical.supply.stockbook import StockItem, stock_items
+from p2pmed.medical.supply.stockbook import (
+    LotPacks,
+    StockItem,
+    is_pack_unit,
+    items_used_here,
+    lot_number,
+    packs_named,
+    stock_items,
+)
 from p2pmed.medical.supply.stockbook import Unit as PackUnit
-from p2pmed.medical.supply.stockbook.lot_names import lot_number
-from p2pmed.medical.supply.stockbook.lot_packs import LotPacks
-from p2pmed.medical.supply.stockbook.own_packs import items_used_here, packs_named
-from p2pmed.medical.supply.stockbook.quantities import is_pack_unit
 from p2pmed.sentences import say
 from p2pmed.values import replace
 

@@ -55,15 +55,15 @@ from p2pmed.medical.supply.medicines.table_import.spare_columns import (
     is_pack_size,
     without_pack,
 )
-from p2pmed.medical.supply.stockbook.quantities import (
+from p2pmed.medical.supply.stockbook import (
+    StockItem,
     is_pack_unit,
     pack_in,
     packs_and_singles,
     read_unit,
     stock_quantity_text,
 )
-from p2pmed.medical.supply.stockbook.rules import StockItem
-from p2pmed.medical.supply.stockbook.rules import Unit as PackUnit
+from p2pmed.medical.supply.stockbook import Unit as PackUnit
 from p2pmed.sentences import join_sentences, say, say_amount
 from p2pmed.values import Mutable, Value, replace
 
