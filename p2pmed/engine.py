@@ -27,7 +27,7 @@ __all__ = [
     "Persist",
     "Persisted",
     "Rng",
-    "earliest",
+    "earliest_deadline",
 ]
 
 Instant = NewType("Instant", int)
@@ -121,7 +121,7 @@ class Deadline:
         return self._known
 
 
-def earliest(*instants: Instant | None) -> Instant | None:
+def earliest_deadline(*instants: Instant | None) -> Instant | None:
     """The first of several deadlines, where ``None`` is never."""
     first = None  # a loop, for it runs after every event of every part
     for instant in instants:

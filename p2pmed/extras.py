@@ -11,10 +11,10 @@ from importlib.util import find_spec
 
 from p2pmed.errors import ConfigError
 
-__all__ = ["Extra"]
+__all__ = ["OptionalExtra"]
 
 
-class Extra(Enum):
+class OptionalExtra(Enum):
     """By its name in ``pyproject.toml``: its modules, and what is said without them."""
 
     ERASURE = ("zfec",), "fragments of attachments need the package zfec"

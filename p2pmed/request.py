@@ -13,7 +13,7 @@ from contextvars import ContextVar
 from enum import Enum, auto
 from typing import Any, Final
 
-from p2pmed.values import Mutable, Redacted, Value, field, replace
+from p2pmed.values import MutableStruct, Redacted, Value, field, replace
 
 
 class WayIn(Value, kw_only=True):
@@ -59,7 +59,7 @@ class Shown(Enum):
     """It names this role: everything but restricted entries."""
 
 
-class OpenRequest(Mutable, kw_only=True, eq=False):
+class OpenRequest(MutableStruct, kw_only=True, eq=False):
     """A request in progress, such as one command or one page load, with all its operations."""
 
     way: WayIn
@@ -72,7 +72,7 @@ class OpenRequest(Mutable, kw_only=True, eq=False):
     is_over: bool = False
 
 
-class OperationCall(Mutable, kw_only=True, eq=False):
+class OperationCall(MutableStruct, kw_only=True, eq=False):
     """The state of one top-level operation of a request, shared with the operations it calls."""
 
     is_built_in: bool

@@ -193,7 +193,7 @@ def severity_of(line: object) -> Severity:
     return "stop" if "stop" in found else "check" if "check" in found else ""
 
 
-def sentence_of(error: BaseException) -> str:
+def error_sentence(error: BaseException) -> str:
     """``str(error)`` as a sentence that can be translated, if the error carries one."""
     found = getattr(error, "sentence", None)
     return found if isinstance(found, Sentence) else str(error)
@@ -208,12 +208,12 @@ def english_of(value: object) -> str:
 
 def field_and_fault(error: BaseException) -> tuple[str, str]:
     """The field that an error names before a colon, and the translatable rest."""
-    match to_parts(sentence_of(error)):
+    match to_parts(error_sentence(error)):
         case ["{0}: {1}", str(field), fault]:
             return field, error_text(from_parts(fault))
         case [str(english), str(field), *_] if english.startswith("{0}: "):
-            return field, sentence_of(error)
-    return getattr(error, "field", ""), sentence_of(error)
+            return field, error_sentence(error)
+    return getattr(error, "field", ""), error_sentence(error)
 
 
 def values_of(text: object) -> list[str]:
@@ -237,13 +237,13 @@ def with_values(text: str, change: Callable[[str], str]) -> str:
 
 def placed(place: str, error: BaseException) -> str:
     """An error's sentence behind ``place``, unless its first value is that place or lies in it."""
-    first = [str(error)] if isinstance(place, Sentence) else values_of(sentence_of(error))[:1]
+    first = [str(error)] if isinstance(place, Sentence) else values_of(error_sentence(error))[:1]
     is_placed = any(each.startswith(place) for each in first)
-    return sentence_of(error) if is_placed else say("{0}: {1}", place, error)
+    return error_sentence(error) if is_placed else say("{0}: {1}", place, error)
 
 
 def _carried(value: object) -> object:
-    return sentence_of(value) if isinstance(value, BaseException) else value
+    return error_sentence(value) if isinstance(value, BaseException) else value
 
 
 def error_text(text: str) -> str:

@@ -18,7 +18,16 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias, TypeVar, data
 from msgspec import Struct, field
 from msgspec.structs import asdict, replace
 
-__all__ = ["AttributeDict", "Moment", "Mutable", "Redacted", "Value", "asdict", "field", "replace"]
+__all__ = [
+    "AttributeDict",
+    "Moment",
+    "MutableStruct",
+    "Redacted",
+    "Value",
+    "asdict",
+    "field",
+    "replace",
+]
 
 _SCHEMAS: Final = "p2pmed.functions.json_schemas"
 IS_STORED: Final = ContextVar("is_stored", default=False)
@@ -73,7 +82,7 @@ class Moment(int):
     """Milliseconds since 1970 (UTC); people and JSON are told it as ISO 8601."""
 
 
-class Mutable(Struct):
+class MutableStruct(Struct):
     """What one part notes and overwrites; it is never handed on."""
 
 

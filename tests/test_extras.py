@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from p2pmed.errors import INPUT_ERRORS
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 
 ROOT = Path(__file__).parents[1]
-HEAVY = [module for extra in Extra for module in extra.value[0]]
+HEAVY = [module for extra in OptionalExtra for module in extra.value[0]]
 
 WITHOUT = f"""
 import sys
@@ -76,8 +76,8 @@ def test_commands_speak_other_languages_without_extras(tmp_path: Path) -> None:
     assert without(program, tmp_path) == "Enregistrer\n"
 
 
-@pytest.mark.parametrize("extra", Extra)
-def test_what_is_missing_is_an_extra(extra: Extra, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("extra", OptionalExtra)
+def test_what_is_missing_is_an_extra(extra: OptionalExtra, monkeypatch: pytest.MonkeyPatch) -> None:
     """The error names one that ``pyproject.toml`` has."""
     monkeypatch.setitem(sys.modules, extra.value[0][0], None)
     assert not extra.is_installed

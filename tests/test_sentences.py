@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from p2pmed.cli.session import print_answer
-from p2pmed.functions.columns import columns, lines_in
+from p2pmed.functions.columns import column_lines, lines_in
 from p2pmed.sentences import in_words, join_sentences, say, say_code, say_count
 
 ANSWER = {"entries": 2, "name": "open {0} & shut", "state": "in_transit"}
@@ -35,7 +35,7 @@ def told(answer: dict[str, Any]) -> list[str]:
         say("{0} of {1}", say_count(answer["entries"], "entry", "entries"), answer["name"]),
         say("kept") + say(" by {0}", "ward"),
         join_sentences(" and ", ["a", say("nothing")]),
-        *columns(rows, empty=say("empty")),
+        *column_lines(rows, empty=say("empty")),
     ]
 
 
@@ -48,7 +48,7 @@ def test_a_sentence_is_english_to_whoever_prints_it() -> None:
         "open {0} & shut  in_transit  -",
         "b                closed      c",
     ]
-    assert columns([], empty=say("empty")) == ["empty"]
+    assert column_lines([], empty=say("empty")) == ["empty"]
 
 
 def test_only_our_words_change_with_the_language() -> None:

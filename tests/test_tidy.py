@@ -27,7 +27,7 @@ from sources import forget, nodes, statements, text_of, tree_of
 
 from p2pmed import errors
 from p2pmed.node.functions import all_functions
-from p2pmed.values import Mutable, Value
+from p2pmed.values import MutableStruct, Value
 from p2pmed.wire.codec import Wire
 
 ROOT = Path(__file__).parents[1]
@@ -784,7 +784,8 @@ def test_every_struct_is_a_wire_struct() -> None:
     others = {
         kind.__module__
         for kind in wire_types(msgspec.Struct)
-        if kind.__module__.startswith("p2pmed.") and not issubclass(kind, Wire | Value | Mutable)
+        if kind.__module__.startswith("p2pmed.")
+        and not issubclass(kind, Wire | Value | MutableStruct)
     }
     assert others == set(NOT_WIRE)
 

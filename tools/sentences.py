@@ -19,7 +19,7 @@ from p2pmed.app.web.pages.field_labels import called, offered
 from p2pmed.app.web.pages.staff_wording import LABELS
 from p2pmed.cli import overview
 from p2pmed.cli.table import read_names
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.functions.columns import field_lines
 from p2pmed.functions.roles import StaffRole
 from p2pmed.functions.typed_lookups import several
@@ -80,7 +80,7 @@ FINDERS = {"find_one": 2, "find_row": 2, "find_by_digits": 1}
 
 def errors() -> Iterator[str]:
     """What errors say, their hints, and the files that return sentences."""
-    yield from (each.value[1] for each in Extra)
+    yield from (each.value[1] for each in OptionalExtra)
     yield from (each.value for each in StaffRole)
     yield "pip install 'p2pmed[{0}]'"
     for path, tree in _trees():

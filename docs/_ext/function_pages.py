@@ -26,7 +26,7 @@ from result_fields import (
 
 from p2pmed.functions.answers import Written, schema
 from p2pmed.functions.function import DeclaredOperation, Function
-from p2pmed.functions.roles import ANYBODY
+from p2pmed.functions.roles import ALL_STAFF
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.node.functions import all_functions
 
@@ -240,7 +240,7 @@ def _operation(function: Function, act: DeclaredOperation, results: Results) -> 
     wait = "await " if inspect.iscoroutinefunction(method) else ""
     rows = list(argument_rows.rows(function, act, partial(results.fields_link, function.name)))
     call = f"{wait}node.{service or function.attributes[-1]}.{act.method}({_positional(method)})"
-    roles = "anybody" if act.roles == ANYBODY else ", ".join(sorted(act.roles))
+    roles = "anybody" if act.roles == ALL_STAFF else ", ".join(sorted(act.roles))
     example = " ".join(f"p2pmed {act.typed_as} {act.example}".split())
     typed = f"- Example: `{example}`\n" if act.typed else "- Command: none\n"
     served = "" if function.is_served else "- HTTP: no route\n"

@@ -27,7 +27,7 @@ __all__ = ["overview", "page"]
 _NAMED: Final[tuple[tuple[Any, str], ...]] = (
     (fields.Gtin, "GTIN-14"),
     (fields.Serial, "serial or lot, 1 to 20 characters of GS1 set 82"),
-    (fields.Code, "code"),
+    (fields.CodeText, "code"),
     (fields.Currency, "currency, ISO 4217"),
     (fields.Amount, "minor units"),
     (fields.Day, "day since 1970-01-01"),
@@ -36,7 +36,7 @@ _NAMED: Final[tuple[tuple[Any, str], ...]] = (
     (codec.Text, "text"),
     (codec.Bytes32, "32 bytes"),
     (codec.Bytes16, "16 bytes"),
-    (codec.Count, "count"),
+    (codec.NonNegativeInt, "count"),
 )
 _PLAIN: Final = {int: "integer", str: "text", bytes: "bytes", bool: "yes or no", Any: "rule"}
 

@@ -28,7 +28,7 @@ from p2pmed.aio.listener import (
 from p2pmed.discovery.diagnosis import Cause
 from p2pmed.discovery.web_addresses import Endpoint
 from p2pmed.system.sockets import limit_segments
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 
 NEAR_CONNECT_MS: Final = 5_000
 FAR_CONNECT_MS: Final = 20_000
@@ -42,7 +42,7 @@ NODE_OFF_STATUSES: Final = frozenset({502, 503, 504})
 """What a reverse proxy says when the server behind it does not answer."""
 
 
-class Dial(Mutable, eq=False):
+class Dial(MutableStruct, eq=False):
     """What is known of one dial while it is under way."""
 
     stalls: int

@@ -32,10 +32,10 @@ from p2pmed.limits import (
     KNOCKS_OF_ALL_PER_S,
     KNOCKS_PER_S,
 )
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 
-class _Visitor(Mutable):
+class _Visitor(MutableStruct):
     address: str
     timer: asyncio.TimerHandle
 

@@ -21,7 +21,7 @@ from zipfile import ZipFile
 
 from p2pmed.aio.workbook_formats import appearance_of
 from p2pmed.errors import ConfigError, Invalid
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.functions.saved_tables import (
     HIDDEN,
     MERGED,
@@ -66,8 +66,8 @@ def table_file(raw: bytes, what: str, encoding: str = "") -> TableFile:
     # A workbook can exhaust the memory, so only a second interpreter may read it.
     if getattr(sys, "frozen", False) or not sys.executable:
         raise ConfigError("this program cannot read workbooks", hint="save the table as CSV")
-    if not Extra.SHEETS.is_installed:
-        raise Extra.SHEETS.missing()
+    if not OptionalExtra.SHEETS.is_installed:
+        raise OptionalExtra.SHEETS.missing()
     try:
         with _ONE_AT_A_TIME, closing(Child(__name__, wait_s=WAIT_S)) as child:
             return TableFile(child.ask(raw).decode())

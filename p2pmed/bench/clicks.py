@@ -19,7 +19,7 @@ from p2pmed.bench.results import BenchResult
 from p2pmed.bench.size import SuiteSize
 from p2pmed.bench.village import printed_by
 from p2pmed.errors import ConfigError
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 
 STARTS: Final = 3
 FIGURES: Final = {
@@ -38,7 +38,7 @@ Round = dict[str, float]
 
 async def clicks_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchResult]:
     """The charts and the meter, then a search among ``size.patients``."""
-    Extra.PAGES.require()
+    OptionalExtra.PAGES.require()
     packages = packages_of(size.against)
     charts = [machine.folder / f"charts-{number}" for number in range(len(packages))]
     for package, folder in zip(packages, charts, strict=True):

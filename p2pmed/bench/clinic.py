@@ -18,7 +18,7 @@ from p2pmed.bench.results import BenchResult
 from p2pmed.bench.size import SuiteSize
 from p2pmed.bench.village import printed_by
 from p2pmed.errors import ConfigError
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 
 TIMES: Final = 10
 PATIENTS_MIN: Final = 2
@@ -30,7 +30,7 @@ Rows: TypeAlias = dict[str, list[float] | str]
 
 async def clinic_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchResult]:
     """A clinic of ``size.clinic`` patients, beside one of a tenth."""
-    Extra.PAGES.require()
+    OptionalExtra.PAGES.require()
     if sys.platform != "linux":
         raise ConfigError("the bench clinic needs Linux")
     *others, own = packages_of(size.against)

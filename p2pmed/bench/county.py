@@ -24,7 +24,7 @@ from p2pmed.bench.village import Process, Village
 from p2pmed.bench.village_disk import village_disk
 from p2pmed.bench.worker import PASSPHRASE
 from p2pmed.errors import P2pmedError
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.insurance.scheme.rules import SETTLED, SchemeSettle
 from p2pmed.node.home.setup import load_issuer, new_network
@@ -63,7 +63,7 @@ async def county_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchResu
 
 
 @asynccontextmanager
-async def county_process(folder: Path) -> AsyncIterator[tuple[Process, Issuer]]:
+async def county_process(folder: Path) -> AsyncIterator[tuple[Process, CredentialIssuer]]:
     """A running county of one seat in a new network, and who enrols its villages."""
     network = Village(folder)
     try:
@@ -100,7 +100,7 @@ async def _lone(folder: Path, many: int) -> list[BenchResult]:
     ]
 
 
-async def _settle(county: Process, issuer: Issuer, count: int) -> Core:
+async def _settle(county: Process, issuer: CredentialIssuer, count: int) -> Core:
     """Let a county anchor so many villages; returns the last of them."""
     road = Road(issuer)
     for number in range(count):

@@ -27,7 +27,7 @@ from p2pmed.county.history_keeping import LOOK_S as DROP_S
 from p2pmed.county.store_backups import CATALOGUE, ServerBackups, seat_of, store_of
 from p2pmed.county.trial import Trial, trial
 from p2pmed.errors import ConfigError
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.ledger.history import RUN
 from p2pmed.replica.events import Submit
@@ -98,7 +98,7 @@ async def history_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchRes
 
 
 def make_history(
-    issuer: Issuer, folder: Path, villages: int, parts: tuple[int, ...]
+    issuer: CredentialIssuer, folder: Path, villages: int, parts: tuple[int, ...]
 ) -> list[tuple[list[Path], int]]:
     """For each part of so many transactions: a bundle of each village, and their blocks so far."""
     road, heights = Road(issuer), [0] * len(parts)

@@ -18,7 +18,7 @@ from typing import Final
 from p2pmed.aio.clock import SystemEntropy
 from p2pmed.bench.load import records, registration
 from p2pmed.engine import DeadlineReached, Instant, Persist, Persisted
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Validity
 from p2pmed.identity.enrolment import make_request, open_request
 from p2pmed.identity.keys import DeviceKeys
@@ -51,7 +51,7 @@ def _registry() -> Registry:
 class Road:
     """The virtual time and the links of some cores; messages take no time."""
 
-    def __init__(self, issuer: Issuer) -> None:
+    def __init__(self, issuer: CredentialIssuer) -> None:
         self.issuer = issuer
         self.cores: dict[bytes, Core] = {}
         """Those that are linked."""
@@ -225,7 +225,7 @@ class Core:
         yield writer.finish()
 
 
-def make_bundles(issuer: Issuer, folder: Path, villages: int, each: int) -> list[Path]:
+def make_bundles(issuer: CredentialIssuer, folder: Path, villages: int, each: int) -> list[Path]:
     """Write a bundle for each of so many new villages, with ``each`` transactions."""
     road, paths = Road(issuer), []
     for number in range(villages):

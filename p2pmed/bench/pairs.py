@@ -27,8 +27,8 @@ from p2pmed.bench.parts import PARTS, BenchSide, Figures, Part
 from p2pmed.bench.results import Conditions, conditions
 from p2pmed.bench.size import SuiteSize
 from p2pmed.errors import ConfigError
-from p2pmed.extras import Extra
-from p2pmed.values import Mutable, Value, field
+from p2pmed.extras import OptionalExtra
+from p2pmed.values import MutableStruct, Value, field
 
 PAIR_S_MAX: Final = 600
 """A pair that takes longer counts as hung."""
@@ -53,7 +53,7 @@ class Later(Value):
     calls: float
 
 
-class Run(Mutable, omit_defaults=True):
+class Run(MutableStruct, omit_defaults=True):
     """All results of one benchmark run, with the version, conditions and sizes used."""
 
     version: str
@@ -81,7 +81,7 @@ def new_run(size: SuiteSize, folder: Path | None) -> Run:
 
 def check_parts(names: Iterable[str]) -> None:
     """Raise ``ConfigError`` up front if a chosen benchmark is unknown or lacks a dependency."""
-    Extra.PAGES.require()
+    OptionalExtra.PAGES.require()
     for name in names:
         if name not in PARTS:
             raise ConfigError(f"no part {name!r}", hint=f"there are: {', '.join(PARTS)}")

@@ -21,7 +21,7 @@ from p2pmed.bench.people import villagers
 from p2pmed.bench.results import BenchResult, median_of, percentile
 from p2pmed.bench.size import SuiteSize
 from p2pmed.bench.village import Village, village
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.storage.sqlite import PAUSE_S as SORTING_PAUSE_S
 
 PAUSE_S: Final = 0.1
@@ -45,7 +45,7 @@ async def written_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchRes
 
 
 def _need_pages() -> None:
-    Extra.PAGES.require()
+    OptionalExtra.PAGES.require()
 
 
 async def _lone(machine: BenchMachine, size: SuiteSize, engine: str, nodes: int) -> BenchResult:

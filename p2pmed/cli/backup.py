@@ -12,7 +12,7 @@ from p2pmed.cli.derived_commands import add_function, call_operation, show_opera
 from p2pmed.cli.destination import add_same_disk, destination
 from p2pmed.cli.session import (
     add_flag,
-    add_json,
+    add_json_option,
     can_be_called,
     command,
     confirmed,
@@ -39,7 +39,7 @@ def add(commands: Any) -> None:
         "restore",
         _restore,
         "/media/stick/clinic-a-2024-05-02-101500.p2pmed-backup clinic-a",
-        add_json,
+        add_json_option,
     )
     restore.add_argument("file", type=Path, help="the backup")
     restore.add_argument("folder", type=Path, help="the new home")

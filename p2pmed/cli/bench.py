@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.cli.columns import columns
-from p2pmed.cli.session import add_json, command, run_async
+from p2pmed.cli.session import add_json_option, command, run_async
 from p2pmed.errors import ConfigError
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.limits import VALIDATORS_MAX, VILLAGES_MAX
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -27,7 +27,9 @@ FULL_PATIENTS = 50_000
 
 def add(commands: Any) -> None:
     """Declare ``bench``."""
-    parser = command(commands, "bench", run, "consensus --engine bft --nodes 4 --json", add_json)
+    parser = command(
+        commands, "bench", run, "consensus --engine bft --nodes 4 --json", add_json_option
+    )
     parser.add_argument(
         "names",
         nargs="*",
@@ -99,8 +101,8 @@ def run(parsed: argparse.Namespace) -> int:
     is_goals = parsed.names == ["goals"]
     if "goals" in parsed.names and not is_goals:
         raise ConfigError("`goals` chooses its own benches: name no other beside it")
-    if is_goals and not Extra.PAGES.is_installed:
-        raise Extra.PAGES.missing()  # before anything is measured
+    if is_goals and not OptionalExtra.PAGES.is_installed:
+        raise OptionalExtra.PAGES.missing()  # before anything is measured
     size = _chosen(parsed, OF_GOALS if is_goals else SUITES[parsed.suite])
     names = goals.NAMES if is_goals else parsed.names
     found = run_async(run_benches(names, size, folder=parsed.folder, report=report))
@@ -177,7 +179,7 @@ def _chosen(parsed: argparse.Namespace, size: SuiteSize) -> SuiteSize:
     chosen |= {"against": parsed.against} if parsed.against else {}
     chosen |= {"drive": True} if parsed.drive else {}
     if parsed.postgres or parsed.history:
-        Extra.POSTGRES.require()
+        OptionalExtra.POSTGRES.require()
         from p2pmed.county.local_server import programs
 
         chosen["postgres"] = bool(programs())  # raises before anything is measured

@@ -8,7 +8,7 @@ from typing import Any
 
 from p2pmed.cli.derived_commands import add_function, call_operation, show_operation
 from p2pmed.cli.destination import add_same_disk, destination
-from p2pmed.cli.session import add_json, command, print_answer
+from p2pmed.cli.session import add_json_option, command, print_answer
 from p2pmed.cli.table import read_table
 
 SUFFIX = ".bundle"
@@ -18,7 +18,7 @@ def add(commands: Any) -> None:
     """Declare the commands."""
     verbs = add_function(commands, read_table()["bundle"])
     add_same_disk(verbs.choices["export"], run=_export)
-    inspect = command(verbs, "inspect", _inspect, "/media/stick/mu-2024-05.bundle", add_json)
+    inspect = command(verbs, "inspect", _inspect, "/media/stick/mu-2024-05.bundle", add_json_option)
     inspect.add_argument("file", type=Path)
 
 

@@ -9,7 +9,7 @@ from typing import Any
 from p2pmed.cli.codes import check_output, write_code
 from p2pmed.cli.derived_commands import add_function, call_operation
 from p2pmed.cli.own_keys import make_own_keys
-from p2pmed.cli.session import add_json, command, print_answer
+from p2pmed.cli.session import add_json_option, command, print_answer
 from p2pmed.cli.table import read_table
 
 
@@ -22,7 +22,7 @@ def add(commands: Any) -> None:
             "--out", type=Path, required=True, metavar="FILE", help=".svg, .png, .txt, or -"
         )
         parser.set_defaults(run=_print)
-    person = command(verbs, "person", _person, "nurse.keys", add_json)
+    person = command(verbs, "person", _person, "nurse.keys", add_json_option)
     person.add_argument("file", type=Path)
 
 

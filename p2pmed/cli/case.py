@@ -9,16 +9,16 @@ from typing import Any
 from p2pmed.cli.derived_commands import add_function
 from p2pmed.cli.own_keys import make_own_keys
 from p2pmed.cli.roots import add_retired, network_id
-from p2pmed.cli.session import add_json, command, print_answer
+from p2pmed.cli.session import add_json_option, command, print_answer
 from p2pmed.cli.table import read_table
 
 
 def add(commands: Any) -> None:
     """Declare the commands: what a node does, and what reviewers do, who have none."""
     verbs = add_function(commands, read_table()["case"])
-    key = command(verbs, "key", _key, "expert.keys", add_json)
+    key = command(verbs, "key", _key, "expert.keys", add_json_option)
     key.add_argument("file", type=Path)
-    verify = command(verbs, "verify", _verify, "surgery.case --key expert.keys", add_json)
+    verify = command(verbs, "verify", _verify, "surgery.case --key expert.keys", add_json_option)
     verify.add_argument("file", type=Path)
     verify.add_argument("--key", type=Path, help="the reviewer's keys; without, an opened file")
     verify.add_argument("--network", help="the network's id, known from elsewhere, in hex")

@@ -18,7 +18,7 @@ from typing import Any, Final
 from p2pmed.cli.session import can_type, type_secret
 from p2pmed.errors import ConfigError
 from p2pmed.sentences import say
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.wire.saved_text import saved_text
 
 __all__ = [
@@ -124,4 +124,4 @@ def write_code(path: Path, text: str, label: Sequence[str] = ()) -> None:
     elif not picture:
         code.save(drawn := BytesIO(), kind=path.suffix[1:], scale=MODULE_PIXELS)
         picture = drawn.getvalue()
-    write_new(path, picture)
+    write_new_file(path, picture)

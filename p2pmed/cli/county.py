@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.cli.progress import progress_bar
 from p2pmed.cli.session import (
     add_flag,
-    add_home,
-    add_json,
+    add_home_option,
+    add_json_option,
     command,
     confirmed,
     fetch_status,
@@ -28,8 +28,8 @@ from p2pmed.cli.session import (
 )
 from p2pmed.cli.store import need_store
 from p2pmed.errors import ConfigError, P2pmedError
-from p2pmed.extras import Extra
-from p2pmed.functions.columns import columns, field_lines, size_text
+from p2pmed.extras import OptionalExtra
+from p2pmed.functions.columns import column_lines, field_lines, size_text
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -47,24 +47,30 @@ SIZES: Final = {"seats": (3, 7), "gateways": (2, 8), "villages": (2, 16)}
 def add(commands: Any) -> None:
     """Declare the commands."""
     verbs = group(commands, "county", "run a large county on PostgreSQL, with gateways")
-    trial = command(verbs, "trial", _trial, "trial-county --villages 4", add_json)
+    trial = command(verbs, "trial", _trial, "trial-county --villages 4", add_json_option)
     trial.add_argument("folder", nargs="?", type=Path, default=Path("trial-county"))
     for name, (usual, most) in SIZES.items():
         choices, result = range(1, most + 1), f"of a new trial (default: {usual})"
         trial.add_argument(f"--{name}", type=int, choices=choices, metavar="N", help=result)
-    move = command(verbs, "move", _move, "--home seat-1 postgresql://p2pmed@db1,db2/shan", add_home)
+    move = command(
+        verbs, "move", _move, "--home seat-1 postgresql://p2pmed@db1,db2/shan", add_home_option
+    )
     move.add_argument("database", help="its address, without a password")
-    command(verbs, "gateway", _gateway, "--home gateway-1 --passphrase-file secret.txt", add_home)
-    command(verbs, "status", _status, "--home seat-1", add_home)
-    rebuild = command(verbs, "rebuild", _rebuild, "--home seat-1 --views", add_home)
+    command(
+        verbs, "gateway", _gateway, "--home gateway-1 --passphrase-file secret.txt", add_home_option
+    )
+    command(verbs, "status", _status, "--home seat-1", add_home_option)
+    rebuild = command(verbs, "rebuild", _rebuild, "--home seat-1 --views", add_home_option)
     add_flag(rebuild, "--views", "only the views; entries and blocks stay")
-    close = command(verbs, "close", _close, "--home seat-1 2026-05", add_home)
-    export = command(verbs, "export", _export, "--home seat-1 may.bundle --month 2026-05", add_home)
+    close = command(verbs, "close", _close, "--home seat-1 2026-05", add_home_option)
+    export = command(
+        verbs, "export", _export, "--home seat-1 may.bundle --month 2026-05", add_home_option
+    )
     export.add_argument("file", type=Path, help="the name of the new file")
     export.add_argument("--month", help="only this closed month")
-    drop = command(verbs, "drop", _drop, "--home seat-1 2026-05", add_home)
-    archive = command(verbs, "archive", _archive, "--home seat-1 2026-05", add_home)
-    unarchive = command(verbs, "unarchive", _unarchive, "--home seat-1 2026-05", add_home)
+    drop = command(verbs, "drop", _drop, "--home seat-1 2026-05", add_home_option)
+    archive = command(verbs, "archive", _archive, "--home seat-1 2026-05", add_home_option)
+    unarchive = command(verbs, "unarchive", _unarchive, "--home seat-1 2026-05", add_home_option)
     for each in (close, drop, archive, unarchive):
         each.add_argument("month", help="such as 2026-05")
     for each in (rebuild, drop):
@@ -72,8 +78,8 @@ def add(commands: Any) -> None:
 
 
 def _need_extra() -> None:
-    if not Extra.POSTGRES.is_installed:
-        raise Extra.POSTGRES.missing()
+    if not OptionalExtra.POSTGRES.is_installed:
+        raise OptionalExtra.POSTGRES.missing()
 
 
 def _is_stop_requested() -> asyncio.Event:
@@ -149,7 +155,7 @@ def _trial_lines(answer: Mapping[str, Any]) -> list[str]:
     rows = [(each["name"], each["pid"], each["pages"]) for each in answer["processes"]]
     return [
         "A county runs; nobody in it is real. Ctrl-C stops it; the same command starts it again.",
-        *columns([("home", "process", "pages"), *rows], empty=""),
+        *column_lines([("home", "process", "pages"), *rows], empty=""),
         f"Sign in at a gateway with the token {answer['token']}",
         f"and at a seat or village with the passphrase: {PASSPHRASE}",
         "Try, in another window:",
@@ -365,7 +371,7 @@ def _status(parsed: argparse.Namespace) -> int:
             (each["month"], each["state"], size_text(each["bytes"])) for each in answer["months"]
         ]
         rest = {name: value for name, value in answer.items() if name != "months"}
-        return [*field_lines(rest), *columns([("month", "state", "size"), *rows], empty="")]
+        return [*field_lines(rest), *column_lines([("month", "state", "size"), *rows], empty="")]
 
     return print_answer(parsed, _run(parsed, look), lines=lines)
 

@@ -14,7 +14,7 @@ from p2pmed.cli.own_keys import add_people, people_values
 from p2pmed.cli.parser import OWN_PLACE, Parser
 from p2pmed.cli.progress import progress_bar
 from p2pmed.cli.session import (
-    add_home,
+    add_home_option,
     call_node,
     command,
     confirmed,
@@ -62,7 +62,7 @@ def add_operation(
     operation = {**operation, "is_installed": is_installed}
     if is_installed and isinstance(parser, Parser):
         parser.yield_flags(flag for row in operation["parameters"] for flag in _flags(row))
-    add_home(parser)
+    add_home_option(parser)
     for parameter in operation["parameters"]:
         _add(parser, parameter, _place(operation, parameter))
     if any(map(_is_table, operation["parameters"])) and not _has_encoding(operation):

@@ -32,7 +32,7 @@ from p2pmed.cli.doctor_peers import (
 )
 from p2pmed.cli.session import (
     PASSPHRASE_VARIABLE,
-    add_home,
+    add_home_option,
     call_node,
     command,
     fetch_status,
@@ -60,7 +60,7 @@ SQLITE_FIXED: Final = (3, 51, 3)
 
 def add(commands: Any) -> None:
     """Declare the command."""
-    parser = command(commands, "doctor", _doctor, "--home clinic-a", add_home)
+    parser = command(commands, "doctor", _doctor, "--home clinic-a", add_home_option)
     parser.add_argument(
         "--peer",
         action="append",

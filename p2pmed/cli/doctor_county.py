@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.cli.county import own_ledger
 from p2pmed.cli.doctor_peers import FAIL, OK, WARN, Line, Patient
 from p2pmed.cli.session import run_async
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.functions.columns import size_text
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ def check_database(patient: Patient) -> Iterator[Line]:
     """Whether the county's database answers, takes writes, and has what this seat has."""
     if not patient.config.database:
         return
-    Extra.POSTGRES.require()
+    OptionalExtra.POSTGRES.require()
     from p2pmed.county.database import DatabaseError, noted_trouble
 
     try:
@@ -108,7 +108,7 @@ async def _count_rows(sql: Sql) -> bool:
 
 def check_county_servers(patient: Patient) -> Iterator[Line]:
     """Whether each seat serves this gateway: asked as ``/health`` asks, if the keys are open."""
-    Extra.POSTGRES.require()
+    OptionalExtra.POSTGRES.require()
     from p2pmed.county.gateway import try_servers
     from p2pmed.county.relay import NO_RELAYS, UNREACHABLE
 
@@ -162,7 +162,7 @@ def check_store(patient: Patient) -> Iterator[Line]:
             says = "this home had a store: its attachments are out of reach, and are not erased"
             yield Line("store", WARN, says, "p2pmed store connect; or delete the folder `stored`")
         return
-    Extra.S3.require()
+    OptionalExtra.S3.require()
     from p2pmed.county import store_backups as servers
     from p2pmed.county.store_keeping import OWED
     from p2pmed.county.store_shelf import files_in, marks_in
@@ -242,7 +242,7 @@ def _check_months(patient: Patient, store: Store, servers: list[str]) -> Iterato
         yield Line("store", FAIL, str(fault), fault.hint or "")
     if unread:
         yield Line("store", OK, "archived months are too large to read now; the seat reads them")
-    if not (patient.config.database and Extra.POSTGRES.is_installed):
+    if not (patient.config.database and OptionalExtra.POSTGRES.is_installed):
         return
     from p2pmed.county.database import Database, DatabaseError
     from p2pmed.county.store_months import lost_months

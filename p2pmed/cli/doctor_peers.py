@@ -18,7 +18,7 @@ from p2pmed.app.admin.peer_formatters import alarm_text, names_of
 from p2pmed.cli.session import call_node, run_async
 from p2pmed.errors import counted_noun
 from p2pmed.functions.columns import utc_text
-from p2pmed.values import Mutable, Value, field, replace
+from p2pmed.values import MutableStruct, Value, field, replace
 
 if TYPE_CHECKING:
     from p2pmed.discovery.diagnosis import Probe
@@ -44,7 +44,7 @@ class Line(Value):
     """The code of a finding that is about the same thing."""
 
 
-class Patient(Mutable):
+class Patient(MutableStruct):
     """What is known of the node when a check is asked."""
 
     parsed: argparse.Namespace

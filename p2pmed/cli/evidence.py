@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from p2pmed.cli.derived_commands import add_function
-from p2pmed.cli.session import add_json, command, print_answer
+from p2pmed.cli.session import add_json_option, command, print_answer
 from p2pmed.cli.table import read_table
 
 
@@ -18,7 +18,7 @@ def add(commands: Any) -> None:
         "verify",
         _verify,
         "fork.evidence",
-        add_json,
+        add_json_option,
     )
     check.add_argument("file", type=Path)
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.cli.derived_commands import add_function
-from p2pmed.cli.session import add_flag, add_home, call_node, command, print_answer
+from p2pmed.cli.session import add_flag, add_home_option, call_node, command, print_answer
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError, counted_noun
 from p2pmed.sentences import say
@@ -27,7 +27,7 @@ def add(commands: Any) -> None:
         "card",
         _take,
         "--home clinic-a --issuer jwks.json card.txt --patient 3f2a",
-        add_home,
+        add_home_option,
     )
     parser.add_argument(
         "card", nargs="+", help="a QR code's text, or a file: QR texts, or a .smart-health-card"

@@ -8,7 +8,7 @@ from typing import Any
 
 from p2pmed.cli.session import (
     add_flag,
-    add_json,
+    add_json_option,
     add_passphrase,
     call_node,
     command,
@@ -23,7 +23,7 @@ from p2pmed.storage.files import open_passphrase
 def add(commands: Any) -> None:
     """Declare the command."""
     example = "mu --role clinic --place shan"
-    parser = command(commands, "invite", _invite, example, add_passphrase, add_json)
+    parser = command(commands, "invite", _invite, example, add_passphrase, add_json_option)
     parser.add_argument(
         "home",
         type=Path,

@@ -11,7 +11,7 @@ from p2pmed.cli.network import cheap_keystores, show_enrolled
 from p2pmed.cli.session import (
     add_file,
     add_flag,
-    add_json,
+    add_json_option,
     add_passphrase,
     command,
     passphrase_of,
@@ -20,7 +20,7 @@ from p2pmed.cli.session import (
 )
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.system import advice
 
 
@@ -33,7 +33,7 @@ def add(commands: Any) -> None:
         )
         make.set_defaults(run=_make)
     example = "clinic-a /media/stick --person 'Ma Aye'"
-    start = command(verbs, "start", _start, example, add_passphrase, add_json)
+    start = command(verbs, "start", _start, example, add_passphrase, add_json_option)
     start.add_argument("folder", type=Path, help="a new folder: the home")
     start.add_argument("kit", type=Path, help="the kit's file, or a folder with kits")
     start.add_argument("--person", required=True, metavar="NAME", help="the first staff member")
@@ -44,7 +44,7 @@ def add(commands: Any) -> None:
 
 def _make(parsed: argparse.Namespace) -> int:
     if parsed.slips:
-        Extra.PAGES.require()
+        OptionalExtra.PAGES.require()
         if parsed.slips.resolve().is_relative_to(Path(parsed.file).resolve()):
             raise ConfigError("the slips must not travel with the kits", hint="name another folder")
     words = read_secret(parsed.clerk_file, "passphrase for adding laptops: ", new=False)
@@ -52,10 +52,10 @@ def _make(parsed: argparse.Namespace) -> int:
     if parsed.slips:
         from p2pmed.app.provisioning.kits.answers import Slip
         from p2pmed.app.web.pages.kits import slips_file
-        from p2pmed.storage.new_file import write_new
+        from p2pmed.storage.new_file import write_new_file
 
         slips = [Slip(**each) for each in answer["slips"]]
-        write_new(parsed.slips, slips_file(slips).encode(), force=True)
+        write_new_file(parsed.slips, slips_file(slips).encode(), force=True)
     return show_operation(parsed, answer)
 
 

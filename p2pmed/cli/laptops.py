@@ -12,8 +12,8 @@ from p2pmed.cli.network import cheap_keystores, show_enrolled
 from p2pmed.cli.output import harmless
 from p2pmed.cli.session import (
     add_file,
-    add_home,
-    add_json,
+    add_home_option,
+    add_json_option,
     add_passphrase,
     command,
     home_of,
@@ -33,10 +33,10 @@ def add(commands: Any) -> None:
     """Declare the commands."""
     verbs = add_function(commands, read_table()["laptops"])
     verbs.choices["open"].set_defaults(run=_open)
-    key = command(verbs, "key", _key, "/media/stick/authority --home county", add_home)
+    key = command(verbs, "key", _key, "/media/stick/authority --home county", add_home_option)
     key.add_argument("folder", type=Path, help="the authority's, whose passphrase is asked for")
     add_file(key, "--clerk-file", "the passphrase for adding laptops")
-    pair = command(commands, "pair", _pair, "clinic-a", add_passphrase, add_json)
+    pair = command(commands, "pair", _pair, "clinic-a", add_passphrase, add_json_option)
     pair.add_argument("folder", type=Path, help="the home that made the request")
     pair.add_argument("--county", default="", metavar="HOST:PORT", help="an address to dial")
 

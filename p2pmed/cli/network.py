@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.cli.roots import add_retired, add_verbs
-from p2pmed.cli.session import add_json, add_passphrase, command, passphrase_of, print_answer
+from p2pmed.cli.session import add_json_option, add_passphrase, command, passphrase_of, print_answer
 from p2pmed.errors import INPUT_ERRORS, Locked
 from p2pmed.identity.roles import Role
 from p2pmed.storage.named_files import read_given
@@ -28,7 +28,12 @@ def add(commands: Any) -> None:
     """Declare the commands."""
     verbs = add_verbs(commands)
     create = command(
-        verbs, "create", _create, 'authority --name "Shan county health"', add_passphrase, add_json
+        verbs,
+        "create",
+        _create,
+        'authority --name "Shan county health"',
+        add_passphrase,
+        add_json_option,
     )
     create.add_argument("folder", type=Path, help="a new folder, to be kept in a drawer")
     create.add_argument("--name", required=True, help="the network's, for people")
@@ -41,7 +46,7 @@ def add(commands: Any) -> None:
         _answer,
         "authority request.txt --out answer.txt --place shan/mu",
         add_passphrase,
-        add_json,
+        add_json_option,
     )
     answer.add_argument("folder", type=Path, help="the authority's, or a delegate's home")
     answer.add_argument("request", help="the request's file; - reads standard input")
@@ -52,7 +57,9 @@ def add(commands: Any) -> None:
     answer.add_argument("--days", type=int, default=1_095, help="validity (default 1095)")
     add_retired(answer)
     _add_init(commands)
-    enrol = command(commands, "enrol", _enrol, "clinic-a answer.txt", add_passphrase, add_json)
+    enrol = command(
+        commands, "enrol", _enrol, "clinic-a answer.txt", add_passphrase, add_json_option
+    )
     enrol.add_argument("folder", type=Path, help="the home that made the request")
     enrol.add_argument("answer", help="the answer's file; - reads standard input")
 
@@ -64,7 +71,7 @@ def _add_init(commands: Any) -> None:
         _init,
         'clinic-a --name "Mu village clinic" --role clinic --place shan/mu',
         add_passphrase,
-        add_json,
+        add_json_option,
     )
     init.add_argument("folder", type=Path, help="a new folder: the home")
     init.add_argument("--name", required=True, help="what people call this place")

@@ -50,11 +50,11 @@ def make_own_keys(path: Path) -> PersonKeys:
     from p2pmed.identity.chosen_secrets import check
     from p2pmed.identity.keystore import seal_keystore
     from p2pmed.identity.persons import PersonKeys
-    from p2pmed.storage.new_file import write_new
+    from p2pmed.storage.new_file import write_new_file
 
     passphrase = ask_pin("a passphrase for these keys: ", new=True)
     check(passphrase)
     keys = PersonKeys.generate(SystemEntropy())
     sealed = seal_keystore(keys.to_secret_bytes(), passphrase, entropy=SystemEntropy())
-    write_new(path, sealed)
+    write_new_file(path, sealed)
     return keys

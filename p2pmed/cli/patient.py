@@ -144,12 +144,12 @@ def _make(parsed: argparse.Namespace) -> int:
     sheet = (
         _sheet(answer, parsed.font, parsed.paper) if parsed.pdf is not None else b""
     )  # or nothing is written
-    from p2pmed.storage.new_file import write_new
+    from p2pmed.storage.new_file import write_new_file
 
     if parsed.ips is not None:
-        write_new(parsed.ips, str(answer["document"]).encode())
+        write_new_file(parsed.ips, str(answer["document"]).encode())
     if parsed.pdf is not None:
-        write_new(parsed.pdf, sheet)
+        write_new_file(parsed.pdf, sheet)
     if parsed.qr is not None:
         write_code(parsed.qr, str(answer["code"]), label)
     if parsed.ips or parsed.pdf or parsed.qr:

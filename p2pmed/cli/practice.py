@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from p2pmed.cli.demo import add_country
-from p2pmed.cli.session import add_flag, add_json, command, run_async
+from p2pmed.cli.session import add_flag, add_json_option, command, run_async
 from p2pmed.errors import ConfigError
 from p2pmed.sentences import say
 from p2pmed.system import advice
@@ -94,7 +94,7 @@ SITES: Final = {
 
 def add(commands: Any) -> None:
     """Declare ``practice``."""
-    parser = command(commands, "practice", _practice, "pharmacy", add_json)
+    parser = command(commands, "practice", _practice, "pharmacy", add_json_option)
     parser.add_argument("site", nargs="?", choices=SITES, default="clinic", help="default: clinic")
     parser.add_argument("--home", type=Path, help="its folder (default: practice-SITE)")
     parser.add_argument("--people", type=int, default=PEOPLE, help="how many a new clinic has")

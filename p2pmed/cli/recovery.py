@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.cli.session import (
-    add_home,
+    add_home_option,
     command,
     group,
     home_of,
@@ -27,8 +27,8 @@ A_LINE: Final = 7
 def add(commands: Any) -> None:
     """Declare the commands."""
     verbs = group(commands, "recovery", "read the records of a device that was lost")
-    words = command(verbs, "words", _show_recovery_words, "--home clinic-a", add_home)
-    use = command(verbs, "use", _use, "--home clinic-b", add_home)
+    words = command(verbs, "words", _show_recovery_words, "--home clinic-a", add_home_option)
+    use = command(verbs, "use", _use, "--home clinic-b", add_home_option)
     use.add_argument("--words-file", type=Path, help="file with the lost device's recovery words")
     for parser in (words, use):
         parser.add_argument(

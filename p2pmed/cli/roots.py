@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.cli.derived_commands import add_function, call_operation, show_operation
-from p2pmed.cli.session import add_json, add_passphrase, command, passphrase_of, print_answer
+from p2pmed.cli.session import add_json_option, add_passphrase, command, passphrase_of, print_answer
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
 from p2pmed.storage.files import replace_file
@@ -23,12 +23,17 @@ def add_verbs(commands: Any) -> Any:
     retire.add_argument("--out", type=Path, required=True, help="file for the statement")
     retire.set_defaults(run=_retire)
     successor = command(
-        verbs, "successor", _successor, "authority-spare-1 authority-new", add_passphrase, add_json
+        verbs,
+        "successor",
+        _successor,
+        "authority-spare-1 authority-new",
+        add_passphrase,
+        add_json_option,
     )
     successor.add_argument("folder", type=Path, help="of a root that is not stolen")
     successor.add_argument("new", type=Path, help="a new folder, to be taken elsewhere")
     sign = command(
-        verbs, "sign", _sign, "authority-spare-1 retire.p2pmed", add_passphrase, add_json
+        verbs, "sign", _sign, "authority-spare-1 retire.p2pmed", add_passphrase, add_json_option
     )
     sign.add_argument("folder", type=Path, help="of a root that is not stolen")
     sign.add_argument("statement", type=Path, help="the statement's file")

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.cli.session import (
     STARTING_S_MAX,
     add_flag,
-    add_home,
+    add_home_option,
     command,
     home_of,
     passphrase_of,
@@ -27,7 +27,7 @@ from p2pmed.cli.session import (
 )
 from p2pmed.errors import INPUT_ERRORS
 from p2pmed.exports import imported, loading
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -41,7 +41,9 @@ IDLE_S: Final = 300
 
 def add(commands: Any) -> None:
     """Declare ``run``."""
-    parser = command(commands, "run", run, "--home clinic-a --passphrase-file secret.txt", add_home)
+    parser = command(
+        commands, "run", run, "--home clinic-a --passphrase-file secret.txt", add_home_option
+    )
     add_flag(parser, "--wait", "start without the passphrase, and wait for `p2pmed unlock`")
     add_flag(parser, "--locked", "open no records before somebody unlocks")
     add_flag(parser, "--unattended", "keep records open for programs, however long it is unused")
@@ -97,7 +99,9 @@ async def _adopted_pages(node: Node) -> AsyncIterator[int]:
 def ready_line(port: int, web: int, *, is_practice: bool = False, why_locked: str = "") -> str:
     """What a person reads once the node runs; ``web`` is the port of its pages, or 0."""
     pages = (
-        "pages" if Extra.PAGES.is_installed else f"no pages ({Extra.PAGES.missing().hint}), HTTP"
+        "pages"
+        if OptionalExtra.PAGES.is_installed
+        else f"no pages ({OptionalExtra.PAGES.missing().hint}), HTTP"
     )
     return (
         f"{'PRACTICE, nobody is real: ' * is_practice}ready on port {port}"

@@ -8,7 +8,7 @@ from typing import Any
 
 from p2pmed.cli.session import (
     add_flag,
-    add_home,
+    add_home_option,
     command,
     group,
     home_of,
@@ -21,11 +21,11 @@ from p2pmed.system import advice
 def add(commands: Any) -> None:
     """Declare the commands."""
     verbs = group(commands, "service", "run a node whenever the machine is on")
-    install = command(verbs, "install", _install, "--home /home/mu/clinic-a", add_home)
+    install = command(verbs, "install", _install, "--home /home/mu/clinic-a", add_home_option)
     how = install.add_mutually_exclusive_group()
     add_flag(how, "--ask", "keep no secret: after each start the node waits for `p2pmed unlock`")
     add_flag(how, "--unattended", "keep the passphrase, so that programs read without a sign-in")
-    command(verbs, "remove", _remove, "--home /home/mu/clinic-a", add_home)
+    command(verbs, "remove", _remove, "--home /home/mu/clinic-a", add_home_option)
 
 
 def _install(parsed: argparse.Namespace) -> int:

@@ -57,7 +57,7 @@ def command(
     help: str = "",
 ) -> argparse.ArgumentParser:
     """Declare a command that ``run`` carries out; its help is the first paragraph of ``run``'s
-    docstring, and ends in an example. ``shared`` declare options, such as ``add_home``.
+    docstring, and ends in an example. ``shared`` declare options, such as ``add_home_option``.
     """
     result = help or help_of(run)
     parser: argparse.ArgumentParser = commands.add_parser(
@@ -85,7 +85,7 @@ def group(commands: Any, name: str, help: str) -> Any:
     return parser.add_subparsers(title="verbs", metavar="VERB", required=True)
 
 
-def add_home(parser: argparse.ArgumentParser) -> None:
+def add_home_option(parser: argparse.ArgumentParser) -> None:
     """``--home``: which node."""
     default = os.environ.get(HOME_VARIABLE)
     parser.add_argument(
@@ -95,7 +95,7 @@ def add_home(parser: argparse.ArgumentParser) -> None:
         help=f"the node's folder (or {HOME_VARIABLE})",
     )
     add_passphrase(parser)
-    add_json(parser)
+    add_json_option(parser)
 
 
 def add_passphrase(parser: argparse.ArgumentParser) -> None:
@@ -117,7 +117,7 @@ def add_file(parser: argparse.ArgumentParser, flag: str, help: str) -> None:
     parser.add_argument(flag, type=Path, metavar="FILE", help=help)
 
 
-def add_json(parser: argparse.ArgumentParser) -> None:
+def add_json_option(parser: argparse.ArgumentParser) -> None:
     """``--json``."""
     parser.add_argument("--json", action="store_true", help="print one JSON object")
 

@@ -16,7 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from p2pmed.cli.session import add_flag, add_json, command
+from p2pmed.cli.session import add_flag, add_json_option, command
 from p2pmed.errors import ConfigError, counted_noun, traceback_places
 from p2pmed.sentences import say
 from p2pmed.testing.scenarios import SCENARIOS, defects, play_of, scenario_of_defect
@@ -40,7 +40,9 @@ COUNTED: Final = ("played", "seeds", "virtual_s", "away_s", "events", "commits",
 
 def add(commands: Any) -> None:
     """Declare ``sim``."""
-    parser = command(commands, "sim", _run, "--scenario village --seeds 100 --jobs 2", add_json)
+    parser = command(
+        commands, "sim", _run, "--scenario village --seeds 100 --jobs 2", add_json_option
+    )
     parser.add_argument("--scenario", choices=tuple(SCENARIOS), default="village")
     parser.add_argument("--seeds", type=int, help="how many (default 20)")
     parser.add_argument("--first", type=int, default=0, help="the first seed (default 0)")

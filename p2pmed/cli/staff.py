@@ -11,7 +11,14 @@ from pathlib import Path
 from typing import Any
 
 from p2pmed.cli.derived_commands import add_function, call_operation, run_operation, show_operation
-from p2pmed.cli.session import add_home, command, home_of, passphrase_of, print_answer, read_secret
+from p2pmed.cli.session import (
+    add_home_option,
+    command,
+    home_of,
+    passphrase_of,
+    print_answer,
+    read_secret,
+)
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
 from p2pmed.system import advice
@@ -27,7 +34,7 @@ def add(commands: Any) -> None:
     pin = verbs.choices["pin"]
     pin.add_argument("--off", action="store_true", help="no PIN any more")
     pin.set_defaults(run=_pin)
-    regain = command(verbs, "regain", _regain, "--home clinic-a", add_home)
+    regain = command(verbs, "regain", _regain, "--home clinic-a", add_home_option)
     regain.add_argument("name", nargs="?", default="", help="whose passphrase, if several have one")
     regain.add_argument("--words-file", type=Path, help="file with the envelope's words")
     regain.add_argument("--new-passphrase-file", type=Path, help="file with the new passphrase")

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.cli import run
 from p2pmed.cli.network import cheap_keystores
-from p2pmed.cli.session import PASSPHRASE_VARIABLE, add_flag, add_home, command
-from p2pmed.extras import Extra
+from p2pmed.cli.session import PASSPHRASE_VARIABLE, add_flag, add_home_option, command
+from p2pmed.extras import OptionalExtra
 
 if TYPE_CHECKING:
     from p2pmed.app.web.pages.site import Site
@@ -25,7 +25,7 @@ LEAD_S: Final = 30
 
 def add(commands: Any) -> None:
     """Declare the command."""
-    parser = command(commands, "start", _start, "", add_home)
+    parser = command(commands, "start", _start, "", add_home_option)
     add_flag(parser, "--no-browser", "only print the page's address")
     add_flag(parser, "--loopback", "a new home stays on this machine, beside others: for trying")
     parser.set_defaults(wait=False, locked=False, unattended=False, idle=run.IDLE_S, verbose=False)
@@ -43,7 +43,7 @@ def _start(parsed: argparse.Namespace) -> int:
     is_given = parsed.passphrase_file or PASSPHRASE_VARIABLE in os.environ or open_passphrase(home)
     if is_set_up(home) and is_given and not asyncio.run(is_served(home)):
         return run.run(parsed)
-    Extra.PAGES.require()
+    OptionalExtra.PAGES.require()
     return run.run(parsed, _in_the_browser)
 
 

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 from p2pmed.cli.backup import add_end_tokens, ask_what_ended, restore_lines
 from p2pmed.cli.session import (
     add_flag,
-    add_home,
-    add_json,
+    add_home_option,
+    add_json_option,
     command,
     confirmed,
     group,
@@ -19,8 +19,8 @@ from p2pmed.cli.session import (
     print_answer,
 )
 from p2pmed.errors import ConfigError
-from p2pmed.extras import Extra
-from p2pmed.functions.columns import columns
+from p2pmed.extras import OptionalExtra
+from p2pmed.functions.columns import column_lines
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -31,11 +31,11 @@ def add(commands: Any) -> None:
     """Declare the commands."""
     verbs = group(commands, "store", "keep a seat's attachments and backups in an S3 store")
     file = "/media/stick/shan.toml"
-    connect = command(verbs, "connect", _connect, f"--home seat-1 {file}", add_home)
-    command(verbs, "disconnect", _disconnect, "--home seat-1", add_home)
-    listing = command(verbs, "list", _list, file, add_json)
-    restore = command(verbs, "restore", _restore, f"{file} seat-1 /srv/seat-1", add_json)
-    forget = command(verbs, "forget", _forget, f"{file} seat-1", add_json)
+    connect = command(verbs, "connect", _connect, f"--home seat-1 {file}", add_home_option)
+    command(verbs, "disconnect", _disconnect, "--home seat-1", add_home_option)
+    listing = command(verbs, "list", _list, file, add_json_option)
+    restore = command(verbs, "restore", _restore, f"{file} seat-1 /srv/seat-1", add_json_option)
+    forget = command(verbs, "forget", _forget, f"{file} seat-1", add_json_option)
     for each in (connect, listing, restore, forget):
         each.add_argument("file", type=Path, help="TOML with url, access_key and secret_key")
     for each in (restore, forget):
@@ -52,8 +52,8 @@ def add(commands: Any) -> None:
 
 def need_store() -> None:
     """Raises ``ConfigError`` without the extra."""
-    if not Extra.S3.is_installed:
-        raise Extra.S3.missing()
+    if not OptionalExtra.S3.is_installed:
+        raise OptionalExtra.S3.missing()
 
 
 def _store(parsed: argparse.Namespace) -> Store:
@@ -105,7 +105,7 @@ def _list(parsed: argparse.Namespace) -> int:
     def lines(answer: Mapping[str, Any]) -> list[str]:
         rows = [(e["home"], e["device"], " ".join(e["backups"])) for e in answer["seats"]]
         months = [f"months: {' '.join(answer['months'])}"] if answer["months"] else []
-        return [*columns([("home", "device", "backups"), *rows], empty=""), *months]
+        return [*column_lines([("home", "device", "backups"), *rows], empty=""), *months]
 
     return print_answer(
         parsed, {"seats": servers_in(store), "months": [*months_in(store)]}, lines=lines

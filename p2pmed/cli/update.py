@@ -14,8 +14,8 @@ from p2pmed.cli.derived_commands import add_function
 from p2pmed.cli.progress import Report, progress_bar
 from p2pmed.cli.session import (
     add_flag,
-    add_home,
-    add_json,
+    add_home_option,
+    add_json_option,
     add_passphrase,
     call_node,
     can_be_called,
@@ -43,20 +43,22 @@ SPARE_S: Final = 60
 def add(commands: Any) -> None:
     """Declare the commands."""
     verbs = add_function(commands, read_table()["update"])
-    sign = command(verbs, "sign", _sign, "authority /media/stick/p2pmed", add_passphrase, add_json)
+    sign = command(
+        verbs, "sign", _sign, "authority /media/stick/p2pmed", add_passphrase, add_json_option
+    )
     sign.add_argument("folder", type=Path, help="the authority's")
     sign.add_argument("stick", type=Path, help="a folder made by `make stick`")
-    take = command(verbs, "take", _take, "--home clinic-a", add_home)
+    take = command(verbs, "take", _take, "--home clinic-a", add_home_option)
     take.add_argument("--from", dest="stick", type=Path, metavar="FOLDER", help="a signed stick")
     take.add_argument("--version", default="", help="this one, not the newest")
-    back = command(verbs, "back", _back, "--home clinic-a", add_home)
+    back = command(verbs, "back", _back, "--home clinic-a", add_home_option)
     for parser in (take, back):
         parser.add_argument(
             "--patience", type=int, default=600, metavar="S", help="wait so long for its turn"
         )
         add_flag(parser, "--now", "take no turn: where the mesh decides nothing")
         parser.add_argument("--yes", action="store_true", help="do not ask at a terminal")
-    command(verbs, "formats", _formats, "--json", add_json)
+    command(verbs, "formats", _formats, "--json", add_json_option)
 
 
 def _sign(parsed: argparse.Namespace) -> int:

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from p2pmed.cli.progress import progress_bar
 from p2pmed.cli.roots import add_retired, network_id
-from p2pmed.cli.session import add_file, add_home, call_node, command, home_of, print_answer
+from p2pmed.cli.session import add_file, add_home_option, call_node, command, home_of, print_answer
 from p2pmed.errors import ConfigError, counted_noun
 from p2pmed.functions.columns import device_text
 from p2pmed.sentences import say
@@ -42,7 +42,7 @@ def add(commands: Any) -> None:
         "  p2pmed verify --home county --checkpoint mu.checkpoint\n"
         "  p2pmed verify --proof visit.proof\n"
         "  p2pmed verify --qr 'P2PS1:...' --home clinic-a",
-        add_home,
+        add_home_option,
     )
     parser.add_argument("--bundle", type=Path, metavar="FILE", help="check this bundle instead")
     parser.add_argument(

@@ -29,7 +29,7 @@ from p2pmed.engine import DeadlineReached, Instant, Persisted
 from p2pmed.quorum.certificate import Certificate
 from p2pmed.values import Value
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.wire.hashing import hash_bytes
 
 HEADERS_KEPT: Final = 512
@@ -41,14 +41,14 @@ class Header(Wire):
 
     version: Annotated[int, msgspec.Meta(ge=1, le=1)]
     ledger: Bytes32
-    epoch: Count
-    view: Count
+    epoch: NonNegativeInt
+    view: NonNegativeInt
     """BFT: the view. Raft: the term."""
-    height: Count
+    height: NonNegativeInt
     """Genesis is 0; the first block is 1."""
     parent: Bytes32
     """Digest of the parent's header; of the genesis for height 1: the ledger id."""
-    parent_view: Count
+    parent_view: NonNegativeInt
     proposer: Annotated[int, msgspec.Meta(ge=0, le=255)]
     """Seat of the proposer."""
     content: Bytes32

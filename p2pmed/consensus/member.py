@@ -31,7 +31,7 @@ from p2pmed.consensus.group.recovery import Founding, Recovery
 from p2pmed.consensus.group.rosters import ADDRESS_FAULT, RosterChain, roster_fault
 from p2pmed.consensus.group.snapshots import SnapshotStore
 from p2pmed.consensus.raft.bounds import HEARTBEAT_MS
-from p2pmed.engine import DeadlineReached, Instant, Rng, earliest
+from p2pmed.engine import DeadlineReached, Instant, Rng, earliest_deadline
 from p2pmed.errors import ConfigError, InvalidTransaction, LocalProtocolError
 from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.values import replace
@@ -153,7 +153,7 @@ class Member:
     @property
     def deadline(self) -> int:
         """When to call ``tick`` at the latest."""
-        due = earliest(self._driver.runner.deadline.get(), self._tick_at) or 0
+        due = earliest_deadline(self._driver.runner.deadline.get(), self._tick_at) or 0
         return self._now if self._is_due else -(-due * self._heartbeat_ms // HEARTBEAT_MS)
 
     @property

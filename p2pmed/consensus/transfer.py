@@ -15,9 +15,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Protocol, TypeVar
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import DecodeError
-from p2pmed.values import Mutable, Value, field
+from p2pmed.values import MutableStruct, Value, field
 
 PartT = TypeVar("PartT")
 
@@ -92,7 +92,7 @@ class PartialSnapshot(Protocol[PartT]):
         """Store a missing snapshot chunk. Raises ``DecodeError`` if its hash does not match."""
 
 
-class _Source(Mutable):
+class _Source(MutableStruct):
     request: TransferRequest | None = None
     until: int = 0
     """When the answer is late; without a request, when it may be asked again."""
@@ -145,7 +145,9 @@ class SnapshotFetcher[PeerT, PartT]:
     @property
     def deadline(self) -> Instant | None:
         """The next time at which a request times out, or another may be sent."""
-        return earliest(self._look_at, *(Instant(each.until) for each in self._peers.values()))
+        return earliest_deadline(
+            self._look_at, *(Instant(each.until) for each in self._peers.values())
+        )
 
     def requests(self, now: Instant) -> list[tuple[PeerT, TransferRequest]]:
         """Expire unanswered requests for snapshot parts, and return those to send to peers now."""

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.app.staff.tokens import collecting_ended, is_for_gateways
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.node.application import Application, Task
 
 if TYPE_CHECKING:
@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 
 def copies_of(folder: Path, settings: Config) -> Copies:
     """The database and the store of a home, for reading what it has dropped."""
-    if not Extra.S3.is_installed:
-        raise Extra.S3.missing()
+    if not OptionalExtra.S3.is_installed:
+        raise OptionalExtra.S3.missing()
     from p2pmed.county.history_copies import Copies
 
     return Copies(folder, settings)
@@ -43,8 +43,8 @@ class County(Application["Node"]):
     def tasks(self, node: Node) -> Iterator[Task]:
         folder = node.sessions.folder
         if url := node.desk.settings.database:
-            if not Extra.POSTGRES.is_installed:
-                raise Extra.POSTGRES.missing()
+            if not OptionalExtra.POSTGRES.is_installed:
+                raise OptionalExtra.POSTGRES.missing()
             from p2pmed.county.database import Database
             from p2pmed.county.seat import keep_database
 
@@ -67,7 +67,7 @@ class County(Application["Node"]):
         with collecting_ended() as ended:
             yield
         is_copied = any(map(is_for_gateways, ended))
-        if is_copied and node.desk.settings.database and Extra.POSTGRES.is_installed:
+        if is_copied and node.desk.settings.database and OptionalExtra.POSTGRES.is_installed:
             from p2pmed.county.tokens import notify_database
 
             await notify_database(node)

@@ -31,8 +31,8 @@ from p2pmed.county.months import month_of, open_months
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LogKey, open_entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
-from p2pmed.mesh.county import anchored_height, closed_into
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.county import absorbing_ledger, anchored_height
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
 from p2pmed.wire import codec
 
@@ -161,7 +161,7 @@ class Feeder:
         """
         core, line = self._core, county_line(self._node)
         created_ms, home = core.identity.manifest.created_ms, core.home
-        is_alone = home is not None and nodes_of(home.epoch) == [self._node.key]
+        is_alone = home is not None and validator_keys(home.epoch) == [self._node.key]
         if await schema.prepare(sql, self._node.network, line, created_ms, kin=is_alone):
             await self._found(sql, line)  # in one commit, so that the next restore finds its kin
 
@@ -286,7 +286,7 @@ class Feeder:
                     height, time_ms = at, decided_ms
                     rows.append((at, time_ms, number, months[month_of(time_ms)], count, raw))
             found[ledger] = height, max(anchored, behind[ledger][1])
-            merged_into = closed_into(self._core.chains.epoch(ledger)) or None
+            merged_into = absorbing_ledger(self._core.chains.epoch(ledger)) or None
             changes.append((*found[ledger], time_ms, merged_into, number))
         async with sql.cursor().copy("COPY p2pmed.block FROM STDIN") as copy:
             for row in rows:

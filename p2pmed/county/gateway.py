@@ -62,7 +62,7 @@ from p2pmed.sentences import say
 from p2pmed.storage.files import GATEWAY, replace_file
 from p2pmed.storage.home import DATABASE, HomeFile, read_home
 from p2pmed.transport.proof import TOO_OLD, make_identity
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 from p2pmed.wire import cose
 from p2pmed.wire.hashing import hash_bytes
 
@@ -87,7 +87,7 @@ class NoCountyServer(StorageError):
     """No seat can take this now; trying again later loses nothing."""
 
 
-class _Village(Mutable):
+class _Village(MutableStruct):
     """A channel, and what it said that is not passed on yet."""
 
     up: LinkUp

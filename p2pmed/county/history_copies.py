@@ -26,7 +26,7 @@ from msgspec import msgpack
 from p2pmed.county.store import Store, Unreadable, read_access
 from p2pmed.county.store_pieces import Piece, read_piece
 from p2pmed.errors import DecodeError, OutOfReach, StorageError
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.ledger.author_log import AuthorLogRow
 from p2pmed.ledger.history import KEY_BYTES, RUN, Rows, Run, hash_of, key_in, runs_of
 from p2pmed.ledger.spans import rows_in
@@ -109,7 +109,7 @@ class Copies:
         self.store = Store(read_access(home / settings.store))
         self.wait_s = WAIT_S
         self._database: Database | None = None
-        if settings.database and Extra.POSTGRES.is_installed:
+        if settings.database and OptionalExtra.POSTGRES.is_installed:
             from p2pmed.county import database
 
             self._database = database.Database(settings.database)

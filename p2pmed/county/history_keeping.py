@@ -50,7 +50,7 @@ from p2pmed.county.store_backups import lost_history
 from p2pmed.county.store_pieces import Holds, put_piece, read_piece
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.author_log import AuthorLog, place_of
 from p2pmed.ledger.history import RUN, Run, key_in, run_at, run_name, runs_of
 from p2pmed.ledger.spans import rows_in, spans_of
@@ -60,7 +60,7 @@ from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.mesh.county import anchored_height
 from p2pmed.node.admin.restored_device import TAKEN_IN
 from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
-from p2pmed.sentences import sentence_of
+from p2pmed.sentences import error_sentence
 from p2pmed.storage.sqlite import SqliteDisk
 from p2pmed.values import replace
 from p2pmed.wire import codec
@@ -106,7 +106,7 @@ class HistoryKeeper:
         self._copies.wait_s = WAIT_S
         registry = node.inner.core.registry
         self._leaving = (
-            registry.having(Trait.READ_TO_LOOK_BACK) | registry.prunable
+            registry.having(TransactionTrait.READ_TO_LOOK_BACK) | registry.prunable
         ) - registry.ending
         self._own, news = OwnHistory(node, disk), node.inner.news
         news.stored = (*news.stored, self._own.heard)
@@ -305,7 +305,7 @@ class HistoryKeeper:
         except Unreadable as error:
             if len(whole) < len(ours):
                 hint = "the database lacks it too: bring back its month, or restore either"
-                return Unreadable(sentence_of(error), hint=hint)
+                return Unreadable(error_sentence(error), hint=hint)
             await self._upload(key, whole)
             await self._disk.commit()
         dropped = "SELECT FROM p2pmed.month WHERE dropped LIMIT 1"

@@ -20,13 +20,13 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied, Locked, NotFound, OutOfReach
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.ledger.history import holding
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.mesh.county import ANCHOR
+from p2pmed.mesh.county import ANCHOR_TYPE
 from p2pmed.mesh.membership import member
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.storage.sqlite import SqliteDisk
@@ -78,7 +78,11 @@ class OwnHistory:
         core = self._node.inner.core
         at = core.component(SharedLogs).home(entry.author)
         is_here = entry.author == core.me or at == core.scope.own_place != ""
-        by = member(self._node.state(), entry.author) if is_here and entry.kind != ANCHOR else None
+        by = (
+            member(self._node.state(), entry.author)
+            if is_here and entry.kind != ANCHOR_TYPE
+            else None
+        )
         return by is not None and not CARE_ROLES.isdisjoint(by.roles)
 
     def _note(self, patient: bytes) -> bool:
@@ -102,7 +106,7 @@ class OwnHistory:
         """
         core, state = self._node.inner.core, self._node.state()
         place, me = core.scope.own_place, member(state, core.me)
-        own = core.me, box_id(me.box_key) if me else b""
+        own = core.me, public_key_id(me.box_key) if me else b""
         for each in core.registry.openings(state, first, None):
             if each.to in own or core.component(SharedLogs).place_of(state, each.to) == place != "":
                 yield each.patient
@@ -149,7 +153,7 @@ class OwnHistory:
             with (
                 node.sessions.unattended(),
                 node.opener.lasting(),
-                partly(False),
+                skipping_unreachable(False),
                 suppress(Denied, NotFound),
             ):
                 found = node.timelines.apart.entries(patient)

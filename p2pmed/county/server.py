@@ -36,7 +36,7 @@ from p2pmed.county.gateway import BUNDLE_BYTES_MAX, PIECE, Gateway, NoCountyServ
 from p2pmed.county.queries import ROWS_MAX, VIEWS, read_view
 from p2pmed.county.tokens import Unconfirmed
 from p2pmed.errors import ConfigError, Denied, P2pmedError, traceback_places
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.sentences import say
 
 log = logging.getLogger("p2pmed.county")
@@ -76,7 +76,7 @@ class _Server:
                 answer = problem(
                     401 if isinstance(error, _NoToken) else 503, str(error), error.hint
                 )
-            if is_page and Extra.PAGES.is_installed:
+            if is_page and OptionalExtra.PAGES.is_installed:
                 return self._page(request, answer.status, error=error)
             if answer.status == 503:
                 answer.headers["Retry-After"] = "10"
@@ -231,7 +231,7 @@ async def serve_gateway(gateway: Gateway, port: int) -> AsyncIterator[int]:
         app.router.add_get("/health", server.health)
         app.router.add_get("/v1/views/{view}", server.view)
         app.router.add_post("/v1/bundles", server.bundle)
-        if Extra.PAGES.is_installed:
+        if OptionalExtra.PAGES.is_installed:
             from p2pmed.app.web.pages.site import static_file
 
             app.router.add_get("/static/{name}", static_file)

@@ -54,7 +54,7 @@ from p2pmed.identity.manifest import open_manifest
 from p2pmed.ledger.history import RUN
 from p2pmed.node.home.config import read_config, with_setting
 from p2pmed.node.home.setup import read_chain
-from p2pmed.sentences import say, sentence_of
+from p2pmed.sentences import error_sentence, say
 from p2pmed.storage.files import replace_file
 from p2pmed.storage.home import DATABASE, HomeFile, read_disk, read_home, write_home
 from p2pmed.storage.new_file import NewFile
@@ -318,7 +318,7 @@ def must_have_history(home: Path) -> None:
             read_piece(store, piece)
     except StoreError as error:
         hint = "the database may have the only copy of old records; see `p2pmed doctor`"
-        raise StoreError(sentence_of(error), hint=hint) from error
+        raise StoreError(error_sentence(error), hint=hint) from error
 
 
 def disconnect(home: Path) -> dict[str, Any]:

@@ -22,7 +22,7 @@ from p2pmed.county.database import Database, DatabaseError, Sql, fetch_rows
 from p2pmed.county.feeder import county_line
 from p2pmed.county.relay import Ended, Relay
 from p2pmed.errors import StorageError
-from p2pmed.sentences import say, sentence_of
+from p2pmed.sentences import error_sentence, say
 
 if TYPE_CHECKING:
     from p2pmed.medical.node_types import Node
@@ -88,7 +88,7 @@ async def notify_database(node: Node) -> None:
         async with Database(node.desk.settings.database) as database, asyncio.timeout(ANNOUNCE_S):
             await database.run(partial(write_tokens, node))
     except (DatabaseError, TimeoutError) as error:
-        cause = sentence_of(error) if isinstance(error, DatabaseError) else "it does not answer"
+        cause = error_sentence(error) if isinstance(error, DatabaseError) else "it does not answer"
         raise DatabaseError(
             say("the token has ended here, but the database still has it: {0}", cause),
             hint="keep the seat running: it tries again, and gateways ask it meanwhile; "

@@ -23,7 +23,7 @@ from p2pmed.county.database import Database, DatabaseError
 from p2pmed.county.first_load import name_database
 from p2pmed.county.local_server import LocalServer, local_server, programs
 from p2pmed.errors import INPUT_ERRORS, ConfigError, P2pmedError
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import init_home
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
@@ -185,7 +185,7 @@ async def trial(
 async def _add_store(running: Trial, stack: AsyncExitStack) -> None:
     """Give the seats a store; a trial that never had one goes without if none is installed."""
     try:
-        Extra.S3.require()
+        OptionalExtra.S3.require()
         from p2pmed.county.local_store import local_store, program
         from p2pmed.county.store_backups import connect
 

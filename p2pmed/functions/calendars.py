@@ -50,7 +50,7 @@ class GregorianDate(str):
         return self
 
 
-EPOCH: Final = date(1970, 1, 1)
+DAY_ZERO: Final = date(1970, 1, 1)
 """Days are counted from here."""
 LIFE_YEARS: Final = 125
 """No life was longer (J. Calment, 122 years): what lies further back is a slip."""

@@ -33,7 +33,7 @@ from p2pmed.functions.notes import has_field, with_notes
 from p2pmed.functions.parameters import Says
 from p2pmed.functions.program_arguments import CheckedSignature, mark_checked
 from p2pmed.functions.roles import CARE, StaffRoles
-from p2pmed.ledger.partly import is_partial, partly
+from p2pmed.ledger.partly import is_partial, skipping_unreachable
 from p2pmed.request import (
     PYTHON,
     OperationCall,
@@ -387,7 +387,7 @@ def _checks(method: Callable[..., Any]) -> list[tuple[str, Callable[[Any], objec
 
 @contextmanager
 def _reaching(goes_on: bool | None) -> Iterator[None]:
-    with nullcontext() if goes_on is None else partly(goes_on, binds=True):
+    with nullcontext() if goes_on is None else skipping_unreachable(goes_on, binds=True):
         try:
             yield
         except NotFound as error:

@@ -11,7 +11,7 @@ from datetime import date, datetime, timedelta
 from typing import TYPE_CHECKING, Final, Protocol
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.calendars import EPOCH, Calendar
+from p2pmed.functions.calendars import DAY_ZERO, Calendar
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.sentences import error_text, say
 from p2pmed.system.local_time import local_datetime, local_day
@@ -37,10 +37,10 @@ if TYPE_CHECKING:
         def desk(self) -> _ClockDesk: ...
 
 
-_FIRST_MIDNIGHT: Final = datetime.combine(EPOCH, datetime.min.time())
+_FIRST_MIDNIGHT: Final = datetime.combine(DAY_ZERO, datetime.min.time())
 
 
-def today(node: Ledger) -> date:
+def clinic_today(node: Ledger) -> date:
     """The clinic's day now: by the machine's clock or the ledger's, whichever is later."""
     return local_day(max(0, node.desk.now_ms()))
 
@@ -52,7 +52,7 @@ def doubts_of_today(node: _ClockLedger) -> Iterator[str]:
         yield say(
             "This machine says that today is {0}, and was last in use on {1}. If the date is "
             "right, confirm it: p2pmed clock confirm DATE",
-            today(node).isoformat(),
+            clinic_today(node).isoformat(),
             local_day(max(0, since)).isoformat(),
         )
     if theirs is None and node.desk.is_ledger_ahead():
@@ -60,11 +60,11 @@ def doubts_of_today(node: _ClockLedger) -> Iterator[str]:
             "This machine says that today is {0}, its records say {1}. If the machine is right, "
             "confirm it: p2pmed clock confirm DATE",
             local_day(node.desk.clock.wall_ms()).isoformat(),
-            today(node).isoformat(),
+            clinic_today(node).isoformat(),
         )
     if theirs is None or abs(theirs - node.desk.now_ms()) <= DAY_MS:
         return  # a clock that is behind does no harm while the ledger knows the day
-    ours, other = today(node), local_day(max(0, theirs))
+    ours, other = clinic_today(node), local_day(max(0, theirs))
     yield error_text(
         say("This machine says that today is {0}, its neighbours say {1}.", ours, other)
     )
@@ -83,7 +83,7 @@ class ClinicDays:
 
     def this_day(self) -> int:
         """The day now."""
-        return (today(self._node) - EPOCH).days
+        return (clinic_today(self._node) - DAY_ZERO).days
 
     def must_be_sure(self) -> None:
         """Raises ``Invalid`` while today's date is in doubt."""
@@ -102,6 +102,6 @@ class ClinicDays:
 
     def begun(self, moment_ms: int) -> int:
         """Which day begins then."""
-        here = (local_day(moment_ms) - EPOCH).days
+        here = (local_day(moment_ms) - DAY_ZERO).days
         is_ours = self.begins_ms(here) == moment_ms
         return here if is_ours else (moment_ms + DAY_MS // 2) // DAY_MS

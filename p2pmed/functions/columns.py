@@ -36,7 +36,7 @@ _UNDATED: Final = "1970-01-01T00:00:00Z"
 """The time of a device's news when it has sent none, or its clock cannot be trusted."""
 
 
-def columns(rows: Sequence[Sequence[Any]], *, empty: str) -> list[str]:
+def column_lines(rows: Sequence[Sequence[Any]], *, empty: str) -> list[str]:
     """One line per row; ``empty`` if there is none."""
     table = [["-" if value in (None, "") else value for value in row] for row in rows]
     return _rows(table) or [empty]
@@ -47,7 +47,7 @@ def line_for_each(
 ) -> Callable[[Callable[[Mapping[str, Any]], TableLine]], Callable[[Mapping[str, Any]], list[str]]]:
     """Turn the cells of one item into the words of an answer that lists such items in ``field``."""
     return lambda cells: wraps(cells)(
-        lambda answer: columns([cells(each) for each in answer[field]], empty=empty)
+        lambda answer: column_lines([cells(each) for each in answer[field]], empty=empty)
     )
 
 
@@ -246,7 +246,7 @@ def people_lines(people: Sequence[Mapping[str, Any]]) -> list[str]:
         for each in people
     ]
     rows = rows if any(row[-1] for row in rows) else [row[:-1] for row in rows]
-    return columns(rows, empty="") if rows else []
+    return column_lines(rows, empty="") if rows else []
 
 
 def field_lines(answer: Mapping[str, Any]) -> list[str]:
@@ -437,12 +437,12 @@ def day(text: str) -> str:
         return text[:10]
 
 
-def money(minor: int | None, currency: str) -> str:
+def money_text(minor: int | None, currency: str) -> str:
     """An amount as people write it: 1500 fen are 15.00 CNY."""
     if minor is None:
         return "?"
     if minor < 0:
-        return f"-{money(-minor, currency)}"
+        return f"-{money_text(-minor, currency)}"
     decimals = DECIMALS.get(currency, 2)
     whole, rest = divmod(minor, 10**decimals)
     part = f".{rest:0{decimals}}" if decimals else ""
@@ -452,7 +452,7 @@ def money(minor: int | None, currency: str) -> str:
 
 def plain_money(amount: int, currency: str) -> str:
     """An amount for a spreadsheet's cell: without its currency, and without groups of digits."""
-    return money(amount, currency).removesuffix(f" {currency}").replace(",", "")
+    return money_text(amount, currency).removesuffix(f" {currency}").replace(",", "")
 
 
 def verdict_lines(answer: Mapping[str, Any]) -> list[str]:

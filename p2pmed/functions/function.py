@@ -48,7 +48,7 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.parameters import Parameter, Says, parameters_of
 from p2pmed.functions.purposes import ReadsTo, as_operation
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, StaffRole, StaffRoles
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE, StaffRole, StaffRoles
 from p2pmed.identity.roles import Role
 from p2pmed.request import PAGE, OpenRequest, opening, way_in
 from p2pmed.sentences import field_and_fault, say, values_of
@@ -550,4 +550,4 @@ def _declared(function: Function, method: str, value: Any, marked: act) -> Decla
         return made
     if made.changes:
         return replace(made, roles=ADMINISTRATOR.union(map(StaffRole, function.staff)))
-    return replace(made, roles=CARE if any(each.name == "patient" for each in given) else ANYBODY)
+    return replace(made, roles=CARE if any(each.name == "patient" for each in given) else ALL_STAFF)

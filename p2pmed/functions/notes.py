@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from p2pmed.functions.as_of import AsOf
 from p2pmed.request import OperationCall
-from p2pmed.values import Mutable, Value, field, replace
+from p2pmed.values import MutableStruct, Value, field, replace
 
 __all__ = ["NotedAnswer", "RequestNotes"]
 
@@ -16,7 +16,7 @@ __all__ = ["NotedAnswer", "RequestNotes"]
 _KEPT_AS: Final = "_request_notes"
 
 
-class RequestNotes(Mutable, kw_only=True):
+class RequestNotes(MutableStruct, kw_only=True):
     """The warnings returned with an API result, such as that a patient's record is incomplete."""
 
     record_incomplete: bool = False

@@ -35,7 +35,7 @@ from types import NoneType, UnionType
 from typing import Annotated, Any, Final, TypeAlias, cast
 
 from p2pmed.errors import Invalid, InvalidArgument
-from p2pmed.functions.calendars import EPOCH, GregorianDate
+from p2pmed.functions.calendars import DAY_ZERO, GregorianDate
 from p2pmed.functions.parameters import Says, chosen, is_optional, says_in
 from p2pmed.sentences import say
 from p2pmed.wire.saved_text import saved_text, without_mark
@@ -389,7 +389,7 @@ def _from_date(name: str, says: Says, given: date) -> int:
     if says.metavar not in ("DATE", "TIME", "WHEN"):
         raise InvalidArgument(say("{0} takes a number, not a date", name), field=name)
     if not is_moment:
-        return given.toordinal() - EPOCH.toordinal()
+        return given.toordinal() - DAY_ZERO.toordinal()
     if isinstance(given, datetime):
         return round(given.timestamp() * 1_000)
     ends = says.metavar == "DATE" and not name.startswith(("since", "before"))

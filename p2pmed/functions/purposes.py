@@ -24,14 +24,14 @@ from functools import wraps
 from typing import Any, Final, Literal, TypeAlias, TypeVar, cast, get_args
 
 from p2pmed.functions.decision_reads import DECISION, deciding
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 ReadsTo: TypeAlias = Literal["show", "list", "decide", "select"]
 StepReadsTo: TypeAlias = Literal["show", "list", "select"]
 MethodT = TypeVar("MethodT", bound=Callable[..., Any])
 
 
-class Scope(Mutable):
+class Scope(MutableStruct):
     """What the running block has declared."""
 
     lists: bool = False

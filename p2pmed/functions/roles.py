@@ -28,18 +28,18 @@ class StaffRole(StrEnum):
 
 StaffRoles: TypeAlias = frozenset[StaffRole]
 
-ANYBODY: Final = frozenset(StaffRole)
+ALL_STAFF: Final = frozenset(StaffRole)
 ADMINISTRATOR: Final = frozenset({StaffRole.ADMINISTRATOR})
 PRESCRIBER: Final = frozenset({StaffRole.PRESCRIBER})
 CARE: Final = PRESCRIBER | {StaffRole.NURSE}
 """Who treats patients and reads their records."""
-DESK: Final = CARE | {StaffRole.RECEPTION}
+FRONT_DESK_ROLES: Final = CARE | {StaffRole.RECEPTION}
 """Who registers and books patients."""
 COUNTER: Final = CARE | {StaffRole.PHARMACIST}
 """Who hands medicines to patients."""
-BILLING: Final = DESK | COUNTER | ADMINISTRATOR
+BILLING: Final = FRONT_DESK_ROLES | COUNTER | ADMINISTRATOR
 """Who takes payments and files claims."""
-STOCK: Final = COUNTER | ADMINISTRATOR | {StaffRole.STOREKEEPER}
+STOCK_ROLES: Final = COUNTER | ADMINISTRATOR | {StaffRole.STOREKEEPER}
 """Who handles goods."""
 
 HeldRoles: TypeAlias = tuple[str, ...]
@@ -49,7 +49,7 @@ NO_ROLE: Final[HeldRoles] = ("none",)
 """Held by a person who can sign in, and do nothing else."""
 _INCLUDED: Final[dict[str, set[StaffRole]]] = {
     StaffRole.NURSE: {StaffRole.RECEPTION, StaffRole.STOREKEEPER},
-    StaffRole.PRESCRIBER: set(ANYBODY - ADMINISTRATOR - PRESCRIBER),
+    StaffRole.PRESCRIBER: set(ALL_STAFF - ADMINISTRATOR - PRESCRIBER),
     StaffRole.PHARMACIST: {StaffRole.STOREKEEPER},
     StaffRole.ADMINISTRATOR: {StaffRole.STOREKEEPER},
 }
@@ -63,7 +63,7 @@ def role_names_text(stored: Collection[str]) -> HeldRoles:
 
 def covered_by(roles: Collection[str]) -> StaffRoles:
     """All roles whose work a person with these roles may do."""
-    own = ANYBODY.intersection(roles)
+    own = ALL_STAFF.intersection(roles)
     return own.union(*(_INCLUDED.get(each, ()) for each in roles))
 
 
@@ -84,4 +84,4 @@ def lesser(one: HeldRoles, other: HeldRoles) -> HeldRoles:
 
 def roles_text(held: Collection[str]) -> str:
     """A person's roles in a sentence."""
-    return say("all") if ANYBODY.issubset(held) else join_sentences(", ", held)
+    return say("all") if ALL_STAFF.issubset(held) else join_sentences(", ", held)

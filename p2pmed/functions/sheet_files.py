@@ -9,7 +9,7 @@ from io import BytesIO, StringIO
 from typing import Final, TypeAlias
 
 from p2pmed.errors import Invalid
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 
 Cells: TypeAlias = Sequence[Sequence[str | int | None]]
 TYPES: Final = {
@@ -68,7 +68,7 @@ def unguarded(cell: str) -> str:
 
 
 def _workbook(table: Cells, style: dict[str, str], title: str) -> bytes:
-    Extra.SHEETS.require()
+    OptionalExtra.SHEETS.require()
     from xlsxwriter import Workbook
 
     file = BytesIO()

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, TypeAlias
 
 from p2pmed.errors import Conflict, P2pmedError
-from p2pmed.functions.importing.cells import Cells, lines_refused
+from p2pmed.functions.importing.cells import RowCells, lines_refused
 from p2pmed.functions.importing.column_mapping import MappedSheet, Row
 from p2pmed.functions.importing.unread import Fault, ask_about_unread, is_optional
 from p2pmed.functions.table_files import Table, cells_of
@@ -63,7 +63,7 @@ class _Search:
         shift = max(0, 2 - self._found.rows[0].number)
         return {number - shift: each for number, each in lines_refused(refused).items()}
 
-    async def _is_same(self, rows: Sequence[Cells]) -> bool:
+    async def _is_same(self, rows: Sequence[RowCells]) -> bool:
         return str(await self._rehearse(replace(self._found, rows=tuple(rows)))) == self._said
 
     async def line(self) -> Row | None:

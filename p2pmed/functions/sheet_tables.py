@@ -16,7 +16,7 @@ from typing import Any, Final, TypeAlias, TypeVar
 
 from p2pmed.errors import INPUT_ERRORS, Invalid
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.importing.cells import Cells, read_each
+from p2pmed.functions.importing.cells import RowCells, read_each
 from p2pmed.functions.importing.choices import ImportChoices, Summary
 from p2pmed.functions.importing.column_mapping import MappedSheet
 from p2pmed.functions.importing.fields import Layout
@@ -148,7 +148,9 @@ class Sheet(Value, kw_only=True):
             row.mark = mark
         return table
 
-    def read(self, text: str, read: Callable[[Cells], T]) -> tuple[tuple[T, ...], IgnoredContent]:
+    def read(
+        self, text: str, read: Callable[[RowCells], T]
+    ) -> tuple[tuple[T, ...], IgnoredContent]:
         """What ``read`` makes of each line, and what was left out. A refusal gets its line."""
         table = self.find(text)
         return tuple(read_each(table.rows, read)), table.left_out
@@ -327,7 +329,7 @@ def add_once(whole: dict[str, Any], cells: Mapping[str, Any], where: str) -> Non
             raise Invalid(say("{0}: {1} differs from an earlier line of this code", where, name))
 
 
-def _values(sheet: Sheet, row: Cells) -> dict[str, Any]:
+def _values(sheet: Sheet, row: RowCells) -> dict[str, Any]:
     ways: dict[str, Callable[[str], Any]] = dict.fromkeys(sheet.counts, row.count)
     ways |= dict.fromkeys(sheet.flags, row.flag)
     ways |= dict.fromkeys(sheet.lists, lambda name: [*row.words(name)])

@@ -18,7 +18,7 @@ from unicodedata import normalize
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.columns import verdict_lines
-from p2pmed.functions.importing.cells import Cells, line_named
+from p2pmed.functions.importing.cells import RowCells, line_named
 from p2pmed.functions.importing.choices import ImportChoices
 from p2pmed.functions.importing.column_mapping import MappedSheet, table_in
 from p2pmed.functions.importing.fields import SKIP, Field, Fields, Layout, folded_name
@@ -94,7 +94,7 @@ BY_LOAD: Final = say("`p2pmed tables load` asks about this, and takes the answer
 class Table(Value, kw_only=True):
     """The lines of a table."""
 
-    rows: tuple[Cells, ...]
+    rows: tuple[RowCells, ...]
     left_out: IgnoredContent
     mapped: MappedSheet | None = None
     """What it was made of."""
@@ -284,10 +284,10 @@ def _field(
     return Field(names=(*own, usual.get(name, ""), wider), is_count=name in counts)
 
 
-def cells_of(table: MappedSheet) -> tuple[Cells, ...]:
+def cells_of(table: MappedSheet) -> tuple[RowCells, ...]:
     """Its lines, each with a cell for every field."""
     return tuple(
-        Cells(line_named(row.number), {e: table.cell(row, e) for e in table.fields.fields})
+        RowCells(line_named(row.number), {e: table.cell(row, e) for e in table.fields.fields})
         for row in table.rows
     )
 

@@ -14,7 +14,7 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.errors import Invalid, InvalidTransaction, NotFound
-from p2pmed.functions.calendars import EPOCH, occurred_ms, typed_date
+from p2pmed.functions.calendars import DAY_ZERO, occurred_ms, typed_date
 from p2pmed.functions.columns import moment_text
 from p2pmed.functions.desk import Days, Desk
 from p2pmed.identity.keys import unknown_device
@@ -22,14 +22,14 @@ from p2pmed.kinds.fields import DAY_MS, check_body
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.sentences import say, sentence_of
+from p2pmed.sentences import error_sentence, say
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.typed_codes import read_hex, read_number
 
 __all__ = [
     "DIGITS_MIN",
     "calendar_day",
-    "day_of",
+    "day_number_of",
     "day_text",
     "find_one",
     "find_row",
@@ -111,12 +111,12 @@ def calendar_day(days: Days, text: str, name: str) -> int:
 
     A time is refused: its day depends on the reader's time zone.
     """
-    found = typed_date(text, days.calendar, EPOCH + timedelta(days=days.this_day()), name)
+    found = typed_date(text, days.calendar, DAY_ZERO + timedelta(days=days.this_day()), name)
     if len(found) != len("2027-03-31"):
         raise Invalid(
             say("{0}: not a complete date", name), hint="write it as 2027-03-31", code="not-a-date"
         )
-    return (date.fromisoformat(found) - EPOCH).days
+    return (date.fromisoformat(found) - DAY_ZERO).days
 
 
 def moment_ms(days: Days, text: str, name: str, *, end_of_day: bool = False) -> int:
@@ -131,9 +131,9 @@ def moment_ms(days: Days, text: str, name: str, *, end_of_day: bool = False) -> 
     if stamp is not None and stamp.zone_s is None and stamp.second < HOURS * MINUTES * 60:
         day = calendar_day(days, stamp.date, name) if stamp.date else days.this_day()
         return days.clock_ms(day, stamp.second // 60) + stamp.second % 60 * 1_000
-    found = typed_date(text, days.calendar, EPOCH + timedelta(days=days.this_day()), name)
+    found = typed_date(text, days.calendar, DAY_ZERO + timedelta(days=days.this_day()), name)
     if found:
-        day = (date.fromisoformat((found + "-01-01")[:10]) - EPOCH).days
+        day = (date.fromisoformat((found + "-01-01")[:10]) - DAY_ZERO).days
         return days.begins_ms(day + 1) - 1 if end_of_day else days.begins_ms(day)
     try:
         return occurred_ms(text, name)
@@ -145,7 +145,7 @@ def moment_ms(days: Days, text: str, name: str, *, end_of_day: bool = False) -> 
         ) from None
 
 
-def day_at(days: Days, moment_ms: int) -> int:
+def clinic_day_at(days: Days, moment_ms: int) -> int:
     """The clinic's day at a moment."""
     day = moment_ms // DAY_MS + 1
     while days.begins_ms(day) > moment_ms:
@@ -153,17 +153,17 @@ def day_at(days: Days, moment_ms: int) -> int:
     return day
 
 
-def day_of(text: str) -> int | None:
+def day_number_of(text: str) -> int | None:
     """Days since 1970 of an ISO date, or of a time as it is written; else ``None``."""
     try:
-        return (date.fromisoformat(text[:10]) - EPOCH).days
+        return (date.fromisoformat(text[:10]) - DAY_ZERO).days
     except ValueError:
         return None
 
 
 def day_text(day: int) -> str:
     """Days since 1970 as a date."""
-    return (EPOCH + timedelta(days=min(day, 2_900_000))).isoformat()
+    return (DAY_ZERO + timedelta(days=min(day, 2_900_000))).isoformat()
 
 
 def validated_body[T: Wire](body: Callable[[], T]) -> T:
@@ -172,7 +172,7 @@ def validated_body[T: Wire](body: Callable[[], T]) -> T:
     try:
         check_body(made)
     except msgspec.ValidationError as error:
-        raise InvalidTransaction(sentence_of(error)) from None
+        raise InvalidTransaction(error_sentence(error)) from None
     return made
 
 

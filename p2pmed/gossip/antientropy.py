@@ -30,7 +30,7 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import count
 from typing import Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.gossip.duty import Duty
 from p2pmed.gossip.events import DropPeer, GossipEffect, Holds, LogStore, SendMessage
 from p2pmed.gossip.frontier import LogTable, Mirror
@@ -62,7 +62,7 @@ from p2pmed.gossip.scopes import NO_END, Scopes
 from p2pmed.gossip.wants import Wants
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import PING_MS
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 GRACE_MS: Final = 200
 """For the author's own push to arrive before we ask: longer than any LAN (wild guess)."""
@@ -77,7 +77,7 @@ REQUEST_PAUSE_MS_MAX: Final = 8 * PING_MS
 _LONG_AGO: Final = Instant(0)
 
 
-class _FrontierExchange(Mutable):
+class _FrontierExchange(MutableStruct):
     """A frontier exchange under way."""
 
     number: int
@@ -91,7 +91,7 @@ class _FrontierExchange(Mutable):
     """Our own lanes when asked, if they were named."""
 
 
-class _Talk(Mutable):
+class _Talk(MutableStruct):
     """What is under way with one peer."""
 
     pause_ms: int = PING_MS
@@ -352,7 +352,7 @@ class AntiEntropy:
         """When to come back."""
         late = min(request.due for request in self._requests.values()) if self._requests else None
         missing = self.wants.deadline() if len(self.wants) else None
-        return earliest(late, missing, self.scopes.deadline())
+        return earliest_deadline(late, missing, self.scopes.deadline())
 
     # --- asking ----------------------------------------------------------------------------
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Container, Sequence
 from itertools import groupby
 from typing import Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.gossip.events import SendMessage
 from p2pmed.gossip.messages import Have, HaveAt, Push
 from p2pmed.gossip.places import GrowthEncoder, named
@@ -74,7 +74,7 @@ class Broadcast:
         pause = HAVE_MS_PER_PEER * len(self._pushed)
         soonest = 0 if self._announced_at is None else self._announced_at + pause
         due = max(soonest, now + HAVE_LATE_MS) if can_wait else soonest
-        self._due = earliest(self._due, Instant(due))
+        self._due = earliest_deadline(self._due, Instant(due))
 
     def pushes(
         self,

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable
 from typing import Final
 
 from p2pmed.engine import Instant
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 FADE_MS: Final = 300_000
 """In which merit halves."""
@@ -27,7 +27,7 @@ KEPT: Final = 2
 """One way for news to come, and one more for when that is cut."""
 
 
-class Neighbour(Mutable):
+class Neighbour(MutableStruct):
     """One of the active view."""
 
     since: Instant

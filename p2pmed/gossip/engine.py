@@ -27,7 +27,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final
 
-from p2pmed.engine import Deadline, DeadlineReached, Instant, Rng, earliest
+from p2pmed.engine import Deadline, DeadlineReached, Instant, Rng, earliest_deadline
 from p2pmed.gossip.admission import Budgets
 from p2pmed.gossip.antientropy import AntiEntropy
 from p2pmed.gossip.broadcast import Broadcast
@@ -150,8 +150,8 @@ class GossipEngine:
 
     def _earliest(self) -> Instant | None:
         if not len(self._members):
-            return earliest(self._broadcast.deadline(), self.overlay.deadline)
-        return earliest(
+            return earliest_deadline(self._broadcast.deadline(), self.overlay.deadline)
+        return earliest_deadline(
             self._members.deadline(),
             self._broadcast.deadline(),
             self._repair.deadline(),

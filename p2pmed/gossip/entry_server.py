@@ -16,7 +16,7 @@ from p2pmed.errors import OutOfReach
 from p2pmed.gossip.events import LogStore
 from p2pmed.gossip.messages import Entries, LogRange, More, Part, Resume, Slice, Want
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 SLICED_BYTES_MIN: Final = 4 * 1024
 """Shorter entries travel whole: a second at 30 kbit/s."""
@@ -24,7 +24,7 @@ SLICED_BYTES_MIN: Final = 4 * 1024
 Answer = Entries | Part | Slice
 
 
-class _Place(Mutable):
+class _Place(MutableStruct):
     """Where the answer to a peer's last question goes on."""
 
     request: int

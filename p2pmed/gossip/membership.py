@@ -29,7 +29,7 @@ from typing import Final, TypeAlias
 from p2pmed.engine import Deadline, Instant, Rng
 from p2pmed.gossip.messages import HEALTH_MAX, Head
 from p2pmed.limits import PEER_SILENT_MS, PING_MS
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 PEERS_PER_PING: Final = 4
 PING_STRETCH_MAX: Final = 5
@@ -70,7 +70,7 @@ Said: TypeAlias = tuple[bytes, tuple[Head, ...], int]
 """What a ping tells beside the time: frontier digest, heads, health."""
 
 
-class Liveness(Mutable):
+class Liveness(MutableStruct):
     """What is known of one peer's life."""
 
     heard_at: Instant

@@ -15,7 +15,7 @@ import msgspec
 
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, ENTRY_BYTES_MAX, FRAME_BYTES_MAX
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, TimeMs, Wire
 
 PLACES: Final = 2
 """The channel version from which on logs may be told by their places (``places.py``)."""
@@ -61,7 +61,7 @@ class Head(Wire):
     """The last final height of one ledger, as its teller knows it."""
 
     ledger: Bytes32
-    height: Count
+    height: NonNegativeInt
 
 
 NextSeq = Annotated[int, msgspec.Meta(ge=1, le=2**53)]
@@ -90,8 +90,8 @@ class LogRange(Wire):
 
     author: Bytes32
     incarnation: Bytes16
-    start: Count
-    end: Count
+    start: NonNegativeInt
+    end: NonNegativeInt
 
     @property
     def log_key(self) -> LogKey:
@@ -111,7 +111,7 @@ Counts = Annotated[
 class Ping(Wire, tag=1):
     """I live; this is the digest of all that I hold. Answered by ``Pong``."""
 
-    seq: Count
+    seq: NonNegativeInt
     frontier: Bytes32
     hlc: Annotated[int, msgspec.Meta(ge=0, le=2**62)]
     wall: TimeMs
@@ -122,7 +122,7 @@ class Ping(Wire, tag=1):
 class Pong(Wire, tag=2):
     """I heard your ping."""
 
-    seq: Count
+    seq: NonNegativeInt
 
 
 AT_REST: Final = Pong(0)
@@ -160,7 +160,7 @@ class HaveAt(Wire, tag=11):
 class RequestFrontier(Wire, tag=5):
     """Tell me what you hold, above lane ``after``, where it differs from ``known``."""
 
-    request: Count
+    request: NonNegativeInt
     known: Annotated[bytes, msgspec.Meta(max_length=BUCKETS * BUCKET_PREFIX_BYTES)]
     """Prefixes of the bucket digests that the asker expects, or empty: tell all."""
     after: Annotated[bytes, msgspec.Meta(max_length=48)]
@@ -169,7 +169,7 @@ class RequestFrontier(Wire, tag=5):
 class Frontier(Wire, tag=6):
     """One page of what I hold, in the order of lanes."""
 
-    request: Count
+    request: NonNegativeInt
     author_logs: Annotated[tuple[Mark, ...], msgspec.Meta(max_length=PAGE_LOGS_MAX)]
     more: bool
     """Whether lanes above the last one remain."""
@@ -180,7 +180,7 @@ class Frontier(Wire, tag=6):
 class RequestEnds(Wire, tag=10):
     """Tell me all that you hold, and where we know the same lanes their ends alone."""
 
-    request: Count
+    request: NonNegativeInt
     names: Annotated[
         bytes, msgspec.Meta(min_length=SET_NAME_BYTES, max_length=GROUPS_MAX * SET_NAME_BYTES)
     ]
@@ -190,7 +190,7 @@ class RequestEnds(Wire, tag=10):
 class Ends(Wire, tag=9):
     """The answer to ``RequestEnds``, unless that takes pages: then it is a ``Frontier``."""
 
-    request: Count
+    request: NonNegativeInt
     same: Annotated[int, msgspec.Meta(ge=0, lt=2**GROUPS_MAX)]
     """Bit ``g``: I know just your lanes of group ``g``."""
     ends: NextSeqs
@@ -202,7 +202,7 @@ class Ends(Wire, tag=9):
 class Want(Wire, tag=7):
     """Send me these, oldest first, about ``bytes_max`` bytes at most."""
 
-    request: Count
+    request: NonNegativeInt
     bytes_max: BatchBytes
     ranges: LogRanges
 
@@ -210,7 +210,7 @@ class Want(Wire, tag=7):
 class Entries(Wire, tag=8):
     """The answer to ``Want``: for each range considered, how many of ``entries`` are its."""
 
-    request: Count
+    request: NonNegativeInt
     counts: Counts
     """Zero: the sender holds nothing of that range. Ranges beyond these were not reached."""
     entries: RawEntries
@@ -219,7 +219,7 @@ class Entries(Wire, tag=8):
 class More(Wire, tag=60):
     """Go on with the answer to ``Want``: its part number ``part``, about ``bytes_max`` bytes."""
 
-    request: Count
+    request: NonNegativeInt
     part: Annotated[int, msgspec.Meta(ge=1, le=2**32)]
     bytes_max: BatchBytes
 
@@ -227,7 +227,7 @@ class More(Wire, tag=60):
 class Part(Wire, tag=61):
     """The answer to ``More``, as ``Entries``; its first count is of the range where it went on."""
 
-    request: Count
+    request: NonNegativeInt
     part: Annotated[int, msgspec.Meta(ge=1, le=2**32)]
     counts: Counts
     """Empty: there was nothing left to answer."""
@@ -237,11 +237,11 @@ class Part(Wire, tag=61):
 class Slice(Wire, tag=62):
     """In place of ``Entries`` or ``Part``: bytes of one entry that is longer than was asked for."""
 
-    request: Count
+    request: NonNegativeInt
     part: Annotated[int, msgspec.Meta(ge=0, le=2**32)]
     author: Bytes32
     incarnation: Bytes16
-    seq: Count
+    seq: NonNegativeInt
     size: Annotated[int, msgspec.Meta(ge=1, le=ENTRY_BYTES_MAX)]
     """Of the whole entry."""
     offset: Annotated[int, msgspec.Meta(ge=0, lt=ENTRY_BYTES_MAX)]
@@ -256,7 +256,7 @@ class Slice(Wire, tag=62):
 class Resume(Wire, tag=63):
     """As ``Want``; of the first entry the asker already has the first ``offset`` bytes."""
 
-    request: Count
+    request: NonNegativeInt
     bytes_max: BatchBytes
     offset: Annotated[int, msgspec.Meta(ge=1, lt=ENTRY_BYTES_MAX)]
     ranges: LogRanges

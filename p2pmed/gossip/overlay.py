@@ -32,7 +32,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, Final
 
-from p2pmed.engine import Instant, Rng, earliest
+from p2pmed.engine import Instant, Rng, earliest_deadline
 from p2pmed.gossip.events import DropPeer, GossipEffect, SendMessage
 from p2pmed.gossip.overlay_messages import (
     Cell,
@@ -155,7 +155,7 @@ class Overlay:
     def deadline(self) -> Instant | None:
         """When ``turn`` has something to do."""
         guests = min(self._guests.values()) if self._guests else None
-        return earliest(self.views.deadline, guests, self._look_at)
+        return earliest_deadline(self.views.deadline, guests, self._look_at)
 
     def turn(self, now: Instant) -> list[GossipEffect]:
         """Look out, seek and shed neighbours; close channels that serve none."""

@@ -15,7 +15,7 @@ from typing import Annotated, Final, TypeAlias
 import msgspec
 
 from p2pmed.gossip.messages import WANT_RANGES_MAX, LogRange, RawEntries
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 
 ADDRESS_CHARS_MAX: Final = 72
 """``[`` IPv6 with a zone ``]:`` port."""
@@ -106,7 +106,7 @@ class ForwardJoin(Wire, tag=55):
 class Shuffle(Wire, tag=56):
     """Members the sender knows, on a random walk, for as many of whoever it ends at."""
 
-    walk: Count
+    walk: NonNegativeInt
     contacts: Contacts
     hops: Hops
 
@@ -114,7 +114,7 @@ class Shuffle(Wire, tag=56):
 class ShuffleReply(Wire, tag=57):
     """The exchange for a ``Shuffle``, back the way that it came."""
 
-    walk: Count
+    walk: NonNegativeInt
     contacts: Contacts
 
 

@@ -20,7 +20,7 @@ from p2pmed.engine import Instant, Rng
 from p2pmed.gossip.events import SendMessage
 from p2pmed.gossip.overlay_messages import SILENCE_MS_MAX, Probe
 from p2pmed.limits import CELL_MAX, PEER_SILENT_MS
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 PROBES: Final = 3
 """Others asked."""
@@ -42,7 +42,7 @@ def suspect_ms(size: int, requested: int, agreeing: int) -> int:
     return longest - (longest - shortest) * _SHORTENED[requested][agreeing] // 100
 
 
-class _Suspicion(Mutable):
+class _Suspicion(MutableStruct):
     since: Instant
     size: int
     asked: dict[bytes, None]

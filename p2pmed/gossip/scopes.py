@@ -35,7 +35,7 @@ from p2pmed.gossip.places import named
 from p2pmed.gossip.sources import REQUEST_NOTHING, SCOPE_MS
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import AUTHOR_LOGS_MAX
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 NO_END: Final = 2**53
 LEFT_OUT_MAX: Final = 4_096
@@ -45,7 +45,7 @@ NEW_MS: Final = 1_000
 """Between a log's first entry here and a word to peers about it: others come with it."""
 
 
-class _Unconfirmed(Mutable):
+class _Unconfirmed(MutableStruct):
     """The changes of this node's scope that were sent to a peer, and may have been lost."""
 
     wanted: dict[LogKey, int]

@@ -13,13 +13,13 @@ from typing import Final
 
 from p2pmed.gossip.messages import Slice
 from p2pmed.ledger.transaction import LogKey
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 SLICED_MAX: Final = 16
 """Entries kept in part: 1.5 MB at most. The one untouched for longest makes room."""
 
 
-class _Begun(Mutable):
+class _Begun(MutableStruct):
     size: int
     source: bytes | None
     """Who gave it; ``None`` if several did."""

@@ -18,7 +18,7 @@ from p2pmed.engine import Instant
 from p2pmed.gossip.messages import LogRange
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 
 REQUEST_NOTHING: Final = -1
 REQUEST_FIRST: Final = -2
@@ -58,7 +58,7 @@ ENTRY_BYTES_START: Final = 1_024
 _LONG_AGO: Final = Instant(0)
 
 
-class Request(Mutable):
+class Request(MutableStruct):
     """A question and how far its answer has come."""
 
     number: int
@@ -105,7 +105,7 @@ class Request(Mutable):
         return False
 
 
-class Source(Mutable):
+class Source(MutableStruct):
     """One peer."""
 
     request: Request | None = None

@@ -36,7 +36,7 @@ from p2pmed.gossip.slices import Slices
 from p2pmed.gossip.sources import REQUEST_FIRST, REQUEST_NOTHING, SCOPE_MS, Request, Source
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import AUTHOR_LOGS_MAX, FAR_BULK_MS, PEER_SILENT_MS, PEERS_MAX, WANT_ENTRIES_MAX
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 LINES_MAX: Final = 4 * PEERS_MAX
 """Peers whose line is remembered, so that the next channel goes on where the last was cut."""
@@ -57,7 +57,7 @@ SCAN_LOGS_MAX: Final = 512
 """Lanes looked at in one step; the others keep their turn."""
 
 
-class _MissingTail(Mutable):
+class _MissingTail(MutableStruct):
     """A lane that somebody says goes further than ours."""
 
     due: Instant

@@ -1,8 +1,8 @@
 """The issuing desk: an authority's root keys, or a county's delegated one.
 
-``Issuer.create_network`` founds a network and holds its root seeds. A county makes device
-keys and a request like anybody else; with the authority's answer, ``Issuer.delegated`` turns
-them into a desk that issues for the county's place, with no connection to the authority.
+``CredentialIssuer.create_network`` founds a network and holds its root seeds. A county makes device
+keys and a request like anybody else; with the authority's answer, ``CredentialIssuer.delegated``
+turns them into a desk that issues for the county's place, with no connection to the authority.
 
 Rule: an issuer checks its own signature's worth before handing it out. What ``issue``
 returns has passed ``check_chain``, the one place where the rules stand.
@@ -56,7 +56,7 @@ class _Secret(Wire):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False, eq=False)
-class Issuer:
+class CredentialIssuer:
     """Who may issue credentials: root seeds and no chain, or one seed and its chain."""
 
     seeds: tuple[bytes, ...]
@@ -95,7 +95,7 @@ class Issuer:
     @classmethod
     def create_network(
         cls, name: str, *, created_ms: int, entropy: Entropy, roots: int = 1
-    ) -> Issuer:
+    ) -> CredentialIssuer:
         """A new network with 1 to 3 root keys, all held by the issuer returned.
 
         Raises ``Invalid`` if the name or the number of roots cannot be.
@@ -107,7 +107,7 @@ class Issuer:
         return cls(seeds=seeds, manifest_raw=raw)
 
     @classmethod
-    def delegated(cls, keys: DeviceKeys, answer: Answer) -> Issuer:
+    def delegated(cls, keys: DeviceKeys, answer: Answer) -> CredentialIssuer:
         """The desk of whoever got ``answer`` for ``keys``.
 
         Raises ``CredentialError`` if the answer does not hold, or allows issuing nothing.
@@ -119,10 +119,10 @@ class Issuer:
             seeds=(keys.signing_seed,), manifest_raw=answer.manifest, chain=tuple(answer.chain)
         )
 
-    def split(self) -> tuple[Issuer, ...]:
+    def split(self) -> tuple[CredentialIssuer, ...]:
         """One issuer per root seed, to be kept in different places."""
         return tuple(
-            Issuer(seeds=(seed,), manifest_raw=self.manifest_raw, chain=self.chain)
+            CredentialIssuer(seeds=(seed,), manifest_raw=self.manifest_raw, chain=self.chain)
             for seed in self.seeds
         )
 
@@ -174,7 +174,7 @@ class Issuer:
         )
 
     @classmethod
-    def from_secret_bytes(cls, raw: bytes) -> Issuer:
+    def from_secret_bytes(cls, raw: bytes) -> CredentialIssuer:
         """Inverse of ``to_secret_bytes``. Raises ``ConfigError`` for anything else."""
         try:
             secret = codec.decode(raw, _Secret)

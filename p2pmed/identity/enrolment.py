@@ -46,11 +46,11 @@ from p2pmed.identity.mailed_text import Mailed, find_armoured
 from p2pmed.identity.manifest import MANIFEST_BYTES_MAX, Manifest, open_manifest
 from p2pmed.identity.name_spelling import check_composed
 from p2pmed.identity.retired_roots import unwrap, wrap
-from p2pmed.identity.roots import RetirementSigned
+from p2pmed.identity.roots import SignedRootStatement
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
 from p2pmed.sentences import say
 from p2pmed.wire import codec, cose
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.wire.faults import in_words
 
 PURPOSE: Final = "enrolment-request"
@@ -89,7 +89,7 @@ _CALLED: Final = {
 class VoteKey(Wire):
     """The Ed25519 key a device votes with in one epoch."""
 
-    epoch: Count
+    epoch: NonNegativeInt
     key: Bytes32
 
 
@@ -233,13 +233,13 @@ def request_from_text(text: str) -> Request:
         raise _changed(Label.REQUEST, error) from None
 
 
-def answer_to_text(answer: Answer, retired: Sequence[RetirementSigned] = ()) -> str:
+def answer_to_text(answer: Answer, retired: Sequence[SignedRootStatement] = ()) -> str:
     """An answer as one line, for a file or a QR code, with what the issuer knows of the roots."""
     label = Label.ANSWER_2 if retired else Label.ANSWER
     return _to_text(label, wrap(codec.encode(answer), retired))
 
 
-def answer_from_text(text: str) -> tuple[Answer, tuple[RetirementSigned, ...]]:
+def answer_from_text(text: str) -> tuple[Answer, tuple[SignedRootStatement, ...]]:
     """The answer in ``text`` and the retirements with it, not yet believed: ``check_answer`` and
     ``Roots`` do that.
 

@@ -31,7 +31,7 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, CredentialError, DecodeError, LocalProtocolError
 from p2pmed.sentences import say
 from p2pmed.wire import codec, cose
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.wire.hashing import digest
 
 SEED_BYTES: Final = 32
@@ -50,7 +50,7 @@ _ANY_SCALAR: Final = bytes([8]) + bytes(30) + bytes([64])
 
 
 class _VoteSeed(Wire):
-    epoch: Count
+    epoch: NonNegativeInt
     seed: Bytes32
 
 

@@ -23,7 +23,7 @@ from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
-    from p2pmed.identity.authority import Issuer
+    from p2pmed.identity.authority import CredentialIssuer
     from p2pmed.identity.credentials import Verify
 
 PURPOSE: Final = "program.release"
@@ -61,7 +61,7 @@ def version_order(version: str) -> tuple[int, ...] | None:
     return tuple(_FINISHED if part is None else int(part) for part in found.groups())
 
 
-def sign_release(says: Release, issuer: Issuer) -> ReleaseSigned:
+def sign_release(says: Release, issuer: CredentialIssuer) -> ReleaseSigned:
     """The release with the signature of ``issuer``'s first key."""
     signer = PersonKeys(issuer.seeds[0], issuer.seeds[0])
     return ReleaseSigned(says=says, word=signer.countersign(says.network, PURPOSE, _digest(says)))

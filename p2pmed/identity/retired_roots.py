@@ -20,7 +20,7 @@ import msgspec
 from p2pmed.errors import DecodeError
 from p2pmed.identity.credentials import Verify
 from p2pmed.identity.manifest import Manifest
-from p2pmed.identity.roots import RetirementSigned, check_retirement, top_of, voters_after
+from p2pmed.identity.roots import SignedRootStatement, check_retirement, top_of, voters_after
 from p2pmed.wire import cbor, codec, cose
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import hash_bytes
@@ -32,7 +32,7 @@ _MARK: Final = b"\x83" + cbor.encode(FORMAT)
 """How a wrapped file begins, and no other."""
 
 Statements = Annotated[
-    tuple[RetirementSigned, ...], msgspec.Meta(min_length=1, max_length=RETIREMENTS_MAX)
+    tuple[SignedRootStatement, ...], msgspec.Meta(min_length=1, max_length=RETIREMENTS_MAX)
 ]
 
 
@@ -46,7 +46,7 @@ class Wrapped(Wire):
     """The file as it would be without them."""
 
 
-def wrap(content: bytes, statements: Sequence[RetirementSigned]) -> bytes:
+def wrap(content: bytes, statements: Sequence[SignedRootStatement]) -> bytes:
     """``content`` with ``statements``; as it is, if there are none."""
     if not statements:
         return content
@@ -55,7 +55,7 @@ def wrap(content: bytes, statements: Sequence[RetirementSigned]) -> bytes:
     )
 
 
-def unwrap(raw: bytes, *, limit: int) -> tuple[tuple[RetirementSigned, ...], bytes]:
+def unwrap(raw: bytes, *, limit: int) -> tuple[tuple[SignedRootStatement, ...], bytes]:
     """The statements around a file, none if it is not wrapped, and the file. ``DecodeError``."""
     if not raw.startswith(_MARK):
         return (), raw
@@ -77,8 +77,8 @@ class Roots:
         manifest: Manifest,
         network: bytes,
         *,
-        told: Iterable[RetirementSigned] = (),
-        known: Iterable[RetirementSigned] = (),
+        told: Iterable[SignedRootStatement] = (),
+        known: Iterable[SignedRootStatement] = (),
         verify: Verify = cose.verify,
     ) -> None:
         self.voters: tuple[bytes, ...] = manifest.root_keys

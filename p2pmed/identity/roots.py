@@ -24,11 +24,11 @@ from p2pmed.identity.manifest import ROOT_KEYS_MAX
 from p2pmed.identity.persons import Countersignature, PersonKeys, check_countersignature
 from p2pmed.sentences import say
 from p2pmed.wire import codec, cose
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.wire.hashing import digest, hash_bytes
 
 if TYPE_CHECKING:
-    from p2pmed.identity.authority import Issuer
+    from p2pmed.identity.authority import CredentialIssuer
 
 PURPOSE: Final = "roots.retire"
 KEPT_MAX: Final = 512
@@ -46,7 +46,7 @@ class Retirement(Wire):
     """What the roots say together."""
 
     network: Bytes32
-    number: Count
+    number: NonNegativeInt
     """How many retirements the network had before."""
     retired: Bytes32
     """The root key that no longer counts."""
@@ -56,7 +56,7 @@ class Retirement(Wire):
     """The signed credential, by another root, of the key that votes in its place; or empty."""
 
 
-class RetirementSigned(Wire):
+class SignedRootStatement(Wire):
     """A statement with the words given for it so far."""
 
     says: Retirement
@@ -77,14 +77,14 @@ def top_of(chain: Sequence[bytes]) -> Top:
     return Top(root=signed.signer, page=hash_bytes(chain[0]))
 
 
-def with_statement(statement: RetirementSigned, issuer: Issuer) -> RetirementSigned:
+def with_statement(statement: SignedRootStatement, issuer: CredentialIssuer) -> SignedRootStatement:
     """The statement with the word of ``issuer``'s first key, once."""
     says = digest(PURPOSE, codec.encode(statement.says))
     signer = PersonKeys(issuer.seeds[0], issuer.seeds[0])
     word = signer.countersign(statement.says.network, PURPOSE, says)
     others = [each for each in statement.words if each.signer != word.signer]
     words = tuple(sorted([*others, word], key=lambda each: each.signer))
-    return RetirementSigned(says=statement.says, words=words)
+    return SignedRootStatement(says=statement.says, words=words)
 
 
 def successor_of(says: Retirement, voters: Sequence[bytes], verify: Verify) -> bytes:
@@ -106,7 +106,7 @@ def voters_after(says: Retirement, voters: Sequence[bytes], verify: Verify) -> t
 
 
 def check_retirement(
-    statement: RetirementSigned,
+    statement: SignedRootStatement,
     *,
     network: bytes,
     voters: Sequence[bytes],

@@ -136,7 +136,7 @@ def agree(secret: bytes, other: bytes, purpose: bytes) -> bytes:
     return hmac.digest(shared, b"p2pmed/1 agree" + purpose, "sha256")
 
 
-def box_id(public: bytes) -> bytes:
+def public_key_id(public: bytes) -> bytes:
     """16 bytes that name an X25519 public key: the first half of its BLAKE2b-256."""
     return hash_bytes(public)[:BOX_ID_BYTES]
 

@@ -20,7 +20,7 @@ def accept(act: Act[Any], view: View) -> Checked:
     return None
 
 
-def no_patient(act: Act[Any], view: View) -> Checked:
+def refuse_named_patient(act: Act[Any], view: View) -> Checked:
     """Refuse a transaction that names a patient."""
     return Rejection.MALFORMED if act.entry.envelope.subject else None
 

@@ -31,7 +31,7 @@ SET_82 = r"\A[!\"%&'()*+,\-./0-9:;<=>?A-Z_a-z]{1,20}\Z"
 Gtin = Annotated[str, msgspec.Meta(pattern=r"\A[0-9]{14}\Z")]
 Serial = Annotated[str, msgspec.Meta(pattern=SET_82)]
 Lot = Annotated[str, msgspec.Meta(pattern=SET_82)]
-Code = Annotated[str, msgspec.Meta(pattern=r"\A[A-Za-z0-9][A-Za-z0-9_.:-]{0,63}\Z")]
+CodeText = Annotated[str, msgspec.Meta(pattern=r"\A[A-Za-z0-9][A-Za-z0-9_.:-]{0,63}\Z")]
 """An entry of some code list: a reason, an item, a scope."""
 Currency = Annotated[str, msgspec.Meta(pattern=r"\A[A-Z]{3}\Z")]
 """ISO 4217."""
@@ -72,7 +72,7 @@ def period_fault(since: int, until: int) -> str:
     return "until: not later than since" if until and until <= since else ""
 
 
-def twice_fault(field: str, names: Iterable[object]) -> str:
+def duplicate_fault(field: str, names: Iterable[object]) -> str:
     """``Wire.fault`` of a field in which somebody or something stands twice: which would count?"""
     found = list(names)
     return f"{field}: one of them stands there twice" if len(set(found)) < len(found) else ""

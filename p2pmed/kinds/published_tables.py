@@ -11,13 +11,13 @@ from typing import Any, Final, cast
 
 from p2pmed.errors import Conflict
 from p2pmed.kinds.registry import Act, Member
-from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.kinds.tables import Newest, RowT, Table
+from p2pmed.kinds.roles import OVERSEER_ROLES
+from p2pmed.kinds.tables import NewestWinsRow, RowT, Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire import codec
 
 
-class WithdrawnRow(Newest):
+class WithdrawnRow(NewestWinsRow):
     """The encoded row that counts again; empty if there was none."""
 
     before: bytes
@@ -31,11 +31,11 @@ OFFERS_BY_PREFIX: Final[dict[bytes, Offers[Any]]] = {}
 
 def oversees(member: Member, key: bytes = b"") -> bool:
     """Whether a device publishes for all places."""
-    return not OVERSEERS.isdisjoint(member.roles)
+    return not OVERSEER_ROLES.isdisjoint(member.roles)
 
 
 class PublishedTable(Table[RowT]):
-    """A table of ``Newest`` rows, read without those that were taken back.
+    """A table of ``NewestWinsRow`` rows, read without those that were taken back.
 
     ``may`` says whether a device could publish under a key, and so may withdraw there.
     ``changed`` is applied with each withdrawal. ``since`` is the first edition that has the table.
@@ -69,24 +69,24 @@ class PublishedTable(Table[RowT]):
         found = ((key, self._current_row(view, start + key, row)) for key, row in rows)
         return ((key, row) for key, row in found if row is not None)
 
-    def parts_of(self, key: bytes, row: RowT) -> dict[bytes, Newest]:
+    def parts_of(self, key: bytes, row: RowT) -> dict[bytes, NewestWinsRow]:
         """What is withdrawn separately, by key; a subclass's rows may have several authors."""
-        return {key: cast("Newest", row)}
+        return {key: cast("NewestWinsRow", row)}
 
     def joined(self, parts: list[Any]) -> RowT:
         """The inverse of ``parts_of``."""
         return cast("RowT", parts[0])
 
-    def read_part(self, key: bytes, raw: bytes) -> Newest:
+    def read_part(self, key: bytes, raw: bytes) -> NewestWinsRow:
         """Raises ``DecodeError``."""
-        return cast("Newest", codec.decode(raw, self.row))
+        return cast("NewestWinsRow", codec.decode(raw, self.row))
 
     def _current_row(self, view: Readable, key: bytes, row: RowT) -> RowT | None:
         found = (self._instead(view, *each) for each in self.parts_of(key, row).items())
         parts = [each for each in found if each is not None]
         return self.joined(parts) if parts else None
 
-    def _instead(self, view: Readable, key: bytes, part: Newest) -> Newest | None:
+    def _instead(self, view: Readable, key: bytes, part: NewestWinsRow) -> NewestWinsRow | None:
         seen = set[bytes]()
         while (gone := WITHDRAWN.get(view, self.prefix, key, part.id)) is not None:
             if not gone.before or part.id in seen:

@@ -25,7 +25,7 @@ from p2pmed.kinds.concerns import Concerns, Opening, PlacePairs
 from p2pmed.kinds.editions import editions_of, own_edition
 from p2pmed.kinds.erasable import masked
 from p2pmed.kinds.reasons import RefusalReason, Rejection
-from p2pmed.kinds.traits import Trait, require_readership
+from p2pmed.kinds.traits import TransactionTrait, require_readership
 from p2pmed.ledger.state import BlockContext, Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.sentences import say, say_as
@@ -308,7 +308,9 @@ class Registry:
 
     def is_work(self, name: str) -> bool:
         """Whether entries of a type are a person's work: neither automatic, nor upkeep."""
-        return name not in self.having(Trait.AUTOMATIC) and name not in self.having(Trait.UPKEEP)
+        return name not in self.having(TransactionTrait.AUTOMATIC) and name not in self.having(
+            TransactionTrait.UPKEEP
+        )
 
     def trait(self, name: str, wanted: type[TraitT]) -> TraitT | None:
         """A type's trait of this class, if it declares one."""

@@ -128,7 +128,7 @@ class Table[RowT: Wire]:
         return row
 
 
-class Newest(Wire):
+class NewestWinsRow(Wire):
     """A row of which the one that was written last counts, wherever it came when."""
 
     hlc: Annotated[int, msgspec.Meta(ge=0, le=2**62)]
@@ -136,7 +136,7 @@ class Newest(Wire):
     id: Bytes32
 
 
-def put_newest[NewestT: Newest](
+def put_newest[NewestT: NewestWinsRow](
     table: Table[NewestT], view: View, row: NewestT, *parts: bytes
 ) -> None:
     """Write the row, unless a newer one is there: so all ledgers keep the same one, though each has

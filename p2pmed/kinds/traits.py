@@ -22,7 +22,7 @@ SHORT_BYTES: Final = 64
 _PLAIN: Final = (int, str, Enum, NoneType)
 
 
-class Trait(Enum):
+class TransactionTrait(Enum):
     """The traits that every node knows."""
 
     AUTOMATIC = auto()

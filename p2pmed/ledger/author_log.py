@@ -8,9 +8,9 @@ from typing import Final
 from p2pmed.errors import CorruptRow
 from p2pmed.ledger.stubs import stub_id
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LogKey, open_entry
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.wire.hashing import digest
 from p2pmed.world import Disk, Space
 
@@ -27,13 +27,13 @@ _COPIES: Final = b"copying:"
 class AuthorLogRow(Wire):
     """A log as the disk knows it."""
 
-    number: Count
-    next_seq: Count
+    number: NonNegativeInt
+    next_seq: NonNegativeInt
     head: Bytes32
     frozen: bool
 
 
-class AuthorLog(Mutable):
+class AuthorLog(MutableStruct):
     """One author log."""
 
     key: LogKey

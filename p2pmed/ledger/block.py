@@ -23,7 +23,7 @@ from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, BLOCK_ENTRIES_MAX, BLOCK_TIPS_MAX
 from p2pmed.quorum.certificate import Epoch, epoch_digest
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, TimeMs, Wire
 from p2pmed.wire.hashing import hash_bytes
 
 _EFFECTS: Final = b"\xff"
@@ -37,7 +37,7 @@ class Tip(Wire):
 
     author: Bytes32
     incarnation: Bytes16
-    seq: Count
+    seq: NonNegativeInt
     id: Bytes32
 
     @property

@@ -25,7 +25,7 @@ from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.limits import BLOCK_ENTRIES_MAX, BLOCK_TIPS_MAX
 from p2pmed.values import replace
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 from p2pmed.world import Disk, Space
 
 ID_BYTES: Final = 32
@@ -47,7 +47,7 @@ class Refused(Wire):
 class Ordering(Wire):
     """The entries of one block."""
 
-    height: Count
+    height: NonNegativeInt
     ids: Annotated[bytes, msgspec.Meta(max_length=ID_BYTES * BLOCK_ENTRIES_MAX)]
     """32 bytes each, in their order."""
     owners: Annotated[bytes, msgspec.Meta(max_length=OWNER_BYTES * BLOCK_ENTRIES_MAX)]

@@ -37,7 +37,7 @@ from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.execution import is_vouched, tip_in
 from p2pmed.ledger.logs import AuthorLogs
@@ -157,7 +157,7 @@ class Patience:
             return False
         until = Instant(since + LOOK_MS)
         self._waits[entry.id] = _Wait(entry, ref, reached, since, until, end)
-        self.deadline = earliest(self.deadline, until)
+        self.deadline = earliest_deadline(self.deadline, until)
         return True
 
     def _has_waited(self, entry: Entry, now: Instant) -> bool:
@@ -188,7 +188,7 @@ class Patience:
                     else self._longer(wait, now, more=more)
                 )
                 ended |= wait.until is None
-            self.deadline = earliest(self.deadline, wait.until)
+            self.deadline = earliest_deadline(self.deadline, wait.until)
         return ended
 
     def _for_verdict(self, wait: _Wait, now: Instant) -> Instant | None:

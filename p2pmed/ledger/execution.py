@@ -47,7 +47,7 @@ from p2pmed.ledger.transaction import GENESIS_PREV, LOST, Entry, LogKey
 from p2pmed.ledger.verdict_replay import Replay
 from p2pmed.limits import HLC_AHEAD_MS_MAX
 from p2pmed.quorum.certificate import Epoch, epoch_digest
-from p2pmed.values import Mutable, Value
+from p2pmed.values import MutableStruct, Value
 from p2pmed.world import Disk, many_reads
 
 TIP_ROWS: Final = b"\x00t"
@@ -77,7 +77,7 @@ class Below(Value):
     """That of the newest undecided block which has packed rows, if there is one."""
 
 
-class Executed(Mutable):
+class Executed(MutableStruct):
     """A block that was executed and is not decided yet."""
 
     header: Header

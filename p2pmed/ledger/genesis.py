@@ -16,7 +16,7 @@ from p2pmed.errors import REQUEST_ERRORS, CredentialError, DecodeError, Invalid
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX, VALIDATORS_MAX
 from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.wire import codec, cose
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
 PURPOSE = "genesis"
@@ -42,7 +42,7 @@ class Genesis(Wire):
     nonce: Bytes16
     predecessor: Annotated[bytes, msgspec.Meta(max_length=32)] = b""
     """The ledger that this one follows after its quorum was lost for good; empty if none."""
-    predecessor_height: Count = 0
+    predecessor_height: NonNegativeInt = 0
     """The predecessor's last final height that the founders know."""
     predecessor_digest: Annotated[bytes, msgspec.Meta(max_length=32)] = b""
     """Digest of the predecessor's header at that height; its ledger id at height 0."""
@@ -64,7 +64,7 @@ class Genesis(Wire):
             raise Invalid("a last height of no predecessor")
 
 
-class Founding(Wire):
+class FoundingProof(Wire):
     """A genesis with what proves it, founders in the order of the seats."""
 
     genesis: Genesis
@@ -99,7 +99,7 @@ def check_signature(genesis: Genesis, raw: bytes) -> bytes:
     return signed.signer
 
 
-def check_founding(founding: Founding, *, network: bytes, open_chain: OpenChain) -> None:
+def check_founding(founding: FoundingProof, *, network: bytes, open_chain: OpenChain) -> None:
     """Raises ``CredentialError`` unless every founder is a member and has signed."""
     genesis = founding.genesis
     if genesis.network != network:

@@ -20,7 +20,7 @@ from collections.abc import Callable, Sequence
 from p2pmed.errors import DecodeError, OutOfReach
 from p2pmed.ledger.logs import AuthorLog, AuthorLogs
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LogKey, open_entry
-from p2pmed.values import Mutable, Value, field
+from p2pmed.values import MutableStruct, Value, field
 
 SignatureCheck = tuple[bytes, bytes, bytes]
 """Public key, signature, message: what ``cose.verify`` takes."""
@@ -34,7 +34,7 @@ class Gap(Value):
     got_seq: int
 
 
-class Offered(Mutable):
+class Offered(MutableStruct):
     """What ``offer`` made of some bytes."""
 
     token: int = 0
@@ -44,7 +44,7 @@ class Offered(Mutable):
     """Why the sender broke the protocol; empty if it did not."""
 
 
-class Admitted(Mutable):
+class Admitted(MutableStruct):
     """What ``checked`` staged."""
 
     source: bytes | None
@@ -53,7 +53,7 @@ class Admitted(Mutable):
     fault: str = ""
 
 
-class _Batch(Mutable):
+class _Batch(MutableStruct):
     source: bytes | None
     entries: list[Entry]
     suspects: list[Entry]

@@ -29,7 +29,7 @@ from p2pmed.consensus.proofs import TAIL_MAX, check_proof, check_seal
 from p2pmed.errors import CredentialError, Unavailable
 from p2pmed.ledger.block import Summary, content_hash, decode_body, verdict_leaf
 from p2pmed.ledger.epochs import Epochs
-from p2pmed.ledger.genesis import Founding, OpenChain, check_founding
+from p2pmed.ledger.genesis import FoundingProof, OpenChain, check_founding
 from p2pmed.ledger.merkle import verify_merkle_proof
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.stored_blocks import StoredBlock
@@ -117,7 +117,7 @@ class LightChain:
     @classmethod
     def founded(
         cls,
-        founding: Founding,
+        founding: FoundingProof,
         *,
         network: bytes,
         open_chain: OpenChain,

@@ -15,10 +15,10 @@ from contextvars import ContextVar
 from typing import Final
 
 from p2pmed.errors import OutOfReach
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 
-class Reach(Mutable):
+class Reach(MutableStruct):
     """One block, and what it has lacked."""
 
     goes_on: bool
@@ -34,7 +34,7 @@ _REACH: Final[ContextVar[Reach | None]] = ContextVar("reach", default=None)
 
 
 @contextmanager
-def partly(goes_on: bool = True, *, binds: bool = False) -> Iterator[Reach]:
+def skipping_unreachable(goes_on: bool = True, *, binds: bool = False) -> Iterator[Reach]:
     """A block that passes over what is out of reach; without ``goes_on``, one that does not.
 
     Of nested blocks that are opened with ``binds``, the outermost decides.
@@ -70,7 +70,7 @@ def is_partial() -> bool:
 def or_later() -> Iterator[None]:
     """A block that stores what it derives: it ends where it lacks an entry, as ``pass_over``."""
     try:
-        with partly(False):
+        with skipping_unreachable(False):
             yield
     except OutOfReach:
         pass_over()

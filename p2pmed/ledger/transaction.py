@@ -27,7 +27,7 @@ from p2pmed.ledger.enclosed_types import Typed, enclose, unpack
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, ENTRY_BYTES_MAX, REFS_MAX
 from p2pmed.values import Value, replace
 from p2pmed.wire import cbor, codec, cose
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
 GENESIS_PREV = bytes(32)
@@ -72,7 +72,7 @@ class Envelope(Wire):
     version: Annotated[int, msgspec.Meta(ge=PLAIN, le=TOMBSTONE)]
     """``LOOSE``: the mark of a loose key follows the body."""
     incarnation: Bytes16
-    seq: Count
+    seq: NonNegativeInt
     prev: Bytes32
     ledger: Annotated[bytes, msgspec.Meta(max_length=32)]
     """The ledger this was written for; empty if the author had none."""

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from datetime import date, timedelta
 
-from p2pmed.functions.clinic_days import ClinicDays, doubts_of_today, today
+from p2pmed.functions.clinic_days import ClinicDays, clinic_today, doubts_of_today
 from p2pmed.system.local_time import local_datetime, utc_at
 
 __all__ = [
     "ClinicDays",
+    "clinic_today",
     "clock_time",
     "day_before",
     "doubts_of_today",
     "if_timed",
     "local_time",
-    "today",
 ]
 
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, cast
 
 from p2pmed.errors import Conflict
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.record.keys.colleague_keys import held_keys
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.successors import SUCCEED, acts_as, awaiting_successor, in_office
+from p2pmed.mesh.successors import SUCCEED, acts_as_device, awaiting_successor, in_office
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 def stands_for(desk: Desk, office: bytes) -> bool:
     """Whether this device is the one with the key ``office``, or has replaced it."""
-    return office == desk.key or acts_as(desk.state(), desk.key, office)
+    return office == desk.key or acts_as_device(desk.state(), desk.key, office)
 
 
 def holder_of(state: Readable, office: bytes) -> Member | None:
@@ -42,7 +42,7 @@ def has_recovered(desk: Desk, device: bytes) -> bool:
     own, lost = (member(desk.state(), each) for each in (desk.key, device))
     if own is None or lost is None or device == desk.key or own.place != lost.place:
         return False
-    return box_id(lost.box_key) in held_keys(desk.secrets())
+    return public_key_id(lost.box_key) in held_keys(desk.secrets())
 
 
 def refuse_until_successor(desk: Desk, author: bytes) -> None:

@@ -12,7 +12,7 @@ from p2pmed.kinds.registry import Act
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.motions import voices_missing
-from p2pmed.mesh.seats import is_barred, nodes_of, supervises
+from p2pmed.mesh.seats import is_barred, supervises, validator_keys
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
@@ -36,7 +36,9 @@ def agreeing(state: Readable, epoch: Epoch, body: Wire) -> list[bytes]:
     """The seats whose newest voice is ``body``."""
     voice = _voice(body)
     return [
-        n for n in nodes_of(epoch) if _VOICES.get(state, n) == voice and not is_barred(state, n)
+        n
+        for n in validator_keys(epoch)
+        if _VOICES.get(state, n) == voice and not is_barred(state, n)
     ]
 
 

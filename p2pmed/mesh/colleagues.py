@@ -1,7 +1,7 @@
 """Which devices a clinic has admitted, and who stays when their admitter is stolen.
 
 A device that joins a clinic takes its place: ``Member.place`` changes, and the credential does not.
-Rows that it wrote before keep its former place, so compare a stored place with ``is_at``.
+Rows that it wrote before keep its former place, so compare a stored place with ``is_at_facility``.
 
 An admission rests on its admitter. Once that device is revoked as untrusted, all whom it admitted,
 directly or not, are *dropped*: they go back to their own places, unless the revoker keeps them.
@@ -17,13 +17,13 @@ import msgspec
 
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.revocation import may_revoke
-from p2pmed.identity.sealing import box_id
-from p2pmed.kinds.declarations import no_patient, transaction
+from p2pmed.identity.sealing import public_key_id
+from p2pmed.kinds.declarations import refuse_named_patient, transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, always_urgent
-from p2pmed.kinds.roles import SUPERVISORS, Role
-from p2pmed.kinds.tables import Newest, Table, put_newest
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.roles import SUPERVISOR_ROLES, Role
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.expulsions import expulsions_of
@@ -71,20 +71,20 @@ class FacilityKeep(Wire):
     leaving: _Devices
 
 
-class NamedClinic(Newest):
+class NamedClinic(NewestWinsRow):
     """The clinic that a device named last."""
 
     place: Text
 
 
-class Joined(Newest):
+class Joined(NewestWinsRow):
     """A device's consent to one admission."""
 
     admitter: Bytes32
     place: Text
 
 
-class Admission(Newest):
+class Admission(NewestWinsRow):
     """One answer of a clinic to a device."""
 
     admitter: Bytes32
@@ -92,7 +92,7 @@ class Admission(Newest):
     key: OptionalId
 
 
-class _Decision(Newest):
+class _Decision(NewestWinsRow):
     stays: bool
 
 
@@ -122,7 +122,7 @@ def note_joined(view: View, device: bytes, row: Joined, *, was_last: bool) -> No
     assert known is not None  # it wrote the transaction
     put_newest(JOINED, view, row, device, row.admitter)
     for each in filter(None, (known, member(view, row.admitter))):
-        _POOLED.put(view, _Noted(), _name(row.place), box_id(each.box_key))
+        _POOLED.put(view, _Noted(), _name(row.place), public_key_id(each.box_key))
     if was_last and known.place not in ("", row.place):
         _FORMER.put(view, _Noted(), _name(row.place), known.place.encode())
     settle_places(view)
@@ -168,21 +168,21 @@ def _has_joined(view: Readable, device: bytes) -> bool:
     return any(JOINED.scan(view, device))
 
 
-def is_at(view: Readable, place: str | None, stored: str | None) -> bool:
+def is_at_facility(view: Readable, place: str | None, stored: str | None) -> bool:
     """Whether the place in a stored row is the facility at ``place``, or one that moved into it."""
     if not (place and stored):
         return False
     return place == stored or _FORMER.get(view, _name(place), stored.encode()) is not None
 
 
-def places_of(view: Readable, place: str) -> list[str]:
+def facility_places(view: Readable, place: str) -> list[str]:
     """A facility's place, and then the places of the laptops that have moved into it."""
     return [place, *(name.decode() for name, _ in _FORMER.scan(view, _name(place)))]
 
 
 def present_place(view: Readable, place: str) -> str:
     """The clinic that the last laptop of ``place`` has joined; else ``place`` itself."""
-    clinics = [row.place for _, row in MOVES.scan(view) if is_at(view, row.place, place)]
+    clinics = [row.place for _, row in MOVES.scan(view) if is_at_facility(view, row.place, place)]
     if not clinics or any(row.place == place and not row.revoked for _, row in MEMBERS.scan(view)):
         return place
     return clinics[0]
@@ -204,7 +204,7 @@ def is_pooled(view: Readable, place: str, box: bytes) -> bool:
 def has_admission(view: Readable, device: bytes) -> bool:
     """Whether a device or its predecessor joined its clinic, or admitted a device that did."""
     line = filter(None, (member(view, each) for each in with_predecessors(view, device)))
-    return any(is_pooled(view, each.place, box_id(each.box_key)) for each in line)
+    return any(is_pooled(view, each.place, public_key_id(each.box_key)) for each in line)
 
 
 def sponsors(view: Readable, device: bytes) -> list[bytes]:
@@ -395,14 +395,14 @@ def _name(place: str) -> bytes:
 
 def _check_keep(act: Act[FacilityKeep], view: View) -> Checked:
     body, author = act.body, act.entry.author
-    if no_patient(act, view):
+    if refuse_named_patient(act, view):
         return Rejection.MALFORMED
     # Each of these may be in the thief's hands.
     if author in (body.lost, *body.staying) or act.member.name == INVITATION:
         return Rejection.ISSUER_NOT_ABOVE
     lost = member(view, body.lost)
     if lost is None:  # a village knows few of the county's devices
-        may = not SUPERVISORS.isdisjoint(act.member.roles)
+        may = not SUPERVISOR_ROLES.isdisjoint(act.member.roles)
     else:
         enrolled = revocation_facts(body.lost, as_enrolled(view, body.lost, lost))
         may = may_revoke(revocation_facts(author, act.member), enrolled)
@@ -418,7 +418,7 @@ def _check_keep(act: Act[FacilityKeep], view: View) -> Checked:
     urgent=always_urgent,
     everywhere=True,
     since=SINCE,
-    traits=(Trait.AUTOMATIC,),
+    traits=(TransactionTrait.AUTOMATIC,),
 )
 def _keep(act: Act[FacilityKeep], view: View) -> None:
     """Refused `issuer_not_above` unless its author may revoke the lost device and is above the

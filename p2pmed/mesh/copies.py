@@ -23,7 +23,7 @@ from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Registry
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import EffectOnReads, Trait
+from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.author_log import is_accounts_log, is_copy_log
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.execution import is_vouched, vouch
@@ -35,7 +35,7 @@ from p2pmed.mesh.outcomes import outcome_of
 from p2pmed.mesh.renewals import forget_lapsed, is_lapsed
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes16, Count, OptionalId, Text, Wire
+from p2pmed.wire.codec import Bytes16, NonNegativeInt, OptionalId, Text, Wire
 
 SINCE: Final = 12
 TAKE: Final = "entry.take"
@@ -78,7 +78,7 @@ class CopyVerdict(Wire):
 
     code: Text
     other: OptionalId
-    height: Count
+    height: NonNegativeInt
 
     @property
     def verdict(self) -> Verdict:
@@ -273,7 +273,9 @@ def check_in_copy_log(act: Act[Any], view: View) -> Checked:
     return None if is_in_place else Rejection.MALFORMED
 
 
-_transaction: Final = Family(ordered=False, concerns=LOCAL, since=SINCE, traits=(Trait.UPKEEP,))
+_transaction: Final = Family(
+    ordered=False, concerns=LOCAL, since=SINCE, traits=(TransactionTrait.UPKEEP,)
+)
 
 
 @_transaction(TAKE, EntryTake, check_in_copy_log)
@@ -290,7 +292,9 @@ def _want(act: Act[EntryWant], view: View) -> None:
     """
 
 
-@_transaction(CITE, EntryCite, check_in_copy_log, traits=(Trait.UPKEEP, EffectOnReads.NONE))
+@_transaction(
+    CITE, EntryCite, check_in_copy_log, traits=(TransactionTrait.UPKEEP, EffectOnReads.NONE)
+)
 def _cite(act: Act[EntryCite], view: View) -> None:
     """A node writes it beside a dispute's evidence, a shipment, or a search that has opened another
     place's patient. Refused `malformed` outside a copy log, or with a subject.

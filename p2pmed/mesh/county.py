@@ -24,7 +24,7 @@ from p2pmed.kinds.entry_ids import EntryId, OptionalEntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.tombstones import without_lost
@@ -51,14 +51,14 @@ from p2pmed.mesh.outcomes import (
 from p2pmed.mesh.reclaims import RECLAIM, execute_reclaimed, reclaims
 from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes32, Count, Text, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Text, Wire
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
     from p2pmed.mesh.machine import MedicalMachine
 
-ANCHOR: Final = "county.anchor"
-_COUNTYS_OWN: Final = (ANCHOR, NEWS)
+ANCHOR_TYPE: Final = "county.anchor"
+_COUNTYS_OWN: Final = (ANCHOR_TYPE, NEWS)
 """The county's transaction types that need no anchor, though a full replica orders them too."""
 REFUSED_PER_ANCHOR_MAX: Final = 512
 REFUSALS_KEPT_SINCE: Final = 8
@@ -85,15 +85,15 @@ class Anchor(Wire):
     """The county has executed ``ledger`` from above ``start`` up to ``height``."""
 
     ledger: Bytes32
-    start: Count
-    height: Count
+    start: NonNegativeInt
+    height: NonNegativeInt
     head: Bytes32
     """Digest of the village's header at ``height``."""
     refused: Annotated[tuple[Refused, ...], msgspec.Meta(max_length=REFUSED_PER_ANCHOR_MAX)]
 
 
 class _Row(Wire):
-    height: Count
+    height: NonNegativeInt
     head: Bytes32
 
 
@@ -167,7 +167,7 @@ def closing_epoch(epoch: Epoch, into: bytes) -> Epoch:
     return Epoch(ledger=epoch.ledger, number=epoch.number + 1, liars=0, validators=(validator,))
 
 
-def closed_into(epoch: Epoch | None) -> bytes:
+def absorbing_ledger(epoch: Epoch | None) -> bytes:
     """The ledger that takes in the one whose next epoch this is; empty if that one goes on."""
     closes = epoch is not None and [validator.vote_key for validator in epoch.validators] == [
         _NOBODY
@@ -188,7 +188,7 @@ class Lines(Protocol):
 def open_ledger(lines: Lines, ledger: bytes) -> bytes:
     """Return the id of the ledger that ``ledger`` was finally merged into, or else its own id."""
     seen = []
-    while ledger not in seen and (into := closed_into(lines.epoch(ledger))):
+    while ledger not in seen and (into := absorbing_ledger(lines.epoch(ledger))):
         seen.append(ledger)
         ledger = into
     return ledger
@@ -201,7 +201,7 @@ def deciding_ledger(lines: Lines, ledger: bytes, home: bytes) -> bytes:
         seen.append(ledger)
         relatives = lines.relatives(ledger)
         latest = home if home and home in relatives else relatives[-1]
-        ledger = closed_into(lines.epoch(latest)) or latest
+        ledger = absorbing_ledger(lines.epoch(latest)) or latest
     return ledger
 
 
@@ -227,7 +227,7 @@ def closed_ledgers(view: Readable) -> list[bytes]:
 def note_executed(view: View, ledger: bytes, block: VillageBlock) -> None:
     """Store that another ledger was executed here up to ``block``."""
     view.put(_TABLE + ledger, codec.encode(_Row(height=block.height, head=block.digest)))
-    if into := closed_into(block.next_epoch):
+    if into := absorbing_ledger(block.next_epoch):
         _CLOSED.put(view, _Closed(into), ledger)
 
 
@@ -254,12 +254,12 @@ def _check(act: Act[Anchor], view: View) -> Rejection | None:
 
 
 @transaction(
-    ANCHOR,
+    ANCHOR_TYPE,
     Anchor,
     _check,
     roles=frozenset({"county", "hospital"}),
     concerns=LOCAL,
-    traits=(Trait.AUTOMATIC, Trait.READ_TO_LOOK_BACK),
+    traits=(TransactionTrait.AUTOMATIC, TransactionTrait.READ_TO_LOOK_BACK),
 )
 def _anchor(act: Act[Anchor], view: View) -> None:
     """Refused if it does not start where the last one of that ledger ended, if it covers more than
@@ -308,7 +308,7 @@ class CountyMachine:
 
     def apply(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
         """Apply one entry; an anchor applies its village's blocks first."""
-        if entry.kind != ANCHOR or context.provisional:
+        if entry.kind != ANCHOR_TYPE or context.provisional:
             return self._inner.apply(entry, view, context)
         body = self._registry.body(entry)
         if not isinstance(body, Anchor):
@@ -416,7 +416,7 @@ class CountyMachine:
                     if self._inner.edition >= REFUSALS_KEPT_SINCE:
                         note_refused_spend(layer, entry, verdict)
                 self.merged.follow(entry, layer, context)
-            if self._keeps_outcomes and closed_into(block.next_epoch):
+            if self._keeps_outcomes and absorbing_ledger(block.next_epoch):
                 note_executed(layer, ledger, block)
             done, head = block.height, block.digest
         if done == start:

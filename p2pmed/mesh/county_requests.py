@@ -20,12 +20,12 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Opening
 from p2pmed.kinds.shown_things import Thing
-from p2pmed.kinds.tables import PREFIX_BYTES, Newest, Table, put_newest
-from p2pmed.kinds.traits import NotSealed, Trait
+from p2pmed.kinds.tables import PREFIX_BYTES, NewestWinsRow, Table, put_newest
+from p2pmed.kinds.traits import NotSealed, TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import member
 from p2pmed.wire import cbor
-from p2pmed.wire.codec import Count, Text, TimeMs, Wire
+from p2pmed.wire.codec import NonNegativeInt, Text, TimeMs, Wire
 
 COUNTY_REQUEST: Final = "county.ask"
 REQUEST_MS: Final = 30 * DAY_MS
@@ -55,13 +55,13 @@ class CountyAsk(Wire):
     """Whether those logs came here already, so that only the newest entries may lack."""
 
 
-class CountyRequestRow(Newest):
+class CountyRequestRow(NewestWinsRow):
     """A place's last ask about one thing."""
 
     place: Text
     asked: TimeMs
     log: bytes
-    seq: Count
+    seq: NonNegativeInt
     body: CountyAsk
 
 
@@ -122,7 +122,7 @@ def _check(act: Act[CountyAsk], view: View) -> Checked:
     concerns=Concerns(opens=_request_openings),
     ordered=False,
     since=7,
-    traits=(Trait.AUTOMATIC, NotSealed.PUBLIC),
+    traits=(TransactionTrait.AUTOMATIC, NotSealed.PUBLIC),
 )
 def _record_request(act: Act[CountyAsk], view: View) -> None:
     """Refused unless it has a subject, which need not be known yet."""

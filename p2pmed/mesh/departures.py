@@ -17,25 +17,27 @@ import msgspec
 
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, LeaverRule, Member
-from p2pmed.kinds.tables import Newest, Table
+from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import APPLIED, Layer, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.expulsions import EXPEL, expulsions_of, is_put_out
 from p2pmed.mesh.membership import is_distrusted, member
 from p2pmed.values import replace
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Text, TimeMs, Wire
 
 POINT: Final = "facility.point"
 MOVING_POINTS: Final = frozenset({POINT, EXPEL, "facility.admit", "credential.revoke"})
 """The types after which ``settle_points`` is due."""
 LOGS_MAX: Final = 256
-LogEnds: TypeAlias = Annotated[tuple[tuple[Bytes16, Count], ...], msgspec.Meta(max_length=LOGS_MAX)]
+LogEnds: TypeAlias = Annotated[
+    tuple[tuple[Bytes16, NonNegativeInt], ...], msgspec.Meta(max_length=LOGS_MAX)
+]
 """By incarnation, the first seq beyond the point. A log that is not named is beyond it whole."""
 _Rows: TypeAlias = tuple[tuple[bytes, bytes | None, bytes | None], ...]
 """Each key, with its value before and after a change."""
 
 
-class StatedPoint(Newest):
+class StatedPoint(NewestWinsRow):
     """How far one remaining laptop held a leaver's logs."""
 
     ends: LogEnds | None

@@ -24,12 +24,12 @@ import msgspec
 
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId
-from p2pmed.kinds.fields import Code, FieldFault
+from p2pmed.kinds.fields import CodeText, FieldFault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import OVERSEERS, Role, roles
+from p2pmed.kinds.roles import OVERSEER_ROLES, Role, role_texts
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Bytes32, OptionalId, TimeMs, Wire
 from p2pmed.wire.hashing import digest
@@ -47,7 +47,7 @@ class Ruling(StrEnum):
 class Discrepancy(Wire):
     """Two transactions that cannot both be right; ``first`` is the one this ledger saw first."""
 
-    reason: Code
+    reason: CodeText
     """The rejection's name."""
     first: Bytes32
     second: Bytes32
@@ -75,7 +75,7 @@ class DiscrepancyReport(Wire):
 
     first: EntryId
     second: EntryId
-    reason: Code
+    reason: CodeText
 
     def __post_init__(self) -> None:
         if self.first == self.second:
@@ -87,7 +87,7 @@ class DiscrepancyResolve(Wire):
 
     discrepancy: Bytes32
     ruling: Ruling
-    reason: Code
+    reason: CodeText
 
 
 DECIDED_ELSEWHERE: Final = "decided-in-other-county"
@@ -168,7 +168,12 @@ def withdraw_discrepancy(view: View, first: bytes, second: bytes) -> None:
         _DISCREPANCIES.delete(view, name)
 
 
-@_transaction("discrepancy.report", DiscrepancyReport, roles=OVERSEERS, traits=(Trait.AUTOMATIC,))
+@_transaction(
+    "discrepancy.report",
+    DiscrepancyReport,
+    roles=OVERSEER_ROLES,
+    traits=(TransactionTrait.AUTOMATIC,),
+)
 def _report(act: Act[DiscrepancyReport], view: View) -> None:
     """Opens the discrepancy wherever it is ordered; told twice it changes nothing."""
     body = act.body
@@ -191,7 +196,7 @@ def _check_resolve(act: Act[DiscrepancyResolve], view: View) -> Checked:
     DiscrepancyResolve,
     _check_resolve,
     follows=_earlier_decision,
-    roles=OVERSEERS | roles(Role.HOSPITAL),
+    roles=OVERSEER_ROLES | role_texts(Role.HOSPITAL),
     since=5,
 )
 def resolve_discrepancy(act: Act[DiscrepancyResolve], view: View) -> None:

@@ -36,7 +36,7 @@ from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.epochs import engine_of, epoch_of
 from p2pmed.ledger.state import Readable, View
 from p2pmed.limits import VALIDATORS_MAX
@@ -50,13 +50,13 @@ from p2pmed.mesh.seats import (
     following_epoch,
     is_barred,
     keys_ahead,
-    nodes_of,
     refused_validator,
     seal_with,
     speaks_for_others,
+    validator_keys,
 )
 from p2pmed.quorum.certificate import Epoch
-from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, TimeMs, Wire
 
 VALIDATORS_DEFAULT: Final = 13
 """Seats that an election fills: more cost every block more than they add."""
@@ -68,7 +68,7 @@ a seat that is gone for good is replaced within two months, while the others are
 class MeshBallot(Wire):
     """``mesh.ballot``: whom the author would have vote; its newest one counts."""
 
-    epoch: Count
+    epoch: NonNegativeInt
     approve: Devices
 
     def __post_init__(self) -> None:
@@ -78,7 +78,7 @@ class MeshBallot(Wire):
 class MeshElect(Wire):
     """``mesh.elect``: count the ballots and seat who won."""
 
-    epoch: Count
+    epoch: NonNegativeInt
     seats: Annotated[int, msgspec.Meta(ge=1, le=VALIDATORS_MAX)]
     liars: FaultyCount
 
@@ -100,7 +100,7 @@ class _Ballot(Wire):
 
 _BALLOTS: Final = Table("last_ballot", _Ballot, b"bl")
 """Key: device (32)."""
-_transaction: Final = Family(local=True, since=4, traits=(Trait.AUTOMATIC,))
+_transaction: Final = Family(local=True, since=4, traits=(TransactionTrait.AUTOMATIC,))
 
 # --- who takes part -------------------------------------------------------------------------
 
@@ -113,7 +113,11 @@ def period_of(time_ms: int) -> int:
 def members(view: Readable, epoch: Epoch) -> list[bytes]:
     """Who has a seat, or has joined and not left, and may vote."""
     joined = [device for device, row in STANDING.scan(view) if row.willing]
-    return [device for device in sorted({*nodes_of(epoch), *joined}) if not is_barred(view, device)]
+    return [
+        device
+        for device in sorted({*validator_keys(epoch), *joined})
+        if not is_barred(view, device)
+    ]
 
 
 def _is_member(view: Readable, epoch: Epoch, device: bytes) -> bool:
@@ -144,7 +148,7 @@ def _taking_part(view: Readable, epoch: Epoch, period: int) -> list[bytes]:
 
     Who is away is missed only after an election for which the others left at least half a period.
     """
-    everybody, validators, last = members(view, epoch), nodes_of(epoch), period - 1
+    everybody, validators, last = members(view, epoch), validator_keys(epoch), period - 1
     early = sum(_voted(view, device, last, by_ms=PERIOD_MS // 2) for device in validators)
     if 2 * early <= len(validators) or not is_crowded(view, epoch):
         return everybody
@@ -230,7 +234,7 @@ def tally(view: Readable, epoch: Epoch, validator_count: int, time_ms: int) -> l
     counts = approvals(_electors(view, epoch, period), ballots)
     if counts is None:
         return None
-    validators, here = nodes_of(epoch), _taking_part(view, epoch, period)
+    validators, here = validator_keys(epoch), _taking_part(view, epoch, period)
 
     def may_win(device: bytes) -> bool:
         if device in validators:
@@ -260,8 +264,8 @@ def outcome(
     if engine_of(view) == "raft":
         if body.liars:
             return Rejection.SEATS_ONE_AT_A_TIME
-        winners = one_step(nodes_of(epoch), winners, most=VALIDATORS_DEFAULT)
-    if sorted(winners) == sorted(nodes_of(epoch)) and body.liars == epoch.liars:
+        winners = one_step(validator_keys(epoch), winners, most=VALIDATORS_DEFAULT)
+    if sorted(winners) == sorted(validator_keys(epoch)) and body.liars == epoch.liars:
         return Rejection.SEATS_IMPOSSIBLE
     return following_epoch(view, epoch, winners, body.liars)
 
@@ -318,7 +322,7 @@ def _elect(act: Act[MeshElect], view: View) -> None:
     if not due and not carries(act, view, epoch, act.body.motion):
         return
     seal_with(view, epoch, following)
-    for device in nodes_of(epoch):
+    for device in validator_keys(epoch):
         if following.index_of(device) is None and not is_barred(view, device):
             STANDING.put(view, ValidatorRow(willing=True, quarantined=False), device)
 

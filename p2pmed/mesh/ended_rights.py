@@ -12,7 +12,7 @@ from p2pmed.kinds.concerns import LOCAL
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.traits import EffectOnReads, Trait
+from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.state import View
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.hashing import digest
@@ -44,7 +44,7 @@ def _check(act: Act[AuditEnding], view: View) -> Rejection | None:
     ordered=False,
     since=6,
     concerns=LOCAL,
-    traits=(Trait.AUTOMATIC, EffectOnReads.NONE),
+    traits=(TransactionTrait.AUTOMATIC, EffectOnReads.NONE),
 )
 def _ending(act: Act[AuditEnding], view: View) -> None:
     """Refused unless its subject is that of all endings.

@@ -25,18 +25,18 @@ import msgspec
 
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.identity.credentials import place_covers
-from p2pmed.kinds.fields import Code
+from p2pmed.kinds.fields import CodeText
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import SUPERVISORS
+from p2pmed.kinds.roles import SUPERVISOR_ROLES
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import NotSealed, Trait
+from p2pmed.kinds.traits import NotSealed, TransactionTrait
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.evidence import Case, Evidence, check_evidence, decode_evidence
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.seats import exclude, restore
-from p2pmed.wire.codec import Bytes32, Count, OptionalId, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, OptionalId, Text, TimeMs, Wire
 
 REPORT_BYTES_MAX: Final = 64 * 1024
 """Encoded evidence in one transaction; longer proofs travel as files and in bundles."""
@@ -65,7 +65,7 @@ class EvidenceSettle(Wire):
     place: Bytes32
     """Of the case: what was broken."""
     judgement: Judgement
-    reason: Code
+    reason: CodeText
 
 
 class CaseRow(Wire):
@@ -75,7 +75,7 @@ class CaseRow(Wire):
     reported_by: Bytes32
     """The first ``evidence.report`` transaction."""
     ledger: OptionalId
-    epoch: Count
+    epoch: NonNegativeInt
     time: TimeMs
     settled_by: OptionalId = b""
     """The last ``evidence.settle``, or empty while open."""
@@ -192,7 +192,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="Refused `evidence_wrong` unless the proof holds by itself: every signature, every "
         "signer's seat in that epoch. Opens a case for each device it names, which then takes no "
         "seat; repeated evidence changes nothing.",
-        traits=(Trait.AUTOMATIC, NotSealed.PUBLIC),
+        traits=(TransactionTrait.AUTOMATIC, NotSealed.PUBLIC),
     ),
     Kind(
         name="evidence.settle",
@@ -201,7 +201,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         apply=_apply_settle,
         everywhere=True,
         since=4,
-        roles=SUPERVISORS,
+        roles=SUPERVISOR_ROLES,
         rules="Refused `not_the_party` in one's own case, `issuer_not_above` unless the author's "
         "place covers the device's, `evidence_unknown` without a case, `evidence_settled` if that "
         "is the decision already. A decision may be changed by a later one.",

@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import is_distrusted, is_revoked, member
-from p2pmed.wire.codec import Bytes32, Count, Text, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Text, Wire
 
 EXPEL: Final = "facility.expel"
 
@@ -24,7 +24,7 @@ class Expulsion(Wire):
 
     by: Bytes32
     place: Text
-    epoch: Count
+    epoch: NonNegativeInt
     """From this epoch on, the keys that the other one makes are not the clinic's."""
     is_mutual: bool
 
@@ -35,7 +35,11 @@ EXPULSIONS: Final = Table("facility_expulsion", Expulsion, b"fX")
 
 def expulsions_of(view: Readable, who: Member) -> list[Expulsion]:
     """Each time that a device was put out of the clinic at its place, and not admitted again."""
-    return [row for _, row in EXPULSIONS.scan(view, box_id(who.box_key)) if row.place == who.place]
+    return [
+        row
+        for _, row in EXPULSIONS.scan(view, public_key_id(who.box_key))
+        if row.place == who.place
+    ]
 
 
 def valid_expulsions(view: Readable, who: Member) -> list[Expulsion]:
@@ -61,6 +65,6 @@ def forgive(view: View, device: bytes, epoch: int) -> None:
     """Forget that a device was put out or became a rival: a later key admits it again."""
     who = member(view, device)
     for key, row in list(EXPULSIONS.scan(view)):
-        is_its = who is not None and key[:16] == box_id(who.box_key)
+        is_its = who is not None and key[:16] == public_key_id(who.box_key)
         if row.epoch < epoch and (is_its or (row.by == device and row.is_mutual)):
             EXPULSIONS.delete(view, key)

@@ -24,7 +24,7 @@ from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.author_log import is_accounts_log
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry, LogKey, open_entry
@@ -32,7 +32,7 @@ from p2pmed.limits import ENTRY_BYTES_MAX
 from p2pmed.mesh.colleagues import present_place
 from p2pmed.mesh.membership import incarnations, member
 from p2pmed.wire import codec, cose
-from p2pmed.wire.codec import Bytes16, Count, OptionalId, Text, Wire
+from p2pmed.wire.codec import Bytes16, NonNegativeInt, OptionalId, Text, Wire
 from p2pmed.wire.hashing import digest
 
 EXTRACTED_BYTES_MAX: Final = ENTRY_BYTES_MAX - 1_024
@@ -49,7 +49,7 @@ class Extract(Wire):
     place: Text
     incarnation: Bytes16
     """Of the accounts log that addressed it to the place; it may stand in an earlier one."""
-    number: Count
+    number: NonNegativeInt
     """How many that log addressed to the place before."""
     note: OptionalId
     entry: Annotated[bytes, msgspec.Meta(min_length=1, max_length=EXTRACTED_BYTES_MAX)]
@@ -64,7 +64,7 @@ class Addressed(Wire):
 
 
 class _Count(Wire):
-    count: Count = 0
+    count: NonNegativeInt = 0
 
 
 _COUNTS: Final = Table("addressed_count", _Count, b"Xn")
@@ -203,7 +203,7 @@ def extract_kind(
         ordered=False,
         everywhere=True,
         concerns=LOCAL,
-        traits=(Trait.AUTOMATIC, *traits),
+        traits=(TransactionTrait.AUTOMATIC, *traits),
         since=6,
         rules="A village's copy of an insurer's entry; its node writes it. Refused `malformed` "
         "without the insurer's signature, `not_the_party` for another place.",

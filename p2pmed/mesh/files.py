@@ -20,7 +20,7 @@ from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
-from p2pmed.mesh.colleagues import is_at
+from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.wire.chunks import FILE_BYTES_MAX, PAD_BYTES
 from p2pmed.wire.codec import Bytes32, Text, Wire
 from p2pmed.wire.fragments import is_fragment
@@ -102,7 +102,7 @@ def _check_drop(act: Act[AttachmentDrop], view: View) -> Rejection | None:
     row = FILES.get(view, act.body.file, act.body.added_by)
     if row is None:
         return Rejection.RECORD_UNKNOWN
-    at_home = is_at(view, act.member.place, row.place)
+    at_home = is_at_facility(view, act.member.place, row.place)
     ours = at_home or act.body.added_by == act.entry.author
     return None if ours else Rejection.NOT_THE_AUTHOR
 

@@ -13,16 +13,16 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.revocation import may_revoke
-from p2pmed.kinds.declarations import no_patient, transaction
+from p2pmed.kinds.declarations import refuse_named_patient, transaction
 from p2pmed.kinds.entry_ids import UndoneEntryId
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import as_enrolled, member, revocation_facts
 from p2pmed.mesh.restore_gaps import RESTORE_GAPS
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
@@ -125,7 +125,7 @@ def may_answer(view: Readable, author: bytes, place: str, device: bytes) -> bool
     if place in (lost.place, enrolled.place) and not {*by.roles}.isdisjoint(lost.roles):
         return True
     is_above = may_revoke(revocation_facts(author, by), revocation_facts(device, enrolled))
-    return is_above or acts_as(view, author, device)
+    return is_above or acts_as_device(view, author, device)
 
 
 def gap_entries(view: Readable) -> int:
@@ -138,7 +138,14 @@ def asked_marks(view: Readable, gap: bytes) -> tuple[bytes, ...]:
     return tuple(mark for _, row in _GAP_REQUESTS.scan(view, gap) for mark in row.marks)
 
 
-@transaction(GAP_ANSWER, GapAnswer, no_patient, ordered=False, since=11, traits=(Trait.UPKEEP,))
+@transaction(
+    GAP_ANSWER,
+    GapAnswer,
+    refuse_named_patient,
+    ordered=False,
+    since=11,
+    traits=(TransactionTrait.UPKEEP,),
+)
 def _answer(act: Act[GapAnswer], view: View) -> None:
     """It names no patient. It counts only from the device's colleague, successor or supervisor."""
     row = AnswerRow(act.body, act.entry.author, act.member.place, act.entry.envelope.wall)
@@ -148,11 +155,11 @@ def _answer(act: Act[GapAnswer], view: View) -> None:
 @transaction(
     "gap.asked",
     GapAsked,
-    no_patient,
+    refuse_named_patient,
     ordered=False,
     roles=CARE_ROLES,
     since=11,
-    traits=(Trait.UPKEEP,),
+    traits=(TransactionTrait.UPKEEP,),
 )
 def _record_request(act: Act[GapAsked], view: View) -> None:
     """It names no patient."""

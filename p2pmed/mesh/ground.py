@@ -13,8 +13,8 @@ from p2pmed.errors import CredentialError
 from p2pmed.identity.credentials import Credential, check_chain
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.identity.retired_roots import Roots
-from p2pmed.identity.roots import RetirementSigned
-from p2pmed.ledger.genesis import Founding
+from p2pmed.identity.roots import SignedRootStatement
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.light import LightChain
 from p2pmed.quorum.certificate import VerifySignature
 
@@ -31,8 +31,8 @@ class Ground:
         manifest: bytes,
         *,
         network: bytes | None,
-        told: Iterable[RetirementSigned],
-        known: Iterable[RetirementSigned],
+        told: Iterable[SignedRootStatement],
+        known: Iterable[SignedRootStatement],
         verify: VerifySignature,
     ) -> None:
         self.manifest, self.network = open_manifest(manifest)
@@ -61,7 +61,7 @@ class Ground:
             )
         return found
 
-    def follow(self, founding: Founding) -> LightChain:
+    def follow(self, founding: FoundingProof) -> LightChain:
         """The ledger from its genesis on. Raises ``CredentialError``."""
         chain = LightChain.founded(
             founding,

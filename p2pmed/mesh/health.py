@@ -14,10 +14,10 @@ from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declarations import transaction, well_formed
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.programs import Version, note_version
-from p2pmed.wire.codec import Count, TimeMs, Wire
+from p2pmed.wire.codec import NonNegativeInt, TimeMs, Wire
 from p2pmed.wire.text import is_printable
 
 HEALTH: Final = "device.health"
@@ -46,7 +46,7 @@ class DeviceHealth(Wire):
     version: Version
     backed_up_ms: TimeMs
     """0: never."""
-    free_mb: Count | None
+    free_mb: NonNegativeInt | None
     credential_ms: TimeMs
     """When its credential ends, as far as the device knows."""
     line_ms: TimeMs
@@ -89,7 +89,7 @@ def last_report(state: Readable, device: bytes) -> Reported | None:
     prunable=True,
     since=8,
     concerns=INVOLVED,
-    traits=(Trait.UPKEEP,),
+    traits=(TransactionTrait.UPKEEP,),
 )
 def _report(act: Act[DeviceHealth], view: View) -> None:
     """Refused `malformed` if it names a patient, or a finding is not given by codes. It replaces

@@ -17,7 +17,7 @@ from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import OptionalEntryId
 from p2pmed.kinds.fields import check_optional_id
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import View
 from p2pmed.wire.codec import Bytes32, Wire
 
@@ -44,7 +44,7 @@ def _check(act: Act[LogHeld], view: View) -> None:
     everywhere=True,
     since=5,
     concerns=Concerns(reach=EntryReach.INVOLVED, is_awaited=True),
-    traits=(Trait.AUTOMATIC,),
+    traits=(TransactionTrait.AUTOMATIC,),
 )
 def _held(act: Act[LogHeld], view: View) -> None:
     """Refused by the general reasons only."""

@@ -13,10 +13,10 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.credentials import CREDENTIAL_BYTES_MAX, place_covers
-from p2pmed.kinds.declarations import no_patient, transaction
+from p2pmed.kinds.declarations import refuse_named_patient, transaction
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import NotSealed, Trait
+from p2pmed.kinds.traits import NotSealed, TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
 from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
@@ -67,11 +67,11 @@ def listed_kits(state: Readable) -> Iterator[tuple[tuple[bytes, ...], ListedKit]
 @transaction(
     KITS,
     CountyKits,
-    no_patient,
+    refuse_named_patient,
     roles=frozenset({"county"}),
     ordered=False,
     since=9,
-    traits=(Trait.AUTOMATIC, NotSealed.PUBLIC),
+    traits=(TransactionTrait.AUTOMATIC, NotSealed.PUBLIC),
 )
 def _list(act: Act[CountyKits], view: View) -> None:
     """It names no patient. Kits for places outside the author's are passed over."""

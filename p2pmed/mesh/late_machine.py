@@ -24,7 +24,7 @@ from typing import Any, Final, Protocol
 from p2pmed.identity.revocation import Revocation
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Kind
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.block import verdict_leaf
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import APPLIED, BlockContext, Layer, Readable, Verdict, View
@@ -32,7 +32,7 @@ from p2pmed.ledger.tombstones import was_lost
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh import copies, lost_work, nested_imports, outcomes, postponed_steps
 from p2pmed.mesh.county import (
-    ANCHOR,
+    ANCHOR_TYPE,
     Anchor,
     CountyMachine,
     VillageBlock,
@@ -73,7 +73,7 @@ RESUME_KIND: Final = Kind(
     local=True,
     since=postponed_steps.JOINT_SINCE,
     rules="Written by a seat for entries that wait. One that does not wait is left alone.",
-    traits=(Trait.UPKEEP,),
+    traits=(TransactionTrait.UPKEEP,),
 )
 KINDS: Final[tuple[Kind[Any], ...]] = (RESUME_KIND,)
 
@@ -226,7 +226,7 @@ class LateMachine:
 
     def _foreign_step(self, entry: Entry, context: BlockContext) -> Kind[Any] | None:
         """The type of an entry that can wait: one not written on this ledger's own state."""
-        if entry.envelope.ledger == context.ledger or entry.kind in (ANCHOR, IMPORT, _REVOKE):
+        if entry.envelope.ledger == context.ledger or entry.kind in (ANCHOR_TYPE, IMPORT, _REVOKE):
             return None
         kind = self._kind(entry)
         return None if kind is None or kind.local else kind
@@ -279,7 +279,7 @@ class LateMachine:
     def is_due(self, entry: Entry, state: Readable, home: bytes) -> bool:
         """Whether ``entry.resume`` would execute an entry that ledger ``home`` has ordered."""
         kind, ledger = self._kind(entry), entry.envelope.ledger
-        if kind is None or kind.local or entry.kind in (ANCHOR, IMPORT):
+        if kind is None or kind.local or entry.kind in (ANCHOR_TYPE, IMPORT):
             return False
         if outcomes.outcome_of(state, entry.id) is not None:
             return False
@@ -336,7 +336,7 @@ class LateMachine:
         """Judge a refused entry again if a witness speaks for it; whether that was so."""
         lost_work.extend_end(view, entry)
         kind, first = self._kind(entry), self._history.first_verdict(context.ledger, entry.id)
-        if kind is None or kind.local or entry.kind in (ANCHOR, IMPORT, _REVOKE):
+        if kind is None or kind.local or entry.kind in (ANCHOR_TYPE, IMPORT, _REVOKE):
             return False
         refusal = lost_work.refusal_of(view, entry, first)
         if refusal is None or not lost_work.is_revivable(view, entry, refusal):
@@ -447,7 +447,7 @@ class LateMachine:
         return body if anchored_height(state, body.ledger) < body.height else None
 
     def _is_to_import(self, entry: Entry, ledger: bytes, state: Readable) -> bool:
-        if entry.envelope.ledger != ledger or entry.kind == ANCHOR:
+        if entry.envelope.ledger != ledger or entry.kind == ANCHOR_TYPE:
             return False
         return outcomes.is_spend(self._kind(entry)) and not outcomes.outcome_of(state, entry.id)
 
@@ -477,7 +477,7 @@ class LateMachine:
 
         Each is an entry, by log and seq, or a block with its entries, by ledger and height.
         """
-        if entry.kind == ANCHOR and self._county:
+        if entry.kind == ANCHOR_TYPE and self._county:
             body = self._registry.body(entry)
             if isinstance(body, Anchor):
                 assert isinstance(self._inner, CountyMachine)

@@ -24,14 +24,14 @@ from p2pmed.kinds.fields import FieldFault
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import NotSealed, Trait
+from p2pmed.kinds.traits import NotSealed, TransactionTrait
 from p2pmed.ledger.state import APPLIED, Readable, Verdict, View
 from p2pmed.limits import BLOCK_ENTRIES_MAX
 from p2pmed.mesh.agreements import is_agreed
 from p2pmed.mesh.county import BLOCKS_PER_ANCHOR_MAX, anchored_height, closing_epoch, is_closed
 from p2pmed.mesh.seats import epoch_for, seal_with, speaks_for_others
 from p2pmed.quorum.certificate import Epoch
-from p2pmed.wire.codec import Bytes32, Count, OptionalId, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, OptionalId, Wire
 
 ADMIT: Final = "mesh.admit"
 IMPORT: Final = "mesh.import"
@@ -50,7 +50,7 @@ class Predecessor(Wire):
     """A ledger that lost its quorum, and the last height that its successor inherited."""
 
     ledger: Bytes32
-    height: Count
+    height: NonNegativeInt
 
 
 class MeshAdmit(Wire):
@@ -81,8 +81,8 @@ class MeshImport(Wire):
 
     into: Bytes32
     ledger: Bytes32
-    start: Count
-    height: Count
+    start: NonNegativeInt
+    height: NonNegativeInt
     codes: Annotated[
         tuple[Annotated[str, msgspec.Meta(max_length=64)], ...], msgspec.Meta(max_length=255)
     ]
@@ -125,7 +125,7 @@ class Admission(Wire):
     """A ledger whose blocks may be imported."""
 
     closes: bool
-    end: Count
+    end: NonNegativeInt
     """The last height that counts, of a ledger that has a successor; else 0."""
     after: OptionalId
     """Its predecessor, which is imported first."""
@@ -133,7 +133,7 @@ class Admission(Wire):
 
 _ADMISSIONS: Final = Table("admission", Admission, b"ad")
 """Key: ledger (32)."""
-_transaction: Final = Family(local=True, since=6, traits=(Trait.AUTOMATIC,))
+_transaction: Final = Family(local=True, since=6, traits=(TransactionTrait.AUTOMATIC,))
 
 
 def admissions(state: Readable) -> dict[bytes, Admission]:
@@ -228,6 +228,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="Refused `not_admitted`, `anchor_stale` if all these blocks were imported, "
         "`import_early` if earlier ones were not, `anchor_mismatch` if the blocks certify other "
         "verdicts. Other ledgers only carry it.",
-        traits=(Trait.AUTOMATIC, NotSealed.PUBLIC),
+        traits=(TransactionTrait.AUTOMATIC, NotSealed.PUBLIC),
     ),
 )

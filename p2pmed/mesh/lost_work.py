@@ -22,8 +22,8 @@ from p2pmed.kinds.concerns import LOCAL
 from p2pmed.kinds.declarations import Family, transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.tables import Newest, Table, put_newest
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.execution import tip_in
 from p2pmed.ledger.state import APPLIED, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry, LogKey
@@ -34,7 +34,7 @@ from p2pmed.mesh.discrepancies import withdraw_discrepancy
 from p2pmed.mesh.membership import as_enrolled, member, revocation_facts
 from p2pmed.mesh.postponed_steps import is_postponed
 from p2pmed.mesh.renewals import is_lapsed
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
 WITNESS: Final = "log.witness"
@@ -49,7 +49,7 @@ _NOT_JUDGED: Final = (APPLIED, Rejection.CARRIED, Rejection.UNKNOWN_TYPE)
 class Received(Wire):
     """The entries of a log below ``end`` had all come by that time."""
 
-    end: Count
+    end: NonNegativeInt
     time_ms: TimeMs
 
 
@@ -79,7 +79,7 @@ class TheftNotice(Wire):
     since_ms: TimeMs
 
 
-class _Loss(Newest):
+class _Loss(NewestWinsRow):
     since_ms: TimeMs
 
 
@@ -92,7 +92,7 @@ class _Listed(Wire):
 
 
 class _Number(Wire):
-    count: Count
+    count: NonNegativeInt
 
 
 _WITNESSES: Final = Table("log_witness", LogWitness, b"lW")
@@ -213,7 +213,7 @@ def _check_lost(act: Act[CredentialLost], view: View) -> Checked:
 _transaction: Final = Family(ordered=False, concerns=LOCAL, since=SINCE)
 
 
-@_transaction(WITNESS, LogWitness, _check_witness, traits=(Trait.AUTOMATIC,))
+@_transaction(WITNESS, LogWitness, _check_witness, traits=(TransactionTrait.AUTOMATIC,))
 def _witness(act: Act[LogWitness], view: View) -> None:
     """A node writes it when a laptop of its place is revoked. It is weighed only if its author
     stays in that laptop's clinic. Refused `malformed` outside a copy log, or unless its steps rise.
@@ -231,7 +231,12 @@ def _lost(act: Act[CredentialLost], view: View) -> None:
 
 
 @transaction(
-    STOLEN, TheftNotice, _check_revoker, ordered=False, since=13, traits=(Trait.AUTOMATIC,)
+    STOLEN,
+    TheftNotice,
+    _check_revoker,
+    ordered=False,
+    since=13,
+    traits=(TransactionTrait.AUTOMATIC,),
 )
 def _stolen(act: Act[TheftNotice], view: View) -> None:
     """The newest counts. Refused `issuer_not_above` unless its author may revoke the device and is

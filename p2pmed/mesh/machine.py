@@ -117,7 +117,7 @@ class MedicalMachine:
         if (assumed := self.registry.assumed.get(rules)) is not None:
             return MedicalMachine(assumed, self._open_credential)
         known = self._editions.get(rules) or self._adopted.get(rules)
-        if known is None and (adopted := registry_under(self.registry, rules)):
+        if known is None and (adopted := registry_for_rules(self.registry, rules)):
             known = self._adopted[rules] = MedicalMachine(adopted, self._open_credential)
         return known
 
@@ -216,7 +216,7 @@ def rules_names(kinds: Iterable[Kind[Any]]) -> tuple[bytes, ...]:
     return tuple(map(rules_name, Registry(kinds).editions))
 
 
-def registry_under(registry: Registry, rules: bytes) -> Registry | None:
+def registry_for_rules(registry: Registry, rules: bytes) -> Registry | None:
     """The kinds by which a ledger under ``rules`` is judged; ``None`` if they are unknown here."""
     known = chain(registry.editions.items(), registry.adopted.items())
     named = (edition for hashed, edition in known if rules_name(hashed) == rules)
@@ -227,7 +227,7 @@ def kind_under(registry: Registry, rules: bytes, name: str, version: int) -> Kin
     """A type as a ledger under ``rules`` has it; as the newest have it where those are unknown
     here, or there is no ledger yet (``rules`` is empty).
     """
-    return (registry_under(registry, rules) or registry).find(name, version)
+    return (registry_for_rules(registry, rules) or registry).find(name, version)
 
 
 def _may_lapse(kind: Kind[Any]) -> bool:

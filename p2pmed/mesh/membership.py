@@ -43,16 +43,16 @@ from p2pmed.kinds.entry_ids import OptionalEntryId
 from p2pmed.kinds.fields import FieldFault, check_optional_id
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, always_urgent
-from p2pmed.kinds.roles import SUPERVISORS, Role, roles
+from p2pmed.kinds.roles import SUPERVISOR_ROLES, Role, role_texts
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import NotSealed, Trait
+from p2pmed.kinds.traits import NotSealed, TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
 from p2pmed.mesh.root_tables import is_retired, note_top
 from p2pmed.quorum.possession import ProvenKey, is_proven
 from p2pmed.values import replace
 from p2pmed.wire import cose
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, OptionalId, Text, TimeMs, Wire
 
 __all__ = [
     "KINDS",
@@ -93,14 +93,14 @@ class LogOpen(Wire):
     """Credentials, the one issued by a root first, this device's own last."""
     previous: Annotated[bytes, msgspec.Meta(max_length=16)]
     """The device's incarnation before this one, or empty."""
-    previous_seq: Count
+    previous_seq: NonNegativeInt
     previous_head: OptionalEntryId
     """Id of the last entry known of that incarnation, or empty."""
     box_key: Bytes32
     """X25519 key to which others wrap; the device's own signed word."""
     vote_keys: Annotated[tuple[ProvenKey, ...], msgspec.Meta(max_length=VOTE_KEYS_MAX)]
     """Ed25519 keys for the coming epochs, in order, each proven to be this device's."""
-    boot: Count
+    boot: NonNegativeInt
     """How often this device has opened a log."""
 
     def __post_init__(self) -> None:
@@ -114,10 +114,10 @@ class Incarnation(Wire):
 
     opened_by: Bytes32
     previous: Annotated[bytes, msgspec.Meta(max_length=16)]
-    previous_seq: Count
+    previous_seq: NonNegativeInt
     previous_head: OptionalId
     vote_keys: tuple[Bytes32, ...]
-    boot: Count
+    boot: NonNegativeInt
     time: TimeMs
 
 
@@ -268,7 +268,7 @@ def vote_keys(view: Readable, device: bytes, incarnation: bytes) -> tuple[bytes,
 
 def may_withdraw(author: bytes, author_member: Member, issuer: bytes, place: str) -> bool:
     """Whether ``author`` issued something at ``place`` itself, or supervises that place."""
-    supervises = not SUPERVISORS.isdisjoint(author_member.roles)
+    supervises = not SUPERVISOR_ROLES.isdisjoint(author_member.roles)
     return author == issuer or (supervises and place_covers(author_member.place, place))
 
 
@@ -446,7 +446,7 @@ def _check_revoke(act: Act[Revocation], view: View) -> Checked:
     _check_revoke,
     urgent=always_urgent,
     everywhere=True,
-    traits=(Trait.PROVINCE_WIDE,),
+    traits=(TransactionTrait.PROVINCE_WIDE,),
 )
 def base_revoke(act: Act[Revocation], view: View) -> None:
     """Refused `issuer_not_above` unless the author is the device itself, issued the credential, or
@@ -487,7 +487,7 @@ def _check_admit(act: Act[CredentialAdmit], view: View) -> Checked:
     ADMIT,
     CredentialAdmit,
     _check_admit,
-    roles=roles(Role.AUTHORITY, Role.COUNTY),
+    roles=role_texts(Role.AUTHORITY, Role.COUNTY),
     urgent=always_urgent,
     everywhere=True,
     since=ADMITS_SINCE,
@@ -532,7 +532,7 @@ _OPEN: Final = Kind(
     "to this device, `author_revoked` if that credential was revoked, or one above it before the "
     "device had a log here, `malformed` if it is not the first entry of its log, "
     "`vote_key_unproven` if a vote key did not sign for this device.",
-    traits=(Trait.AUTOMATIC, NotSealed.PUBLIC),
+    traits=(TransactionTrait.AUTOMATIC, NotSealed.PUBLIC),
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_OPEN, _admit)

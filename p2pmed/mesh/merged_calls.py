@@ -16,7 +16,7 @@ from p2pmed.ledger.tombstones import without_lost
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh import nested_imports
 from p2pmed.values import replace
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 
 if TYPE_CHECKING:
     from p2pmed.mesh.county import Villages
@@ -28,13 +28,13 @@ _CALLS: Final = (".calls.group", ".calls.answered", ".calls.first")
 
 
 class _Height(Wire):
-    height: Count
+    height: NonNegativeInt
 
 
 class _Imported(Wire):
-    done: Count
+    done: NonNegativeInt
     """Up to where the calls were run again."""
-    height: Count
+    height: NonNegativeInt
 
 
 _LAST: Final = Table("last_calls", _Height, b"lC")

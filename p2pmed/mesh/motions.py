@@ -21,19 +21,19 @@ from typing import Any, Final
 from p2pmed.kinds.registry import Act
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.mesh.seats import is_barred, nodes_of, supervises
+from p2pmed.mesh.seats import is_barred, supervises, validator_keys
 from p2pmed.quorum.certificate import Epoch
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 
 
 class Motion(Wire):
     """What a seat asks for: seats given and taken, or the ballots counted for so many seats."""
 
-    epoch: Count
-    liars: Count
+    epoch: NonNegativeInt
+    liars: NonNegativeInt
     add: tuple[Bytes32, ...] = ()
     remove: tuple[Bytes32, ...] = ()
-    elect: Count = 0
+    elect: NonNegativeInt = 0
 
 
 _MOTIONS: Final = Table("motion", Motion, b"mo")
@@ -43,7 +43,7 @@ _MOTIONS: Final = Table("motion", Motion, b"mo")
 def motions(view: Readable, epoch: Epoch) -> dict[Motion, list[bytes]]:
     """Each motion of this epoch, and the seats whose it is, in the order of the seats."""
     found: dict[Motion, list[bytes]] = {}
-    for device in nodes_of(epoch):
+    for device in validator_keys(epoch):
         said = _MOTIONS.get(view, device)
         if said is not None and said.epoch == epoch.number and not is_barred(view, device):
             found.setdefault(said, []).append(device)

@@ -11,13 +11,13 @@ from typing import Final
 
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import BlockContext, Readable, View
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 
 SINCE: Final = 9
 
 
 class _Nested(Wire):
-    height: Count
+    height: NonNegativeInt
     has_gap: bool
 
 

@@ -12,10 +12,10 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.kinds.concerns import LOCAL
-from p2pmed.kinds.declarations import no_patient, transaction
+from p2pmed.kinds.declarations import refuse_named_patient, transaction
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import View
 from p2pmed.mesh.health import Reported
 from p2pmed.mesh.membership import member
@@ -93,13 +93,13 @@ def news_of(
 @transaction(
     NEWS,
     CountyNews,
-    no_patient,
+    refuse_named_patient,
     roles=frozenset({"county", "hospital"}),
     ordered=False,
     prunable=True,
     since=9,
     concerns=LOCAL,
-    traits=(Trait.AUTOMATIC,),
+    traits=(TransactionTrait.AUTOMATIC,),
 )
 def _news(act: Act[CountyNews], view: View) -> None:
     """It names no patient. A member's time moves forward, but not beyond the block's; only the

@@ -16,14 +16,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Kind, Member, Registry
-from p2pmed.kinds.roles import Role, roles
+from p2pmed.kinds.roles import Role, role_texts
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.execution import TIP_ROWS
 from p2pmed.ledger.state import BlockContext, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.membership import is_revoked, member, revocation_of
-from p2pmed.wire.codec import Count, OptionalId, Text, Wire
+from p2pmed.wire.codec import NonNegativeInt, OptionalId, Text, Wire
 
 if TYPE_CHECKING:
     from p2pmed.ledger.logs import AuthorLogs
@@ -38,7 +38,7 @@ class _Outcome(Wire):
 
 
 class _LogEnd(Wire):
-    seq: Count
+    seq: NonNegativeInt
     """Of the first entry that came after the revocation."""
 
 
@@ -63,7 +63,7 @@ _AWAITED: Final = Table("awaited_spend", _Awaited, b"aw")
 """Key: transaction id (32) of a step that a county has not executed yet, and others wait for."""
 _TOO_EARLY: Final = (Rejection.AUTHOR_REVOKED, "unit_not_dispensed")
 """Refusals that the entry's own ledger may prove wrong."""
-_WITHOUT_POWER: Final = roles(Role.CLINIC, Role.PHARMACY, Role.PRACTITIONER, Role.DEVICE)
+_WITHOUT_POWER: Final = role_texts(Role.CLINIC, Role.PHARMACY, Role.PRACTITIONER, Role.DEVICE)
 """Roles with which a thief decides nothing about others."""
 
 

@@ -9,11 +9,11 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.declarations import no_patient, transaction
+from p2pmed.kinds.declarations import refuse_named_patient, transaction
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.roles import Role, roles
-from p2pmed.kinds.tables import Newest, Table, put_newest
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.roles import Role, role_texts
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import View
 from p2pmed.mesh.colleagues import SINCE
 from p2pmed.wire.codec import Bytes32, Text, Wire
@@ -36,7 +36,7 @@ class CountyOutdated(Wire):
     meshes: Annotated[tuple[OutdatedMesh, ...], msgspec.Meta(max_length=LISTED_MAX)]
 
 
-class OutdatedList(Newest):
+class OutdatedList(NewestWinsRow):
     """What one device of a county listed last."""
 
     meshes: tuple[OutdatedMesh, ...]
@@ -49,11 +49,11 @@ LISTS: Final = Table("county_outdated", OutdatedList, b"fU")
 @transaction(
     OUTDATED,
     CountyOutdated,
-    no_patient,
+    refuse_named_patient,
     ordered=False,
-    roles=roles(Role.COUNTY, Role.HOSPITAL),
+    roles=role_texts(Role.COUNTY, Role.HOSPITAL),
     since=SINCE,
-    traits=(Trait.AUTOMATIC,),
+    traits=(TransactionTrait.AUTOMATIC,),
 )
 def _outdated(act: Act[CountyOutdated], view: View) -> None:
     """A county's validator writes it by itself. The newest counts."""

@@ -9,11 +9,11 @@ from __future__ import annotations
 from typing import Final
 
 from p2pmed.kinds.registry import Member
-from p2pmed.kinds.roles import CARE_ROLES, Role, roles
+from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.ledger.state import Readable
 from p2pmed.mesh.membership import MEMBERS, has_left_in_order
 
-_CLINICS: Final = roles(Role.CLINIC, Role.HOSPITAL)
+_CLINICS: Final = role_texts(Role.CLINIC, Role.HOSPITAL)
 
 
 def is_only_pharmacy(who: Member) -> bool:

@@ -16,12 +16,12 @@ import msgspec
 
 from p2pmed.errors import OutOfReach
 from p2pmed.kinds.concerns import Concerns, EntryReach
-from p2pmed.kinds.declarations import Family, no_patient
+from p2pmed.kinds.declarations import Family, refuse_named_patient
 from p2pmed.kinds.listed_places import KEYS_MAX, SIGNERS_MAX, Listed
 from p2pmed.kinds.registry import Act, Kind, Member
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.hlc import hlc_ms
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Readable, View
@@ -175,9 +175,9 @@ def changes(before: dict[str, Listed], now: dict[str, Listed]) -> Iterator[Count
 @_transaction(
     "county.places",
     CountyPlaces,
-    no_patient,
+    refuse_named_patient,
     roles=frozenset({"county", "hospital"}),
-    traits=(Trait.AUTOMATIC,),
+    traits=(TransactionTrait.AUTOMATIC,),
 )
 def _list(act: Act[CountyPlaces], view: View) -> None:
     """It names no patient. For each place, the row that was written last holds."""
@@ -188,7 +188,7 @@ def _list(act: Act[CountyPlaces], view: View) -> None:
 @_transaction(
     "place.ask",
     PlaceAsk,
-    no_patient,
+    refuse_named_patient,
     concerns=Concerns(reach=EntryReach.INVOLVED, to=lambda body: body.place),
 )
 def _record_request(act: Act[PlaceAsk], view: View) -> None:

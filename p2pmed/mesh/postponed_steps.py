@@ -24,7 +24,7 @@ from p2pmed.ledger.state import BlockContext, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh import outcomes
 from p2pmed.values import replace
-from p2pmed.wire.codec import Bytes32, Count, OptionalId, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, OptionalId, Text, TimeMs, Wire
 
 if TYPE_CHECKING:
     from p2pmed.mesh.machine import MedicalMachine
@@ -42,7 +42,7 @@ class Postponed(Wire):
     hlc: Annotated[int, msgspec.Meta(ge=0, le=2**62)]
     written_for: OptionalId
     ledger: Bytes32
-    height: Count
+    height: NonNegativeInt
     time_ms: TimeMs
     witnessed: bool
     """Whether it counts even if its author is revoked."""

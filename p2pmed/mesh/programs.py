@@ -22,11 +22,11 @@ from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import NotSealed, Trait
+from p2pmed.kinds.traits import NotSealed, TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.retirements import roots_now
 from p2pmed.mesh.seats import epoch_for
-from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, TimeMs, Wire
 from p2pmed.wire.text import is_printable
 
 PROGRAM: Final = b"files.program"
@@ -69,7 +69,7 @@ class ProgramRuns(Wire):
 class ProgramTurn(Wire):
     """``program.turn``: the author, which has a seat, is about to restart."""
 
-    epoch: Count
+    epoch: NonNegativeInt
     """The number of the epoch in force."""
 
 
@@ -91,7 +91,7 @@ _RUNS: Final = Table("program_runs", ProgramRuns, b"yb")
 """Key: device (32)."""
 _UPDATE_SLOTS: Final = Table("program_turn", _UpdateSlot, b"yc")
 """Key: nothing: one row."""
-_transaction: Final = Family(since=5, traits=(Trait.AUTOMATIC,))
+_transaction: Final = Family(since=5, traits=(TransactionTrait.AUTOMATIC,))
 
 
 def version_of(state: Readable, device: bytes) -> str:

@@ -8,7 +8,7 @@ import msgspec
 
 from p2pmed.consensus.interface import Header
 from p2pmed.identity.credentials import CREDENTIAL_BYTES_MAX
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.light import Handover, LightBlock, Placed
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX, ENTRY_BYTES_MAX
 from p2pmed.wire.codec import Wire
@@ -27,7 +27,7 @@ Chain = Annotated[
 class Ordered(Wire):
     """That a ledger ordered a transaction, and what came of it."""
 
-    founding: Founding
+    founding: FoundingProof
     handovers: Annotated[tuple[Handover, ...], msgspec.Meta(max_length=HANDOVERS_MAX)]
     """From the first epoch to that of ``block``, in order."""
     block: LightBlock

@@ -24,25 +24,25 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import UndoneEntryId
-from p2pmed.kinds.fields import Code, FieldFault
+from p2pmed.kinds.fields import CodeText, FieldFault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, always_urgent
-from p2pmed.kinds.roles import OVERSEERS, Role, roles
+from p2pmed.kinds.roles import OVERSEER_ROLES, Role, role_texts
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.county import is_ordered_here
 from p2pmed.mesh.membership import may_withdraw
 from p2pmed.values import replace
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, OptionalId, Text, TimeMs, Wire
 
 ANY_SCOPE: Final = "any"
 ARBITER_SCOPES: Final = ("arbitrate-claims", "arbitrate-surgery")
 HELD_MAX: Final = 32
 SCOPES_MAX: Final = 32
 
-Scopes = Annotated[tuple[Code, ...], msgspec.Meta(min_length=1, max_length=SCOPES_MAX)]
+Scopes = Annotated[tuple[CodeText, ...], msgspec.Meta(min_length=1, max_length=SCOPES_MAX)]
 
 
 class QualificationIssue(Wire):
@@ -50,7 +50,7 @@ class QualificationIssue(Wire):
 
     holder: Bytes32
     """The person's key, as ``Envelope.actor`` names it."""
-    role: Code
+    role: CodeText
     scope: Scopes
     facility: Text
     """A place; empty: anywhere."""
@@ -68,14 +68,14 @@ class QualificationSuspend(Wire):
 
     qualification: UndoneEntryId
     until: TimeMs
-    reason: Code
+    reason: CodeText
 
 
 class QualificationRevoke(Wire):
     """``qual.revoke``: ends a person's qualification permanently."""
 
     qualification: UndoneEntryId
-    reason: Code
+    reason: CodeText
 
 
 class QualificationNotice(Wire):
@@ -86,11 +86,11 @@ class QualificationNotice(Wire):
     """Empty if that county no longer had the issue."""
     until: TimeMs | None
     """Of a suspension; null: it is revoked."""
-    reason: Code
+    reason: CodeText
     author: Bytes32
     """Of the original; ``incarnation`` and ``seq`` say where it stands in that device's log."""
     incarnation: Bytes16
-    seq: Count
+    seq: NonNegativeInt
     written: TimeMs
     place: Text
     """That author's."""
@@ -102,7 +102,7 @@ class Qualification(Wire):
     """One qualification as it stands."""
 
     id: Bytes32
-    role: Code
+    role: CodeText
     scope: Scopes
     facility: Text
     valid_from: TimeMs
@@ -298,7 +298,7 @@ def _check_notice(act: Act[QualificationNotice], view: View) -> Checked:
     QualificationNotice,
     _check_notice,
     urgent=always_urgent,
-    roles=roles(Role.AUTHORITY),
+    roles=role_texts(Role.AUTHORITY),
     since=6,
 )
 def _notice(act: Act[QualificationNotice], view: View) -> None:
@@ -335,7 +335,7 @@ def _issued(body: Any, state: Readable) -> tuple[bytes, ...]:
     return (body.qualification,)
 
 
-_ISSUERS: Final = OVERSEERS | roles(Role.HOSPITAL)
+_ISSUERS: Final = OVERSEER_ROLES | role_texts(Role.HOSPITAL)
 
 
 @_transaction(
@@ -390,7 +390,7 @@ _CHANGE_RULES: Final = (
     follows=_issued,
     roles=_ISSUERS,
     rules=_CHANGE_RULES + " A moment in the past lifts the suspension.",
-    traits=(Trait.PROVINCE_WIDE,),
+    traits=(TransactionTrait.PROVINCE_WIDE,),
 )
 def _suspend(act: Act[QualificationSuspend], view: View) -> None:
     _replace(view, act.body.qualification, suspended_until=act.body.until)
@@ -404,7 +404,7 @@ def _suspend(act: Act[QualificationSuspend], view: View) -> None:
     follows=_issued,
     roles=_ISSUERS,
     rules=_CHANGE_RULES + " It is for good.",
-    traits=(Trait.PROVINCE_WIDE,),
+    traits=(TransactionTrait.PROVINCE_WIDE,),
 )
 def _revoke(act: Act[QualificationRevoke], view: View) -> None:
     _replace(view, act.body.qualification, revoked=True)

@@ -16,14 +16,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Kind, Registry
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.execution import tip_in
 from p2pmed.ledger.state import BlockContext, Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh import outcomes, postponed_steps
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
@@ -51,7 +51,7 @@ RECLAIM_KIND: Final = Kind(
     rules="Written by a restored device for what it spent in an earlier ledger, also while its "
     "credential has expired; from edition 8 also for what a revoked device of its place spent. "
     "Other entries, and executed ones, are left alone.",
-    traits=(Trait.UPKEEP,),
+    traits=(TransactionTrait.UPKEEP,),
 )
 KINDS: Final[tuple[Kind[Any], ...]] = (RECLAIM_KIND,)
 
@@ -95,7 +95,7 @@ def execute_reclaimed(
         return
     is_own = own.ledger == context.ledger
     validators = own if is_own else history.epoch_at(context.ledger, context.height)
-    sets_time = nodes_of(validators) == [reclaim.author]  # nobody else may date a spend back
+    sets_time = validator_keys(validators) == [reclaim.author]  # nobody else may date a spend back
     for entry in _named(machine.registry, history, reclaim, view, own.ledger):
         ledger = entry.envelope.ledger
         if is_own and history.first_verdict(own.ledger, entry.id) != Rejection.CARRIED:

@@ -21,20 +21,20 @@ from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member
-from p2pmed.kinds.roles import Role, roles
+from p2pmed.kinds.roles import Role, role_texts
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import BlockContext, Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh import outcomes
 from p2pmed.mesh.membership import MEMBERS, member, revocation_facts
 from p2pmed.values import replace
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, TimeMs, Wire
 
 if TYPE_CHECKING:
     from p2pmed.mesh.machine import MedicalMachine
 
 RENEW: Final = "credential.renew"
-RENEWING_ROLES: Final = roles(Role.AUTHORITY, Role.COUNTY)
+RENEWING_ROLES: Final = role_texts(Role.AUTHORITY, Role.COUNTY)
 """These renew what they supervise, whoever issued it: root keys are offline."""
 
 
@@ -56,7 +56,7 @@ class Lapsed(Wire):
     author: Bytes32
     hlc: Annotated[int, msgspec.Meta(ge=0, le=2**62)]
     ledger: Bytes32
-    height: Count
+    height: NonNegativeInt
     time_ms: TimeMs
 
 

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from p2pmed.kinds.declarations import no_patient, transaction
+from p2pmed.kinds.declarations import refuse_named_patient, transaction
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import View
 from p2pmed.wire.codec import Bytes16, TimeMs, Wire
 
@@ -34,7 +34,9 @@ RESTORE_GAPS: Final = Table("restore_gap", LogGap, b"yG")
 """Key: device (32) + incarnation (16)."""
 
 
-@transaction(GAP, LogGap, no_patient, ordered=False, since=10, traits=(Trait.AUTOMATIC,))
+@transaction(
+    GAP, LogGap, refuse_named_patient, ordered=False, since=10, traits=(TransactionTrait.AUTOMATIC,)
+)
 def _gap(act: Act[LogGap], view: View) -> None:
     """It names no patient, and speaks only of its author's own logs."""
     RESTORE_GAPS.put(view, act.body, act.entry.author, act.body.incarnation)

@@ -15,7 +15,7 @@ import msgspec
 
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.identity.manifest import MANIFEST_BYTES_MAX, open_manifest
-from p2pmed.identity.roots import RetirementSigned, check_retirement, voters_after
+from p2pmed.identity.roots import SignedRootStatement, check_retirement, voters_after
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -33,7 +33,7 @@ class RootsRetire(Wire):
 
     manifest: Annotated[bytes, msgspec.Meta(max_length=MANIFEST_BYTES_MAX)]
     """The network's signed manifest: its hash is the network's id, and names the first roots."""
-    statement: RetirementSigned
+    statement: SignedRootStatement
 
 
 def roots_now(view: Readable, manifest: bytes) -> VotersRow:

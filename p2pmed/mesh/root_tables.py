@@ -16,7 +16,7 @@ from p2pmed.identity.manifest import ROOT_KEYS_MAX
 from p2pmed.identity.roots import KEPT_MAX, Top, top_of
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 
 
 class RetiredRow(Wire):
@@ -29,7 +29,7 @@ class RetiredRow(Wire):
 class VotersRow(Wire):
     """State of the roots after a retirement."""
 
-    number: Count
+    number: NonNegativeInt
     """Retirements so far."""
     voters: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=ROOT_KEYS_MAX)]
     pages: tuple[Bytes32, ...]

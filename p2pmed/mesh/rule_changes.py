@@ -25,19 +25,19 @@ from p2pmed.kinds.fields import FieldFault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.epochs import epoch_of, seal_rules
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.seats import (
     epoch_for,
     following_epoch,
-    nodes_of,
     seal_with,
     speaks_for_others,
     staying,
+    validator_keys,
 )
 from p2pmed.quorum.certificate import Epoch
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 
 READY: Final = "mesh.ready"
 RULES_REPORTED_MAX: Final = 8
@@ -57,7 +57,7 @@ class MeshReady(Wire):
 class MeshRules(Wire):
     """``mesh.rules``: from the next epoch on the ledger is judged by these rules."""
 
-    epoch: Count
+    epoch: NonNegativeInt
     """The number of the epoch in force: said of another, it is out of date."""
     rules: Bytes32
 
@@ -74,7 +74,7 @@ def rules_reported(state: Readable, device: bytes) -> tuple[bytes, ...]:
 
 def ready_for(state: Readable, epoch: Epoch, rules: bytes) -> list[bytes]:
     """The devices with a seat in ``epoch`` that can judge by ``rules``."""
-    return [node for node in nodes_of(epoch) if rules in rules_reported(state, node)]
+    return [node for node in validator_keys(epoch) if rules in rules_reported(state, node)]
 
 
 def _check_ready(act: Act[MeshReady], view: View) -> Checked:
@@ -84,7 +84,7 @@ def _check_ready(act: Act[MeshReady], view: View) -> Checked:
     return None if epoch.index_of(act.entry.author) is not None else Rejection.SEAT_UNKNOWN
 
 
-@transaction(READY, MeshReady, _check_ready, local=True, traits=(Trait.AUTOMATIC,))
+@transaction(READY, MeshReady, _check_ready, local=True, traits=(TransactionTrait.AUTOMATIC,))
 def _ready(act: Act[MeshReady], view: View) -> None:
     """Written by a node whose program knows newer rules than the ledger's. Refused `seat_unknown`
     without a seat.
@@ -132,7 +132,7 @@ _RULES: Final = Kind(
     rules="Ends the epoch; the seats stay. By a seat or a supervisor, else `role_missing`. "
     "Refused `epoch_stale`, `change_pending`, `vote_key_missing`, `rules_unready` unless a "
     "quorum of the seats said that it knows the rules, or if they are in force already.",
-    traits=(Trait.AUTOMATIC,),
+    traits=(TransactionTrait.AUTOMATIC,),
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_ready, _RULES)

@@ -30,7 +30,7 @@ from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.fields import FieldFault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.epochs import engine_of, epoch_of, next_epoch_of, noted_block
 from p2pmed.ledger.state import Readable, View
 from p2pmed.limits import VALIDATORS_MAX
@@ -46,16 +46,16 @@ from p2pmed.mesh.seats import (
     is_quarantined,
     keys_ahead,
     lost_validators,
-    nodes_of,
     refused_validator,
     seal_with,
     speaks_for_others,
     staying,
+    validator_keys,
 )
 from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.quorum.possession import ProvenKey, is_proven
 from p2pmed.sentences import say
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 
 KEYS_AHEAD_MAX: Final = 16
 """Unused keys kept of one device."""
@@ -65,7 +65,7 @@ KEYS_LOST_MAX: Final = KEYS_AHEAD_MAX + 8
 """All of them, those of its first log, and the one that it votes with."""
 DEVICES_MAX: Final = 256
 """Devices with a standing in one mesh."""
-_transaction: Final = Family(local=True, traits=(Trait.AUTOMATIC,))
+_transaction: Final = Family(local=True, traits=(TransactionTrait.AUTOMATIC,))
 
 Devices = Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=VALIDATORS_MAX)]
 FaultyCount = Annotated[int, msgspec.Meta(ge=0, le=(VALIDATORS_MAX - 1) // 3)]
@@ -91,7 +91,7 @@ class MeshKeys(Wire):
 class MeshJoin(Wire):
     """``mesh.join``: the author is willing to have a seat, and has caught up."""
 
-    height: Count
+    height: NonNegativeInt
     """Of a block that it holds."""
     digest: Bytes32
     """Digest of that block's header; the ledger id at height 0."""
@@ -100,14 +100,14 @@ class MeshJoin(Wire):
 class MeshLeave(Wire):
     """``mesh.leave``: the author gives its seat, or its willingness, back."""
 
-    epoch: Count
+    epoch: NonNegativeInt
     """The number of the epoch in force."""
 
 
 class MeshChange(Wire):
     """``mesh.change``: seats given and taken, from the next epoch on."""
 
-    epoch: Count
+    epoch: NonNegativeInt
     """The number of the epoch in force: said of another, it is out of date."""
     add: Devices
     remove: Devices
@@ -257,7 +257,7 @@ def _changed(act: Act[MeshChange], view: View) -> Epoch | Rejection:
         return Rejection.ROLE_MISSING
     if engine_of(view) == "raft" and (len(body.add) + len(body.remove) > 1 or body.liars):
         return Rejection.SEATS_ONE_AT_A_TIME
-    validators = nodes_of(epoch)
+    validators = validator_keys(epoch)
     if any(device not in validators for device in body.remove):
         return Rejection.SEAT_UNKNOWN
     if any(device in validators for device in body.add):
@@ -300,7 +300,7 @@ def dismissal(view: Readable, epoch: Epoch) -> MeshChange | None:
     ``None`` if there is nobody like that, or if the ledger would refuse it now: nobody else would
     be left, or a seat that stays has no vote key until its device is back.
     """
-    validators = nodes_of(epoch)
+    validators = validator_keys(epoch)
     barred = [device for device in validators if is_barred(view, device)]
     if engine_of(view) == "raft":
         barred = barred[:1]
@@ -325,7 +325,7 @@ _LEAVE: Final = Kind(
     rules="Ends the epoch if the author has a seat. Refused `epoch_stale`, `change_pending`, "
     "`seats_impossible` for the last seat, `seat_unknown` if it never joined, "
     "`vote_key_missing` if another seat cannot go on.",
-    traits=(Trait.AUTOMATIC,),
+    traits=(TransactionTrait.AUTOMATIC,),
 )
 _CHANGE: Final = Kind(
     name="mesh.change",
@@ -341,7 +341,7 @@ _CHANGE: Final = Kind(
     "`consent_missing` if the device has not joined, `vote_key_missing`, "
     "`seats_impossible` if so many faulty ones cannot be tolerated, or nothing changes and no seat "
     "has lost its vote key. In BFT, who may not vote any more loses its seat with any change.",
-    traits=(Trait.AUTOMATIC,),
+    traits=(TransactionTrait.AUTOMATIC,),
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_keys, _join, _LEAVE, _CHANGE)

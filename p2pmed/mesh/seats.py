@@ -19,7 +19,7 @@ import msgspec
 from p2pmed.errors import REQUEST_ERRORS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Member
-from p2pmed.kinds.roles import SUPERVISORS
+from p2pmed.kinds.roles import SUPERVISOR_ROLES
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.epochs import engine_of, epoch_of, next_epoch_of, seal
 from p2pmed.ledger.state import Readable, View
@@ -134,7 +134,7 @@ def staying(view: Readable, epoch: Epoch, leaving: Collection[bytes] = ()) -> li
 
     In Raft a change moves no other seat than it names.
     """
-    left = [node for node in nodes_of(epoch) if node not in leaving]
+    left = [node for node in validator_keys(epoch) if node not in leaving]
     if engine_of(view) == "raft":
         return left
     return [node for node in left if not is_barred(view, node)]
@@ -163,7 +163,7 @@ def is_barred(view: Readable, device: bytes) -> bool:
     return is_quarantined(view, device) or (known is not None and known.revoked)
 
 
-def nodes_of(epoch: Epoch) -> list[bytes]:
+def validator_keys(epoch: Epoch) -> list[bytes]:
     """The devices with a seat, in the order of the seats."""
     return [validator.node for validator in epoch.validators]
 
@@ -190,7 +190,7 @@ def exclude(view: View, device: bytes) -> bool:
         faulty_count = min(pending.liars, (len(left) - 1) // 3)
         seal(view, msgspec.structs.replace(pending, liars=faulty_count, validators=tuple(left)))
         return True
-    kept = [node for node in nodes_of(epoch) if node != device]
+    kept = [node for node in validator_keys(epoch) if node != device]
     if len(kept) == len(epoch.validators) or not kept:
         return False
     faulty_count = min(epoch.liars, (len(kept) - 1) // 3)
@@ -225,7 +225,7 @@ def epoch_for(act: Act[Any], view: View, number: int | None = None) -> Epoch | R
 
 def supervises(known: Member) -> bool:
     """Whether a member watches over the network: an authority, or a county."""
-    return not SUPERVISORS.isdisjoint(known.roles)
+    return not SUPERVISOR_ROLES.isdisjoint(known.roles)
 
 
 def speaks_for_others(act: Act[Any], epoch: Epoch) -> bool:

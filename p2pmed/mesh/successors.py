@@ -14,14 +14,14 @@ from typing import Any, Final
 
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.revocation import may_revoke
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.concerns import Concerns
-from p2pmed.kinds.declarations import no_patient, transaction
+from p2pmed.kinds.declarations import refuse_named_patient, transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member
-from p2pmed.kinds.roles import SUPERVISORS
-from p2pmed.kinds.tables import Newest, Table, put_newest
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.roles import SUPERVISOR_ROLES
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import (
     INVITATION,
@@ -52,7 +52,7 @@ class DeviceSucceed(Wire):
     is_kit: bool
 
 
-class _SuccessorRow(Newest):
+class _SuccessorRow(NewestWinsRow):
     device: Bytes32
     successor: Bytes32
     is_kit: bool
@@ -64,23 +64,23 @@ _SUCCESSORS: Final = Table("device_successor", _SuccessorRow, b"cS")
 
 def succession(device: bytes, old: Member, successor: bytes, *, is_kit: bool) -> DeviceSucceed:
     """The transaction that puts ``successor`` in the place of ``device``, whose row is ``old``."""
-    return DeviceSucceed(device, old.place, box_id(old.box_key), successor, is_kit)
+    return DeviceSucceed(device, old.place, public_key_id(old.box_key), successor, is_kit)
 
 
 def is_or_succeeds(view: Readable, who: Member, box: bytes) -> bool:
     """Whether the key with the id ``box`` is this device's, or that of one which it succeeds."""
-    return box == box_id(who.box_key) or any(
+    return box == public_key_id(who.box_key) or any(
         each.box_key == who.box_key for _, each in successors(view, who.place, box)
     )
 
 
-def acts_as(view: Readable, device: bytes, other: bytes) -> bool:
+def acts_as_device(view: Readable, device: bytes, other: bytes) -> bool:
     """Whether ``device`` is ``other`` or has replaced it; both are signing keys."""
     if device == other:
         return True
     old = member(view, other)
     who = member(view, device) if old and old.revoked else None
-    return bool(old and who and is_or_succeeds(view, who, box_id(old.box_key)))
+    return bool(old and who and is_or_succeeds(view, who, public_key_id(old.box_key)))
 
 
 def successors(view: Readable, place: str, box: bytes) -> Iterator[tuple[bytes, Member]]:
@@ -94,13 +94,13 @@ def successors(view: Readable, place: str, box: bytes) -> Iterator[tuple[bytes, 
         if (new := member(view, device)) is None or new.place != place:
             return
         yield device, new
-        box = box_id(new.box_key)
+        box = public_key_id(new.box_key)
 
 
 def with_successors(view: Readable, device: bytes) -> list[bytes]:
     """A device, its replacement, that one's, and so on."""
     old = member(view, device)
-    later = successors(view, old.place, box_id(old.box_key)) if old and old.revoked else ()
+    later = successors(view, old.place, public_key_id(old.box_key)) if old and old.revoked else ()
     return [device, *(key for key, _ in later)]
 
 
@@ -122,7 +122,7 @@ def awaiting_successor(view: Readable, device: bytes, boxes: Container[bytes]) -
     """
     own = member(view, device)
     for key, row in MEMBERS.scan(view):
-        is_recovered = row.revoked and key != device and box_id(row.box_key) in boxes
+        is_recovered = row.revoked and key != device and public_key_id(row.box_key) in boxes
         if own and is_recovered and row.place == own.place and in_office(view, key) == key:
             return key
     return b""
@@ -146,12 +146,12 @@ def _succeeded(view: Readable, device: bytes) -> list[_SuccessorRow]:
     if (who := member(view, device)) is None:
         return []
     rows = _SUCCESSORS.scan(view, _name(who.place))
-    own = box_id(who.box_key)
+    own = public_key_id(who.box_key)
     found = (row for box, row in rows if box != own and is_or_succeeds(view, who, box))
     return sorted(found, key=lambda row: row.hlc, reverse=True)
 
 
-def named_elsewhere(view: Readable, device: bytes) -> Iterator[tuple[Newest, Member]]:
+def named_elsewhere(view: Readable, device: bytes) -> Iterator[tuple[NewestWinsRow, Member]]:
     """Yield each succession that names a device of another place, with the device it replaces."""
     who = member(view, device)
     for _, row in _SUCCESSORS.scan(view):
@@ -161,7 +161,9 @@ def named_elsewhere(view: Readable, device: bytes) -> Iterator[tuple[Newest, Mem
 
 
 def _is_revoked_at(old: Member | None, place: str, box: bytes) -> bool:
-    return old is not None and old.revoked and (old.place, box_id(old.box_key)) == (place, box)
+    return (
+        old is not None and old.revoked and (old.place, public_key_id(old.box_key)) == (place, box)
+    )
 
 
 def _name(place: str) -> bytes:
@@ -170,16 +172,16 @@ def _name(place: str) -> bytes:
 
 def _check(act: Act[DeviceSucceed], view: View) -> Checked:
     body, author = act.body, act.entry.author
-    if no_patient(act, view) or body.successor == body.device:
+    if refuse_named_patient(act, view) or body.successor == body.device:
         return Rejection.MALFORMED
     # Both may revoke the device, and both may be in a thief's hands.
     if author == body.device or act.member.name == INVITATION:
         return Rejection.ISSUER_NOT_ABOVE
     if (old := member(view, body.device)) is None:  # a village knows few of the county's devices
-        may = not SUPERVISORS.isdisjoint(act.member.roles) and place_covers(
+        may = not SUPERVISOR_ROLES.isdisjoint(act.member.roles) and place_covers(
             act.member.place, body.place
         )
-    elif (old.place, box_id(old.box_key)) != (body.place, body.box):
+    elif (old.place, public_key_id(old.box_key)) != (body.place, body.box):
         return Rejection.MALFORMED
     else:
         may = may_revoke(revocation_facts(author, act.member), revocation_facts(body.device, old))
@@ -193,7 +195,7 @@ def _check(act: Act[DeviceSucceed], view: View) -> Checked:
     ordered=False,
     since=10,
     concerns=Concerns(topics=lambda body: [body.device, body.successor]),
-    traits=(Trait.UPKEEP,),
+    traits=(TransactionTrait.UPKEEP,),
 )
 def _succeed(act: Act[DeviceSucceed], view: View) -> None:
     """Refused `issuer_not_above` unless its author may revoke the old device, and is neither that

@@ -14,7 +14,7 @@ from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.execution import set_time_back
 from p2pmed.ledger.state import View
 from p2pmed.mesh.agreements import is_agreed
@@ -41,7 +41,7 @@ def _check(act: Act[TimeSet], view: View) -> Checked:
     return None if speaks_for_others(act, epoch) else Rejection.ROLE_MISSING
 
 
-@transaction(TIME_SET, TimeSet, _check, local=True, since=7, traits=(Trait.UPKEEP,))
+@transaction(TIME_SET, TimeSet, _check, local=True, since=7, traits=(TransactionTrait.UPKEEP,))
 def set_time(act: Act[TimeSet], view: View) -> None:
     """By a seat or a supervisor, else `role_missing`; also by one whose credential has expired by
     the ledger's time. Takes effect when one seat more than may be faulty has named the same day, or

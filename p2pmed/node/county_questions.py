@@ -39,7 +39,7 @@ from p2pmed.mesh.gap_answers import (
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.places import PlaceAsk, last_listed_ms
 from p2pmed.mesh.questions import RESULT, question_of
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.county_sync.copies.need_mode import TAKES_LISTINGS, listings_thing
 from p2pmed.replica.county_sync.device_news import LINE_MS, DeviceGap, DeviceNews, LostPeriod
 from p2pmed.replica.county_sync.questions.answer_server import LOST, NAMED, CountyLookup, NamedGap
@@ -50,7 +50,7 @@ from p2pmed.replica.county_sync.scope import VILLAGE_ROLES
 from p2pmed.replica.county_sync.sync_times import FRESH_MS, SyncTimes
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.events import SendQuestion
-from p2pmed.values import Moment, Mutable, replace
+from p2pmed.values import Moment, MutableStruct, replace
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
@@ -69,7 +69,7 @@ VERDICTS_S: Final = 10.0
 """Between two questions about this place's own transactions."""
 
 
-class _Reading(Mutable):
+class _Reading(MutableStruct):
     """The answer that a block of one node reads."""
 
     asking: CountyQuestions
@@ -441,7 +441,7 @@ class CountyQuestions:
             return dated
         dated = dated.with_other(self._own_rows_of(self._desk.news_ms() or 0))
         core = self._node.inner.core
-        is_validator = core.home is not None and core.me in nodes_of(core.home.epoch)
+        is_validator = core.home is not None and core.me in validator_keys(core.home.epoch)
         return replace(dated, old=True, recent=False) if is_validator and not is_own else dated
 
     def _own_rows_of(self, time: int) -> AsOf:

@@ -23,7 +23,7 @@ from p2pmed.errors import REQUEST_ERRORS, ConfigError, Conflict, Invalid, NotFou
 from p2pmed.functions.clinic_days import ClinicDays
 from p2pmed.functions.desk import Adoptee, Desk, Device
 from p2pmed.functions.hooks import load
-from p2pmed.functions.roles import ADMINISTRATOR, CARE, STOCK
+from p2pmed.functions.roles import ADMINISTRATOR, CARE, STOCK_ROLES
 from p2pmed.functions.typed_lookups import PLACE_NOT_HERE
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.persons import PersonKeys
@@ -76,14 +76,14 @@ from p2pmed.replica.county_sync.device_news import last_entry_times
 from p2pmed.replica.county_sync.sync_times import SyncTimes
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.events import AboutFiles, FromDrive
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.replica.logs.erasure_hooks import Erasures
 from p2pmed.replica.logs.key_backfill import KeyBackfill
 from p2pmed.replica.maintenance.findings import Level, NodeFinding
 from p2pmed.replica.network.attachments import AttachmentDriver
 from p2pmed.replica.network.gossip import GossipDriver
 from p2pmed.replica.ordering.block_time import REST_MS
-from p2pmed.replica.transfer.chains import Chains
+from p2pmed.replica.transfer.chains import LedgerChains
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import given_path
 from p2pmed.wire.codec import Wire
@@ -95,16 +95,16 @@ if TYPE_CHECKING:
     from p2pmed.functions.function import DeclaredOperation
     from p2pmed.functions.receipts import Receipt
     from p2pmed.functions.views import Views
-    from p2pmed.identity.roots import RetirementSigned
+    from p2pmed.identity.roots import SignedRootStatement
     from p2pmed.ledger.overlay import Overlay
     from p2pmed.node.home.config import Config
     from p2pmed.node.lifecycle.news import Unread
     from p2pmed.node.ports import HostPort
     from p2pmed.replica.county_sync.anchors.anchor_tracker import AnchorWatch, VillageBlocks
     from p2pmed.replica.county_sync.copies.wants import Wants
-    from p2pmed.replica.county_sync.scope import Scope
+    from p2pmed.replica.county_sync.scope import SyncScope
     from p2pmed.replica.effects import StepEffects
-    from p2pmed.replica.network.authentication import Trust
+    from p2pmed.replica.network.authentication import CredentialVerifier
     from p2pmed.replica.ordering.local_ledger import LocalLedger
     from p2pmed.request import OperationCall
     from p2pmed.storage.shelf import Shelf
@@ -295,7 +295,7 @@ class NodeDesk:
         return self._node.inner.core.is_placing
 
     @property
-    def trust(self) -> Trust:
+    def trust(self) -> CredentialVerifier:
         """Judges credentials."""
         return self._node.inner.core.trust
 
@@ -350,7 +350,7 @@ class NodeDesk:
         return self._node.inner.core.machine
 
     @property
-    def chains(self) -> Chains:
+    def chains(self) -> LedgerChains:
         """The certified blocks of each known ledger."""
         return self._node.inner.core.chains
 
@@ -481,7 +481,7 @@ class NodeDesk:
         return accounts_logs(self.logs, self.key, backwards=backwards)
 
     @property
-    def scope(self) -> Scope:
+    def scope(self) -> SyncScope:
         """Which logs this device holds."""
         return self._node.inner.core.scope
 
@@ -511,7 +511,7 @@ class NodeDesk:
         inner = self._node.inner
 
         def write(effects: StepEffects) -> None:
-            inner.core.component(Admission).write(effects, tuple(drafts))
+            inner.core.component(LogAdmission).write(effects, tuple(drafts))
 
         await inner.ask(lambda request: FromDrive(request, write))
 
@@ -837,7 +837,7 @@ class NodeDesk:
 
     def handles_medicines(self) -> bool:
         """Whether the current user's staff role may see who got a medicine."""
-        return has_role(self._node.sessions, STOCK)
+        return has_role(self._node.sessions, STOCK_ROLES)
 
     def is_invited(self, device: bytes) -> bool:
         """Whether a device enrolled itself by an invitation, so that its place proves nothing."""
@@ -876,7 +876,7 @@ class NodeDesk:
         """The object that builds proofs that a transaction is in the ledger."""
         return load(PROVER)(self._node)
 
-    async def retirements(self) -> tuple[RetirementSigned, ...]:
+    async def retirements(self) -> tuple[SignedRootStatement, ...]:
         """The root keys of the network that have been retired, as recorded in this node's state."""
         from p2pmed.node.admin.known_roots import known_retirements
 

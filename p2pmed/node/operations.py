@@ -20,7 +20,7 @@ from p2pmed.errors import NotFound
 from p2pmed.functions.answers import Written, notes_of, plain
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.function import DeclaredOperation, Function
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.node.functions import all_functions, no_medicine, operation_named
 from p2pmed.node.node import Node
 from p2pmed.node.requests import around_operation, leaves_rows, only_once
@@ -139,7 +139,7 @@ async def _answer(
     )
     if thing is not None:
         await county_queries.ask(thing, force=True)
-    with county_queries.reading(thing) as as_of, partly() as reach:
+    with county_queries.reading(thing) as as_of, skipping_unreachable() as reach:
         answer = await operation.call(service, desk, arguments, report)
     if thing is not None and isinstance(answer, Value) and not hasattr(answer, "as_of"):
         notes |= notes_of(as_of)

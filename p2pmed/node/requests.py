@@ -28,7 +28,7 @@ from p2pmed.functions.function import DeclaredOperation, Function, act, mark_of
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.notes import RequestNotes
 from p2pmed.functions.partly_saved import naming_what_is_saved
-from p2pmed.functions.roles import ANYBODY, CARE, StaffRoles
+from p2pmed.functions.roles import ALL_STAFF, CARE, StaffRoles
 from p2pmed.node.python_hints import python_hints
 from p2pmed.node.roles import built_in_operation, has_role, require_role
 from p2pmed.node.sessions import SignedIn, must_be_sign_in
@@ -66,7 +66,7 @@ async def around_operation(
     async with AsyncExitStack() as stack:
         if operation.changes:
             stack.enter_context(naming_what_is_saved())
-        elif not call.is_built_in and operation.roles == ANYBODY and node.has_medicine:
+        elif not call.is_built_in and operation.roles == ALL_STAFF and node.has_medicine:
             call.only_reads = operation.operation
         if node.sessions._is_attended:
             stack.enter_context(node.desk.noting(operation, call))

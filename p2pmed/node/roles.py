@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import Denied, Locked, StorageError
 from p2pmed.functions.roles import (
     ADMINISTRATOR,
-    ANYBODY,
+    ALL_STAFF,
     EVERY_ROLE,
     NO_ROLE,
     HeldRoles,
@@ -74,7 +74,7 @@ def require_some_role(sessions: Sessions) -> None:
 
 def has_role(sessions: Sessions, needed: Collection[StaffRole]) -> bool:
     """Whether the person for whom this task works has one of these roles, or all."""
-    own = EVERY_ROLE if needed == ANYBODY else own_roles(sessions)
+    own = EVERY_ROLE if needed == ALL_STAFF else own_roles(sessions)
     return own == EVERY_ROLE or not set(own).isdisjoint(needed)
 
 

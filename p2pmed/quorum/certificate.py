@@ -23,7 +23,7 @@ import msgspec
 from p2pmed.errors import CredentialError, Invalid
 from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.wire import cbor, codec, cose
-from p2pmed.wire.codec import Bytes32, Bytes64, Count, Wire
+from p2pmed.wire.codec import Bytes32, Bytes64, NonNegativeInt, Wire
 from p2pmed.wire.hashing import digest
 
 VerifySignature = Callable[[bytes, bytes, bytes], bool]
@@ -54,7 +54,7 @@ class Epoch(Wire):
     """Who decides: the seats in order, and how many faulty ones they tolerate."""
 
     ledger: Bytes32
-    number: Count
+    number: NonNegativeInt
     liars: Annotated[int, msgspec.Meta(ge=0, le=(VALIDATORS_MAX - 1) // 3)]
     validators: Annotated[
         tuple[Validator, ...], msgspec.Meta(min_length=1, max_length=VALIDATORS_MAX)
@@ -95,9 +95,9 @@ class Certificate(Wire):
     """A quorum's votes over one byte string; signatures in the order of the seats."""
 
     ledger: Bytes32
-    epoch: Count
+    epoch: NonNegativeInt
     kind: Annotated[int, msgspec.Meta(ge=1, le=3)]
-    view: Count
+    view: NonNegativeInt
     digest: Annotated[bytes, msgspec.Meta(max_length=32)]
     """Of the block's header; empty when the view was nullified."""
     signers: Annotated[int, msgspec.Meta(ge=1, lt=2**VALIDATORS_MAX)]

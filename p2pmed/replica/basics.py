@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.replica.county_sync.anchors.anchor_tracker import AnchorWatch
-from p2pmed.replica.network.authentication import Trust
+from p2pmed.replica.network.authentication import CredentialVerifier
 from p2pmed.replica.ordering.ledgers import Ledgers
-from p2pmed.replica.transfer.chains import Chains
+from p2pmed.replica.transfer.chains import LedgerChains
 from p2pmed.values import Value
 
 
@@ -23,11 +23,11 @@ class NodeBasics(Value, kw_only=True):
     network: bytes
     registry: Registry
     logs: AuthorLogs
-    chains: Chains
+    chains: LedgerChains
     ledgers: Ledgers
     """Its ``home`` and ``overlay`` are replaced: ask for them each time."""
     watches: Mapping[bytes, AnchorWatch]
     """By county ledger that is carried here."""
     links: Mapping[bytes, tuple[bytes, ...]]
     """Connected peers, with their credential chains."""
-    trust: Trust
+    trust: CredentialVerifier

@@ -10,7 +10,7 @@ from p2pmed.errors import InvariantError, P2pmedError, StorageError
 from p2pmed.replica import events
 from p2pmed.replica.county_sync.questions.question_carrier import Questions
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.replica.logs.backfill import Backfill
 from p2pmed.replica.maintenance.pruner import Pruning
 from p2pmed.replica.maintenance.scrubber import Scrubbing
@@ -29,7 +29,7 @@ class Commands:
     def __init__(
         self,
         *,
-        admission: Admission,
+        admission: LogAdmission,
         ledgers: Ledgers,
         bootstrap: Bootstrap,
         rule_outlines: RuleOutlines,

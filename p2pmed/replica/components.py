@@ -40,7 +40,7 @@ from p2pmed.replica.county_sync.whole_logs.extracts import ExtractClient, Extrac
 from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, FilterServer
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.replica.logs.backfill import Backfill
 from p2pmed.replica.logs.erasure_hooks import Erasures
 from p2pmed.replica.logs.key_backfill import KeyBackfill
@@ -79,7 +79,7 @@ in its row, from the collaborators that it names.
 COMPONENTS: Final[ComponentTable] = {
     FilterClient: lambda node: node.filter_client,
     FilterServer: lambda node: node.filter_server,
-    Admission: lambda node: node.admission,
+    LogAdmission: lambda node: node.admission,
     Urgent: lambda node: node.urgent,
     Reconciliation: lambda node: node.reconciliation,
     SharedLogs: lambda node: node.shared_logs,

@@ -11,7 +11,7 @@ from typing import Final
 
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.manifest import Manifest
-from p2pmed.identity.roots import RetirementSigned
+from p2pmed.identity.roots import SignedRootStatement
 from p2pmed.values import Redacted
 
 MUTED: Final = b"muted"
@@ -29,7 +29,7 @@ class NodeIdentity(Redacted, kw_only=True):
     boot: int
     manifest_raw: bytes = b""
     """The manifest as its authority signed it: what a proof begins with."""
-    retired: tuple[RetirementSigned, ...] = ()
+    retired: tuple[SignedRootStatement, ...] = ()
     """Retirements of root keys that its authority told it of, before any ledger did."""
     muted: bool = False
     """Restored from a backup: it writes records, and neither votes nor founds (consensus R12)."""

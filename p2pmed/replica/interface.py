@@ -22,15 +22,15 @@ if TYPE_CHECKING:
     from p2pmed.replica.county_sync.moved_devices import MovedDevices
     from p2pmed.replica.county_sync.questions.county_verdicts import CountyVerdicts
     from p2pmed.replica.county_sync.questions.kept_answers import KeptAnswers
-    from p2pmed.replica.county_sync.scope import Scope
+    from p2pmed.replica.county_sync.scope import SyncScope
     from p2pmed.replica.identity import NodeIdentity
     from p2pmed.replica.logs.erasure_hooks import RecordRules
     from p2pmed.replica.logs.subject_index import Subjects
     from p2pmed.replica.membership.mesh_founding import MeshPolicy
-    from p2pmed.replica.network.authentication import Trust
+    from p2pmed.replica.network.authentication import CredentialVerifier
     from p2pmed.replica.ordering.ledgers import Ledgers
     from p2pmed.replica.ordering.local_ledger import LocalLedger
-    from p2pmed.replica.transfer.chains import Chains
+    from p2pmed.replica.transfer.chains import LedgerChains
 
 ComponentT = TypeVar("ComponentT", bound=Component)
 
@@ -48,19 +48,19 @@ class Core(Protocol):
     logs: AuthorLogs
     gaps: Gaps
     subjects: Subjects
-    scope: Scope
+    scope: SyncScope
     by_need: ByNeed
     moved_devices: MovedDevices
     kept_answers: KeptAnswers
     county_verdicts: CountyVerdicts
-    chains: Chains
+    chains: LedgerChains
     village_blocks: VillageBlocks
     watches: dict[bytes, AnchorWatch]
     ledgers: Ledgers
     # Its peers, and whom it believes.
     links: dict[bytes, tuple[bytes, ...]]
     gossip: GossipEngine
-    trust: Trust
+    trust: CredentialVerifier
 
     @property
     def identity(self) -> NodeIdentity: ...

@@ -34,7 +34,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, ClassVar, Final, cast
 
-from p2pmed.engine import DeadlineReached, Instant, Persisted, earliest
+from p2pmed.engine import DeadlineReached, Instant, Persisted, earliest_deadline
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.gossip.events import GossipEvent, SendRefused
 from p2pmed.kinds.registry import Registry
@@ -68,7 +68,7 @@ from p2pmed.replica.county_sync.device_news import DeviceNews
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
 from p2pmed.replica.county_sync.questions.kept_answers import KeptAnswers
 from p2pmed.replica.county_sync.questions.question_carrier import Questions
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.sync_times import SyncTimes
 from p2pmed.replica.county_sync.urgent_entries import Urgent
 from p2pmed.replica.county_sync.whole_logs.extracts import ExtractClient, ExtractServer
@@ -78,7 +78,7 @@ from p2pmed.replica.effects import Flushes, StepEffects
 from p2pmed.replica.events import Draft, NodeEffect, NodeEvent
 from p2pmed.replica.identity import MUTED, NodeIdentity
 from p2pmed.replica.interface import ComponentT
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.replica.logs.backfill import Backfill
 from p2pmed.replica.logs.erasure_hooks import ErasureContext, Erasures, RecordRules
 from p2pmed.replica.logs.local_log import LocalLog, last_hlc
@@ -90,7 +90,7 @@ from p2pmed.replica.maintenance.snapshots import Snapshots
 from p2pmed.replica.membership.bootstrap import Bootstrap
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.replica.network.attachments import AttachmentDriver
-from p2pmed.replica.network.authentication import Trust
+from p2pmed.replica.network.authentication import CredentialVerifier
 from p2pmed.replica.network.dispatch import Dispatcher
 from p2pmed.replica.network.gossip import GossipDriver
 from p2pmed.replica.network.reconciliation import Reconciliation
@@ -98,7 +98,7 @@ from p2pmed.replica.network.sites import MemberSites
 from p2pmed.replica.ordering.ledgers import Ledgers
 from p2pmed.replica.ordering.local_ledger import LocalLedger
 from p2pmed.replica.ordering.rule_outlines import RuleOutlines
-from p2pmed.replica.transfer.chains import Chains
+from p2pmed.replica.transfer.chains import LedgerChains
 from p2pmed.wire import cose
 from p2pmed.world import Disk, World
 
@@ -117,7 +117,7 @@ class Replica:
     """One node. Its drivers are the asyncio shell and the simulator."""
 
     ledgers_type: ClassVar[type[Ledgers]] = Ledgers
-    admission_type: ClassVar[type[Admission]] = Admission
+    admission_type: ClassVar[type[LogAdmission]] = LogAdmission
     """For subclasses that break a rule on purpose (``p2pmed.testing``)."""
     component_table: ClassVar[ComponentTable] = COMPONENTS
 
@@ -125,7 +125,7 @@ class Replica:
     basics: NodeBasics
     turn: StepEffects
     moved_devices: MovedDevices
-    scope: Scope
+    scope: SyncScope
     gossip: GossipEngine
     local_log: LocalLog
     anchoring: AnchorRounds
@@ -135,7 +135,7 @@ class Replica:
     erasures: Erasures
     urgent: Urgent
     reconciliation: Reconciliation
-    admission: Admission
+    admission: LogAdmission
     snapshots: Snapshots
     pruning: Pruning
     scrubbing: Scrubbing
@@ -196,7 +196,7 @@ class Replica:
         self._others_ms = OTHERS_MS
         self.logs = AuthorLogs(world.disk, identity.network)
         self.subjects = Subjects(self.logs, world.disk)
-        self.trust = Trust(
+        self.trust = CredentialVerifier(
             identity=identity,
             registry=registry,
             world=world,
@@ -207,7 +207,7 @@ class Replica:
         self.machine = MedicalMachine(registry, self.trust.opener)
         self.intake = Intake(self.logs, identity.network, self.trust.valid_opening, self._kept)
         self._make_gossip(identity)
-        self.chains = Chains(
+        self.chains = LedgerChains(
             disk=world.disk,
             network=identity.network,
             open_chain=self.trust.open_chain,
@@ -258,7 +258,7 @@ class Replica:
             state=self._provisional,
             on_moved=self._on_moved,
         )
-        self.scope = Scope(
+        self.scope = SyncScope(
             identity,
             world.disk,
             me=self.me,
@@ -652,10 +652,10 @@ class Replica:
             self._others_ms = CALLS_OTHERS_MS if self._has_only_calls() else OTHERS_MS
         others, asked_at = self._others
         if self._others_stale:
-            others = earliest(
+            others = earliest_deadline(
                 others, Instant(asked_at + 2 * self._others_ms), self.flushes.deadline
             )
-        return earliest(
+        return earliest_deadline(
             others,
             *[each.deadline for each in self._frequent],
             self._work[0] if self._work else None,
@@ -679,7 +679,7 @@ class Replica:
 
     def _others_deadline(self) -> Instant | None:
         rare = [each.deadline for each in self._rare]
-        return earliest(self.flushes.deadline, self.dispatcher.deadline, *rare)
+        return earliest_deadline(self.flushes.deadline, self.dispatcher.deadline, *rare)
 
     def step(self, event: NodeEvent, now: Instant) -> list[NodeEffect]:
         """Take one event; return effects, to be carried out in this order."""

@@ -70,7 +70,7 @@ from p2pmed.storage.schema import SCHEMA_VERSION, DamagedPages, storage_error
 from p2pmed.storage.sqlite import SqliteDisk, open_disk
 from p2pmed.system.drives import must_keep_a_home
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes16, Count, Wire
+from p2pmed.wire.codec import Bytes16, NonNegativeInt, Wire
 from p2pmed.world import Disk, Space
 
 T = TypeVar("T")
@@ -112,18 +112,18 @@ class _Phase(IntEnum):
 class _Boot(Wire):
     """What ``boot`` holds."""
 
-    version: Count
-    count: Count
+    version: NonNegativeInt
+    count: NonNegativeInt
     incarnation: Bytes16
-    phase: Count
-    inode: Count
+    phase: NonNegativeInt
+    inode: NonNegativeInt
     """Of ``node.db``; 0 before there is one. Asked where the database remembers no mark."""
 
 
 class _Row(Wire):
     """What the META row holds."""
 
-    count: Count
+    count: NonNegativeInt
     incarnation: Bytes16
 
 

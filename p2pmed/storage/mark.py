@@ -35,7 +35,7 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.system.files import PRIVATELY, changed_ns, create_empty, identity, is_root
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 
 PREFIX: Final = "mark-"
 
@@ -48,7 +48,7 @@ _Stamp = Annotated[bytes, msgspec.Meta(max_length=16)]
 class Mark(Wire):
     """What the database remembers of the file ``mark-<count>``."""
 
-    count: Count
+    count: NonNegativeInt
     file: _Stamp
     """Inode and generation; empty where the file system has no generations."""
     changed: _Stamp

@@ -74,7 +74,7 @@ class NewFile:
         self._file.discard()
 
 
-def write_new(path: Path, content: bytes, *, force: bool = False) -> None:
+def write_new_file(path: Path, content: bytes, *, force: bool = False) -> None:
     """Write a new file, all or nothing; ``force`` replaces one that is there.
 
     Raises ``ConfigError`` if one is there already.

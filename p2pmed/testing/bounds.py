@@ -190,7 +190,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         gossip.frontier.LogTable numbers
         replica.county_sync.whole_logs.filters.FilterServer _logs_at _logs_at[]
         replica.county_sync.whole_logs.filters._Village devices
-        replica.county_sync.scope.Scope named
+        replica.county_sync.scope.SyncScope named
         gossip.frontier.Mirror _numbers
         ledger.backlog.Backlog _open
         ledger.chain.Chain _last_runs _tips
@@ -210,7 +210,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         ledger.backlog.Backlog _copies
         replica.membership.log_sources.LogSources _runs
         replica.membership.revocations.Revocations _waiting
-        replica.county_sync.scope.Scope _places
+        replica.county_sync.scope.SyncScope _places
         replica.maintenance.scrubber.Scrubbing _author_logs
         replica.transfer.entry_fetcher.Filling closed
         replica.transfer.state_installer.Placing _tips
@@ -282,7 +282,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (FLUSHES_WAITING_MAX, "engine.Held _waiting"),
     (FLUSHES_WAITING_MAX, "replica.effects.Flushes _after"),
     (CHECKS_WAITING_MAX, "ledger.intake.Intake _batches"),
-    (CHECKS_WAITING_MAX, "replica.logs.admission.Admission _checking"),
+    (CHECKS_WAITING_MAX, "replica.logs.admission.LogAdmission _checking"),
     (
         CODE_MAX,
         """
@@ -493,13 +493,13 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (FILE_JOBS_MAX, "replica.attachments.step.Jobs _then"),
     (
         LEDGERS_MAX,
-        "replica.transfer.chains.Chains _requesting _founded[] _known _moved _successors "
+        "replica.transfer.chains.LedgerChains _requesting _founded[] _known _moved _successors "
         "_successors[] ledgers",
     ),
-    (LEDGERS_MAX, "replica.transfer.chains.Chains _taking_space"),
+    (LEDGERS_MAX, "replica.transfer.chains.LedgerChains _taking_space"),
     (LEDGERS_MAX, "replica.county_sync.sync_times.SyncTimes _counties"),
-    (LEDGERS_MAX * VALIDATORS_MAX, "replica.transfer.chains.Chains _founded"),
-    (UNKNOWN_MAX, "replica.transfer.chains.Chains _unknown refused"),
+    (LEDGERS_MAX * VALIDATORS_MAX, "replica.transfer.chains.LedgerChains _founded"),
+    (UNKNOWN_MAX, "replica.transfer.chains.LedgerChains _unknown refused"),
     (LOOSE_BLOCKS_MAX, "consensus.catch_up.BlockFetcher _loose"),
     (OFFERS_MAX, "replica.membership.mesh_founding.Formation _offered"),
     (PARTS_MAX, "replica.transfer.state_parts.Gathering _line lacking outline"),

@@ -13,14 +13,14 @@ from typing import Final
 
 from p2pmed.consensus.interface import header_digest
 from p2pmed.ledger.block import decode_body
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.quorum.certificate import check_certificate
 from p2pmed.storage.sqlite import open_disk
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
 
@@ -29,7 +29,7 @@ RECORD_KINDS: Final = frozenset(
 )
 
 
-class HomeCount(Mutable):
+class HomeCount(MutableStruct):
     """One home."""
 
     logs: dict[LogKey, int] = field(default_factory=dict)
@@ -44,7 +44,7 @@ class HomeCount(Mutable):
     faults: list[str] = field(default_factory=list)
 
 
-class Census(Mutable):
+class Census(MutableStruct):
     """All homes together."""
 
     homes: dict[str, HomeCount]
@@ -95,7 +95,7 @@ async def count_home(path: Path, network: bytes) -> HomeCount:
         count = HomeCount()
         _count_logs(disk, network, count)
         for ledger, raw in disk.scan(Space.LEDGER, b"", b"\xff" * 33, limit=1_024):
-            _count_ledger(disk, ledger, codec.decode(raw, Founding), count)
+            _count_ledger(disk, ledger, codec.decode(raw, FoundingProof), count)
         return count
 
 
@@ -113,7 +113,7 @@ def _count_logs(disk: Disk, network: bytes, count: HomeCount) -> None:
         count.logs[author_log.key] = author_log.next_seq
 
 
-def _count_ledger(disk: Disk, ledger: bytes, founding: Founding, count: HomeCount) -> None:
+def _count_ledger(disk: Disk, ledger: bytes, founding: FoundingProof, count: HomeCount) -> None:
     """Walk the chain; what no certificate covers does not count."""
     epoch = founding.genesis.epoch()
     parent, unproven, height = ledger, [], 0

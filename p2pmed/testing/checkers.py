@@ -46,12 +46,13 @@ from p2pmed.consensus.bft import messages as bft
 from p2pmed.consensus.raft import messages as raft
 from p2pmed.ledger.author_log import AuthorLogRow
 from p2pmed.ledger.block import detach_effects
+from p2pmed.ledger.copies import COPY_ROW
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry
 from p2pmed.quorum.certificate import VoteKind
 from p2pmed.testing.disk import SimDisk
 from p2pmed.testing.network import CONSENSUS_HEAD
-from p2pmed.values import Mutable, Value, field
+from p2pmed.values import MutableStruct, Value, field
 from p2pmed.wire import codec
 from p2pmed.world import Space
 
@@ -70,7 +71,7 @@ class Violation(Value):
         return f"at {self.at_ms} ms: {self.promise}: {self.detail}"
 
 
-class Oracle(Mutable):
+class Oracle(MutableStruct):
     """Collects what nodes say, and compares."""
 
     violations: list[Violation] = field(default_factory=list)
@@ -292,3 +293,9 @@ class VoteWatch:
         if self._said.setdefault((ledger, voter, view, kind), what) == what:
             return ""
         return f"{voter} signed two statements of kind {kind} in {view}"
+
+
+def is_durable(disk: SimDisk, entry: Entry) -> bool:
+    """Whether a disk has flushed an entry, in its log or as a copy."""
+    as_copy = disk.durable(Space.LOCAL, COPY_ROW + entry.id)
+    return as_copy is not None or holds(disk, entry.log_key.to_bytes(), entry.seq)

@@ -15,7 +15,7 @@ from typing import Any, Final
 from nacl import bindings
 
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.identity.sealing import WRAP_BYTES, box_id
+from p2pmed.identity.sealing import WRAP_BYTES, public_key_id
 from p2pmed.kinds.registry import Act, Kind, Member
 from p2pmed.ledger.state import BlockContext, EmptyState, Layer
 from p2pmed.ledger.transaction import Entry, Envelope, LogKey
@@ -27,7 +27,7 @@ from p2pmed.medical.record.emergency import EmergencyClose, EmergencyOpen, emerg
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.patients import PATIENT_KEYS, PATIENTS, PatientKeyRow, PatientRow
 from p2pmed.medical.record.reads import AuditRead, Gate
-from p2pmed.values import Mutable, Value
+from p2pmed.values import MutableStruct, Value
 from p2pmed.wire.hashing import hash_bytes
 
 START_MS: Final = 1_700_000_000_000
@@ -50,7 +50,7 @@ class Item(Value):
     body: Any
 
 
-class Reading(Mutable):
+class Reading(MutableStruct):
     """A batch that a node announced."""
 
     token: int
@@ -127,7 +127,7 @@ class ConsentNode:
             row = emergency_row(self.view, PATIENT, self.broken)
             if row is not None and row.is_open(now):
                 return (self.broken,)
-        own = box_id(self.box)
+        own = public_key_id(self.box)
         found = rules.active_grants(self.view, PATIENT, now)
         return tuple(grant.id for grant in found if grant.row.grantee == own)
 

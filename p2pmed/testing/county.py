@@ -27,7 +27,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.deferrals import AWAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
-from p2pmed.mesh.county import ANCHOR
+from p2pmed.mesh.county import ANCHOR_TYPE
 from p2pmed.mesh.discrepancies import (
     DiscrepancyResolve,
     Ruling,
@@ -233,7 +233,7 @@ class County:
             entry
             for log_key, next_seq in logs.frontier()
             for entry in logs.entries(log_key, 0, next_seq)
-            if entry.kind != ANCHOR
+            if entry.kind != ANCHOR_TYPE
         ]
 
     def _anchored(self) -> bool:

@@ -178,7 +178,7 @@ FOR_FAULTY.add(
     "what a block orders of a forked log is fetched",
     "author-log.md 5",
     "progress",
-    skipped("p2pmed.replica.logs.admission:Admission", "seek_branches"),
+    skipped("p2pmed.replica.logs.admission:LogAdmission", "seek_branches"),
 )
 FOR_FAULTY.add(
     "proof in sync believed",

@@ -36,9 +36,9 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical import kinds
 from p2pmed.medical.supply.drugs.custody import Receive, Ship
 from p2pmed.medical.supply.drugs.packs import Commission
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState
+from p2pmed.medical.supply.drugs.rows import UNITS, Pack, PackState
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver
-from p2pmed.mesh.county import closed_into
+from p2pmed.mesh.county import absorbing_ledger
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.mesh.elections import MeshBallot
 from p2pmed.mesh.ledger_merge import MeshAdmit, MeshClose, MeshImport, admissions, awaited
@@ -74,7 +74,7 @@ from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.supply import READER_KEYS
 from p2pmed.testing.workload import EXPIRY_DAY, GTIN
 from p2pmed.values import Value, replace
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 
 WAIT_MS: Final = 120_000
 LEAP_MS: Final = 730 * DAY_MS
@@ -87,7 +87,7 @@ _EXECUTED: Final = b"x/executed/"
 class TakeTicket(Wire):
     """A spend for trials: each number can be taken once."""
 
-    number: Count
+    number: NonNegativeInt
 
 
 def _ticket(number: int) -> bytes:
@@ -455,7 +455,7 @@ class Merges:
     def _met_a_change(self, node: SimNode, request: Entry) -> bool:
         """Whether a request to merge was refused because a seat changed in the same block."""
         home = node.mesh
-        if home.ledger != request.envelope.ledger or closed_into(home.epoch):
+        if home.ledger != request.envelope.ledger or absorbing_ledger(home.epoch):
             return False
         verdict = home.chain.verdict_of(request)
         return verdict is not None and verdict.code == "change_pending" and self._is_at_rest()
@@ -561,12 +561,12 @@ class Merges:
         for state in states:
             if any(len(times) > 1 for _, times in state.scan(_EXECUTED)):
                 self.simulation.violated("nothing is applied twice", "a ticket")
-            if sum(row.state is UnitState.DISPENSED for _, row in UNITS.scan(state)) != len(gone):
+            if sum(row.state is PackState.DISPENSED for _, row in UNITS.scan(state)) != len(gone):
                 self.simulation.violated(
                     "no pack is back on the shelf", f"{len(gone)} were handed out"
                 )
             for key in self._closed:
-                held = (r for _, r in UNITS.scan(state) if r.state is not UnitState.DISPENSED)
+                held = (r for _, r in UNITS.scan(state) if r.state is not PackState.DISPENSED)
                 if not is_revoked(state, key) or any(row.holder == key for row in held):
                     self.simulation.violated(
                         "no pack is back on the shelf", "a closed clinic holds one"
@@ -600,12 +600,12 @@ class Merges:
                 continue
             seals = list(chains.seals(ledger, chains.height(ledger)))
             for epoch in (founding.genesis.epoch(), *filter(None, map(next_epoch, seals))):
-                for validator in () if closed_into(epoch) else epoch.validators:
+                for validator in () if absorbing_ledger(epoch) else epoch.validators:
                     if seen.setdefault(validator.vote_key, ledger) != ledger:
                         self.simulation.violated(
                             "one ledger for each vote key", validator.node.hex()[:12]
                         )
-            closed = closed_into(chains.epoch(ledger))
+            closed = absorbing_ledger(chains.epoch(ledger))
             end = seals[-1].block.header.height if closed else None
             if end is not None and (ledger, end + 1) in self.simulation.oracle.blocks:
                 self.simulation.violated("nothing is final above a seal", ledger.hex()[:12])

@@ -21,7 +21,7 @@ from typing import Final, Protocol
 
 from p2pmed.limits import SEND_QUEUE_BYTES_MAX
 from p2pmed.testing.clock import Agenda
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 
 DIAL_MS: Final = (20, 800)
 """How long after two devices reach each other they have a link."""
@@ -36,7 +36,7 @@ CONSENSUS_HEAD: Final = b"\x84\x18\x28"
 """How a ``ConsensusFrame`` begins: an array of four, tag 40."""
 
 
-class LinkFaults(Mutable, kw_only=True):
+class LinkFaults(MutableStruct, kw_only=True):
     """How the simulated network loses, duplicates and delays messages; rates are in per cent."""
 
     loss: int = 0
@@ -73,14 +73,14 @@ class Ends(Protocol):
         """The queue to ``peer`` is full; a message that is not control was not taken."""
 
 
-class _Clog(Mutable):
+class _Clog(MutableStruct):
     """Messages that wait at one way of a link."""
 
     messages: list[tuple[int, bytes]] = field(default_factory=list)
     size: int = 0
 
 
-class _Line(Mutable):
+class _Line(MutableStruct):
     """What waits at one way of a thin link."""
 
     control: deque[bytes] = field(default_factory=deque)

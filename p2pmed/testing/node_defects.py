@@ -20,14 +20,14 @@ from p2pmed.consensus.raft.engine import RaftEngine
 from p2pmed.engine import Instant, Persisted
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.chain import Decided
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.parts import PartRef, pack, read_part
 from p2pmed.ledger.state import BlockContext, StateMachine, Verdict, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.replica import events
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.replica.ordering.ledgers import Ledgers
 from p2pmed.replica.replica import Replica
 from p2pmed.replica.transfer.snapshot_server import PartRows
@@ -163,7 +163,7 @@ class _FinalTooSoon(Ledgers):
         effects.notify(events.Final(header.ledger, header.height, entries, verdicts))
 
 
-class _StoredTooSoon(Admission):
+class _StoredTooSoon(LogAdmission):
     """Answers a submit in the step that signs."""
 
     def _when_stored(
@@ -179,7 +179,7 @@ class _StoredTooSoon(Admission):
         super()._when_stored(effects, entries, source, None, error)
 
 
-class _SharedTooSoon(Admission):
+class _SharedTooSoon(LogAdmission):
     """Counts its own entries as durable, and hands them on, in the step that took them."""
 
     def _when_stored(
@@ -229,12 +229,12 @@ class _OwnTime:
 class _RulesReadTheClock(Ledgers):
     """Judges by the time that the node believes it is."""
 
-    def _machine_of(self, founding: Founding) -> StateMachine:
+    def _machine_of(self, founding: FoundingProof) -> StateMachine:
         return _OwnTime(super()._machine_of(founding), self._world.clock)
 
 
 def _node(
-    *, ledgers: type[Ledgers] = Ledgers, admission: type[Admission] = Admission
+    *, ledgers: type[Ledgers] = Ledgers, admission: type[LogAdmission] = LogAdmission
 ) -> type[Replica]:
     """A node made of these parts."""
 

@@ -15,13 +15,13 @@ from p2pmed.replica.replica import NodeIdentity, Replica
 from p2pmed.testing.clock import SimClock, SimEntropy
 from p2pmed.testing.disk import SimDisk
 from p2pmed.testing.files import SimFiles
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 
 FLUSH_MS: Final = (1, 5)
 """How long a healthy flush takes."""
 
 
-class SimNode(Mutable, eq=False):
+class SimNode(MutableStruct, eq=False):
     """One simulated device; ``replica`` is ``None`` while it has no power."""
 
     name: str

@@ -29,7 +29,7 @@ from p2pmed.consensus.interface import header_digest
 from p2pmed.engine import DeadlineReached, Instant, Persist, Persisted
 from p2pmed.errors import REQUEST_ERRORS, StorageError, traceback_places
 from p2pmed.gossip.overlay import ENOUGH
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Validity
 from p2pmed.identity.enrolment import make_request, open_request
 from p2pmed.identity.keys import DeviceKeys
@@ -38,11 +38,10 @@ from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.ledger.author_log import logs_beside, rows_of
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.block_order import bodies_of, ordering_of
-from p2pmed.ledger.copies import COPY_ROW
 from p2pmed.ledger.stored_blocks import STATE_SUM
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, FRAME_BYTES_MAX
-from p2pmed.mesh.county import closed_into
+from p2pmed.mesh.county import absorbing_ledger
 from p2pmed.node.home.kinds import built_in_kinds
 from p2pmed.replica import events
 from p2pmed.replica.attachments.events import Done, Work
@@ -55,7 +54,7 @@ from p2pmed.replica.ordering.engine_storage import row_key
 from p2pmed.replica.ordering.local_ledger import LocalLedger
 from p2pmed.replica.replica import NodeIdentity, Replica
 from p2pmed.testing.bounds import overgrown
-from p2pmed.testing.checkers import Oracle, VoteWatch, block_faults, holds
+from p2pmed.testing.checkers import Oracle, VoteWatch, block_faults, is_durable
 from p2pmed.testing.clock import EPOCH_MS, Agenda, SimClock, SimEntropy, seeded
 from p2pmed.testing.defect_patches import Plant
 from p2pmed.testing.disk import SimDisk
@@ -151,7 +150,9 @@ class Simulation:
         self._stopped = False
         """Whether the run proves nothing more and would never end."""
         self._entropy = entropy = SimEntropy(b"authority" + seed.to_bytes(8, "big"))
-        self._issuer = Issuer.create_network("simulated", created_ms=EPOCH_MS, entropy=entropy)
+        self._issuer = CredentialIssuer.create_network(
+            "simulated", created_ms=EPOCH_MS, entropy=entropy
+        )
         self._manifest, self._network_id = open_manifest(self._issuer.manifest_raw)
 
     @property
@@ -734,7 +735,7 @@ class Simulation:
             case events.EntriesStored(entries):
                 self._check_authors(node, entries)
                 for last in entries[-1:] if node.home else ():
-                    if last.author != node.key and not _is_durable(node, last):
+                    if last.author != node.key and not is_durable(node.disk, last):
                         self.violated("a copy is durable", f"{node.name}: {last.kind}")
 
     def _check_successor(self, node: SimNode) -> None:
@@ -787,7 +788,7 @@ class Simulation:
 
     def _check_bodies(self, node: SimNode, rows: Mapping[bytes, bytes | None]) -> None:
         """A block that an engine has stored must outlive the loss of any one device."""
-        if node.home is None or not self._honest(node) or closed_into(node.home.epoch):
+        if node.home is None or not self._honest(node) or absorbing_ledger(node.home.epoch):
             return
         epoch = node.home.epoch
         prefix = row_key(epoch, b"")
@@ -991,9 +992,3 @@ def _medical_rules() -> RecordRules:
     from p2pmed.medical.runtime.erasure import medical_rules
 
     return medical_rules()
-
-
-def _is_durable(node: SimNode, entry: Entry) -> bool:
-    """Whether a node's disk has flushed an entry, in its log or as a copy."""
-    as_copy = node.disk.durable(Space.LOCAL, COPY_ROW + entry.id)
-    return as_copy is not None or holds(node.disk, entry.log_key.to_bytes(), entry.seq)

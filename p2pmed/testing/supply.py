@@ -29,9 +29,9 @@ from p2pmed.medical.supply.drugs.alerts import Move, Seen, SeenPack, impossible
 from p2pmed.medical.supply.drugs.custody import Receive, Ship
 from p2pmed.medical.supply.drugs.packs import Commission, Recall
 from p2pmed.medical.supply.drugs.queries import holders_of_lot
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState
+from p2pmed.medical.supply.drugs.rows import UNITS, Pack, PackState
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver
-from p2pmed.mesh.county import ANCHOR
+from p2pmed.mesh.county import ANCHOR_TYPE
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.mesh.membership import member
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
@@ -213,7 +213,7 @@ class Supply:
             entry
             for log_key, next_seq in frontiers[0]
             for entry in replicas[0].logs.entries(log_key, 0, next_seq)
-            if entry.kind != ANCHOR
+            if entry.kind != ANCHOR_TYPE
         ]
         return all(replica.is_anchored(entry) for replica in replicas for entry in entries)
 
@@ -228,7 +228,7 @@ class Supply:
         """See the module's docstring, point 4."""
         self.simulation.check_everywhere()
         rows = [row for _, row in UNITS.scan(self.hospital.mesh.chain.state)]
-        gone = sum(row.state is UnitState.DISPENSED for row in rows)
+        gone = sum(row.state is PackState.DISPENSED for row in rows)
         if (len(rows), gone) != (self._total, len(self._given)):
             self.simulation.violated(
                 "each pack is somewhere once", f"{len(rows)} packs, {gone} given"

@@ -18,14 +18,14 @@ from contextlib import asynccontextmanager
 from typing import Final
 
 from p2pmed.discovery.records import parse_address
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 PIECE_BYTES: Final = 256
 KERNEL_BYTES: Final = 4_096
 """What the system may keep of what the proxy has not read; it doubles the figure."""
 
 
-class _Way(Mutable):
+class _Way(MutableStruct):
     """One direction: when the line is free, and what it has carried."""
 
     free_at: float = 0.0

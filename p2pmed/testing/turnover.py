@@ -33,7 +33,7 @@ from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.mesh.elections import MeshBallot, MeshElect
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave
-from p2pmed.mesh.seats import learners, nodes_of, validator_status
+from p2pmed.mesh.seats import learners, validator_keys, validator_status
 from p2pmed.quorum.certificate import quorum_size
 from p2pmed.replica.ordering.local_ledger import LocalLedger
 from p2pmed.testing.clock import seeded
@@ -158,7 +158,7 @@ def _validator_removed(mischief: Mischief) -> None:
     if found is None:
         return
     node, home = found
-    others = [validator for validator in nodes_of(home.epoch) if validator != node.key]
+    others = [validator for validator in validator_keys(home.epoch) if validator != node.key]
     if others:
         remove = (mischief.dice.choice(others),)
         if _change(mischief, node, home, remove=remove, dice=mischief.dice):
@@ -175,7 +175,7 @@ def _change(
     dice: Random,
 ) -> bool:
     """``node`` asks for other seats, if such a mesh could go on; whether it did."""
-    validators = {*nodes_of(home.epoch), *add}.difference(remove)
+    validators = {*validator_keys(home.epoch), *add}.difference(remove)
     faulty_count = _faulty_count(mischief, home, len(validators), dice)
     if not _goes_on(mischief, home, validators, faulty_count):
         return False
@@ -189,7 +189,7 @@ def _validator_resigned(mischief: Mischief) -> None:
     if found is None:
         return
     node, home = found
-    left = [validator for validator in nodes_of(home.epoch) if validator != node.key]
+    left = [validator for validator in validator_keys(home.epoch) if validator != node.key]
     faulty_count = min(home.epoch.liars, (len(left) - 1) // 3)
     if _goes_on(mischief, home, left, faulty_count):
         mischief.simulation.struck("seat given back")
@@ -218,7 +218,7 @@ def _election(mischief: Mischief) -> None:
 def _members(home: LocalLedger) -> list[bytes]:
     """Who may write a ballot, and win."""
     willing = [device for device, word in learners(home.chain.state) if word == "willing"]
-    return sorted({*nodes_of(home.epoch), *willing})
+    return sorted({*validator_keys(home.epoch), *willing})
 
 
 def _vote(mischief: Mischief, node: SimNode, approve: tuple[bytes, ...]) -> None:
@@ -267,7 +267,7 @@ def _device_revoked(mischief: Mischief) -> None:
     home = max(homes, key=lambda home: home.epoch.number)
     epoch = home.epoch
     if epoch.number > mischief.asked and _goes_on(
-        mischief, home, nodes_of(epoch), epoch.liars, also=device.key
+        mischief, home, validator_keys(epoch), epoch.liars, also=device.key
     ):
         simulation.suspects.add(device.key)
         _revoke(mischief, clinic, device)

@@ -26,7 +26,7 @@ from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
 from p2pmed.medical.supply.drugs.rows import Pack
 from p2pmed.testing.seeded_wrap import SeededWrapper
 from p2pmed.testing.simulation import SimNode, Simulation
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 from p2pmed.wire.codec import Wire
 
 GTIN: Final = "04012345678901"
@@ -35,7 +35,7 @@ EXPIRY_DAY: Final = 40_000
 GRANT_MS: Final = 365 * 86_400_000
 
 
-class _Patient(Mutable):
+class _Patient(MutableStruct):
     """A patient as whoever registered it knows it."""
 
     pseudonym: bytes
@@ -44,7 +44,7 @@ class _Patient(Mutable):
     request: int
 
 
-class _Stock(Mutable):
+class _Stock(MutableStruct):
     """Packs that one node commissioned."""
 
     lot: str
@@ -52,7 +52,7 @@ class _Stock(Mutable):
     holder: SimNode
 
 
-class _Shipment(Mutable):
+class _Shipment(MutableStruct):
     request: int
     to: SimNode
     stock: _Stock

@@ -339,7 +339,7 @@ DEFECTS.add(
     "a county executes the successor of a forked ledger",
     "0.3.0",
     _LOST,
-    skipped("p2pmed.replica.transfer.chains:Chains", "is_forked", answer=False),
+    skipped("p2pmed.replica.transfer.chains:LedgerChains", "is_forked", answer=False),
     found_within=29,
 )
 DEFECTS.add(

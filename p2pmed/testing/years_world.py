@@ -30,7 +30,7 @@ from p2pmed.testing.disk import SimDisk
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 from p2pmed.world import Space, World
 
 FLUSHED_MS: Final = 30
@@ -41,20 +41,20 @@ _STEP, _TALLY = b"y/step/", b"y/tally/"
 class Note(Wire):
     """A record: it counts as soon as it is stored."""
 
-    item: Count
+    item: NonNegativeInt
 
 
 class Receive(Wire):
     """Custody: every ledger that orders it executes it."""
 
-    item: Count
+    item: NonNegativeInt
 
 
 class Give(Wire):
     """A spend: step ``number`` in the life of an item, which needs the step before it."""
 
-    item: Count
-    number: Count
+    item: NonNegativeInt
+    number: NonNegativeInt
 
 
 def steps_of(state: Readable, item: int) -> int:

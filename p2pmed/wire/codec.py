@@ -35,7 +35,7 @@ Bytes32 = Annotated[bytes, msgspec.Meta(min_length=32, max_length=32)]
 Bytes64 = Annotated[bytes, msgspec.Meta(min_length=64, max_length=64)]
 OptionalId = Annotated[bytes, msgspec.Meta(max_length=32)]
 """A hash or a public key, or empty; a length between is refused where it is used."""
-Count = Annotated[int, msgspec.Meta(ge=0, le=2**53)]
+NonNegativeInt = Annotated[int, msgspec.Meta(ge=0, le=2**53)]
 TimeMs = Annotated[int, msgspec.Meta(ge=-(2**53), le=2**53)]
 """Milliseconds since 1970, UTC."""
 Text = Annotated[str, msgspec.Meta(max_length=TEXT_CHARS_MAX)]

@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.values import Value
 from p2pmed.wire.chunks import CHUNK_BYTES, chunk_count
 
@@ -51,13 +51,13 @@ def is_fragment(size: int) -> bool:
 
 def has_coder() -> bool:
     """Whether ``zfec`` is installed."""
-    return Extra.ERASURE.is_installed
+    return OptionalExtra.ERASURE.is_installed
 
 
 def check_coder() -> None:
     """Raises ``ConfigError`` that says what to install if ``zfec`` is not there."""
     if not has_coder():
-        raise Extra.ERASURE.missing()
+        raise OptionalExtra.ERASURE.missing()
 
 
 def code(stripe: Sequence[bytes], count: int) -> list[bytes]:

@@ -17,12 +17,12 @@ import pytest
 from p2pmed.cli import FAMILIES, build_parser, main, progress
 from p2pmed.errors import counted_noun
 from p2pmed.functions.columns import (
-    columns,
+    column_lines,
     day,
     device_text,
     local_iso_time,
     minute_text,
-    money,
+    money_text,
     oddities,
 )
 from p2pmed.medical.record.timeline import TimelineMark
@@ -180,8 +180,8 @@ def test_asking_a_running_node_loads_nothing_heavy() -> None:
 
 def test_columns_are_as_wide_as_their_widest() -> None:
     """Nothing is a dash; no row, the sentence."""
-    assert columns([("a", None), ("long", 5)], empty="-") == ["a     -", "long  5"]
-    assert columns([], empty="nothing") == ["nothing"]
+    assert column_lines([("a", None), ("long", 5)], empty="-") == ["a     -", "long  5"]
+    assert column_lines([], empty="nothing") == ["nothing"]
     assert device_text(None) == "?"
     assert device_text({"device": "ab" * 32, "name": None, "place": None}) == "ab" * 6
     assert (minute_text(0), minute_text(None), minute_text(10**18)) == (
@@ -297,13 +297,18 @@ def test_how_far_a_county_is_with_each_village(typed: Typed) -> None:
 
 def test_a_table_stands_straight_whatever_the_names_are() -> None:
     """Chinese characters are two places wide, and an accent of its own none."""
-    lines = columns([("王小明", "a"), ("Zoe\u0308", "b"), ("Wang", "c")], empty="")
+    lines = column_lines([("王小明", "a"), ("Zoe\u0308", "b"), ("Wang", "c")], empty="")
     assert lines == ["王小明  a", "Zoe\u0308     b", "Wang    c"]
 
 
 def test_money_is_shown_as_people_write_it() -> None:
     """A ceiling of ten thousand yuan does not read as a million."""
-    shown = [money(1_000_000, "CNY"), money(5, "CNY"), money(1_500, "JPY"), money(1_500, "KWD")]
+    shown = [
+        money_text(1_000_000, "CNY"),
+        money_text(5, "CNY"),
+        money_text(1_500, "JPY"),
+        money_text(1_500, "KWD"),
+    ]
     assert shown == ["10,000.00 CNY", "0.05 CNY", "1500 JPY", "1.500 KWD"]
 
 

@@ -14,7 +14,7 @@ import pytest
 from p2pmed.cli import build_parser
 from p2pmed.cli.output import take_every_character
 from p2pmed.cli.session import print_answer
-from p2pmed.functions.columns import columns
+from p2pmed.functions.columns import column_lines
 
 NAME = "Étienne 王小明 🩷"
 
@@ -48,7 +48,7 @@ def test_people_s_text_stays_text(capsys: pytest.CaptureFixture[str]) -> None:
 
     def lines(told: Mapping[str, Any]) -> list[str]:
         rows = [(told["sign"], told["name"]), (told["name"], told["sign"])]
-        return [f"sign: {told['sign']}", *columns(rows, empty="")]
+        return [f"sign: {told['sign']}", *column_lines(rows, empty="")]
 
     for as_json in (False, True):
         print_answer(Namespace(json=as_json), answer, lines=lines)

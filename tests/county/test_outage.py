@@ -21,7 +21,7 @@ from p2pmed.errors import OutOfReach
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.ledger.history import RUN, run_at, run_name
 from p2pmed.medical import AllergyIntolerance
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.record.erasure_rules import ShredReason
 from p2pmed.medical.supply.medicines.allergy_entries import NONE
 from p2pmed.testing.homes import PASSPHRASE
@@ -128,7 +128,7 @@ async def check_pages(clinic: Clinic, *, is_pressing: bool) -> None:
 
 
 async def check_nothing_vital_is_refused(seat, who: str) -> None:
-    day = today(seat).isoformat()
+    day = clinic_today(seat).isoformat()
     await ask(seat, "messages.stop", patient=who)
     await ask(seat, "refer.send", patient=who, to="county/mu", reason="E11")
     await ask(seat, "episodes.birth", mother=who, day=day, sex="female")

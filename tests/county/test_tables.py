@@ -15,7 +15,7 @@ from p2pmed.county.export import export
 from p2pmed.errors import ConfigError
 from p2pmed.ledger.transaction import sign_entry
 from p2pmed.mesh.discrepancies import Ruling
-from p2pmed.replica.transfer.chains import Chains
+from p2pmed.replica.transfer.chains import LedgerChains
 from p2pmed.storage.home import look_into
 from p2pmed.testing import until
 
@@ -240,4 +240,7 @@ async def test_a_ledger_that_ended_names_the_next_and_takes_no_room(county):
     assert seat.mesh.status()["villages"] == 2
     await county.close(seat)
     with look_into(county.homes[seat]) as (disk, _, _):
-        assert Chains(disk=disk, network=seat.network, open_chain=bytes, me=seat.key).villages == 2
+        assert (
+            LedgerChains(disk=disk, network=seat.network, open_chain=bytes, me=seat.key).villages
+            == 2
+        )

@@ -75,7 +75,7 @@ from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.fhir.rest import changes, patches, subscription_request
 from p2pmed.medical.fhir.rest.outcomes import outcome_of
 from p2pmed.medical.fhir.rest.search_parser import pairs_of, parse_search_pairs
-from p2pmed.medical.fhir.secrecy import hints_at, texts_in_file
+from p2pmed.medical.fhir.secrecy import hinted_restriction, texts_in_file
 from p2pmed.medical.functions import FOLDERS
 from p2pmed.medical.insurance.fraud import table_file as fraud
 from p2pmed.medical.insurance.payments.service import read_statements
@@ -658,7 +658,7 @@ def _spaced_out(n: int) -> bytes:
 
 PARSERS: Final[dict[str, Parser]] = {
     # what people type and scan
-    "secrets in words": typed(hints_at, "HIV抗体 (B20) 7918-6 فحص الايدز", limit=65_536),
+    "secrets in words": typed(hinted_restriction, "HIV抗体 (B20) 7918-6 فحص الايدز", limit=65_536),
     "text of an embedded file": typed(
         lambda text: list(
             texts_in_file(base64.b64encode(text.encode(errors="replace")).decode(), "")

@@ -11,7 +11,7 @@ from p2pmed.app.provisioning.kits import register
 from p2pmed.app.provisioning.kits import service as kits_service
 from p2pmed.functions import as_of
 from p2pmed.identity.revocation import RevocationReason
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.state import VerdictStatus
 from p2pmed.medical.patient.consent import service as consent_service
@@ -68,8 +68,8 @@ def a_spent_pack_is_called_held(patch):
         units, rows = county_lookups.UNITS, lookup._own.rows
         for key in [key for key in rows if key.startswith(units.prefix) and rows[key]]:
             row = units.read(rows[key])
-            if row.state is county_lookups.UnitState.DISPENSED:
-                held = msgspec.structs.replace(row, state=county_lookups.UnitState.HELD)
+            if row.state is county_lookups.PackState.DISPENSED:
+                held = msgspec.structs.replace(row, state=county_lookups.PackState.HELD)
                 rows[key] = county_questions.codec.encode(held)
         return original(lookup)
 
@@ -290,9 +290,9 @@ def a_stolen_laptop_is_revoked_as_superseded(patch):
 @planted("a_replacement", PLANTED_ON_LOSSES)
 def a_replacement_has_no_standing(patch):
     patch.setattr(
-        key_authority, "is_or_succeeds", lambda view, who, box: box == box_id(who.box_key)
+        key_authority, "is_or_succeeds", lambda view, who, box: box == public_key_id(who.box_key)
     )
-    patch.setattr(key_authority, "acts_as", lambda view, device, other: device == other)
+    patch.setattr(key_authority, "acts_as_device", lambda view, device, other: device == other)
 
 
 @planted("a_replacement", PLANTED_ON_LOSSES)

@@ -7,7 +7,7 @@ from p2pmed import open_node
 from p2pmed.aio.clock import SystemClock
 from p2pmed.app.backup.backup_file import back_up_stopped, restore_home
 from p2pmed.medical.record.access.shared_rows import send_rows
-from p2pmed.medical.supply.stockbook import EndKind, MovementEnd, balance
+from p2pmed.medical.supply.stockbook import MovementEnd, MovementEndKind, balance
 from p2pmed.testing import PASSPHRASE, local_network
 
 ZINC, CODE, PLACE = "Zinc 20 mg tablet", "zinc-20-mg-tablet", "shan/mu"
@@ -75,7 +75,7 @@ class Clinic:
     def shelves(self):
         return {sum(e.quantity for e in each.stock.show().lying) for each in self.nodes.values()}
 
-    def books(self, kind=EndKind.STORE):
+    def books(self, kind=MovementEndKind.STORE):
         return {
             balance(each.state(), MovementEnd(PLACE, kind), CODE) for each in self.nodes.values()
         }

@@ -21,7 +21,7 @@ from typing import Any, Final, Literal, TypeAlias
 from linearizable import UNKNOWN, Operation, Register, check
 
 from p2pmed.testing.census import Census
-from p2pmed.values import Mutable, Value, field
+from p2pmed.values import MutableStruct, Value, field
 
 __all__ = ["Event", "History", "Outcome", "Promise", "prefix_faults", "unlinearizable"]
 
@@ -53,7 +53,7 @@ class Promise(Value, kw_only=True):
     told_by: str
 
 
-class History(Mutable):
+class History(MutableStruct):
     """Events in the order of their instants, and promises."""
 
     clock: Callable[[], int] = time.monotonic_ns

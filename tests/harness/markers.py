@@ -30,7 +30,7 @@ from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.function import DeclaredOperation, Function
 from p2pmed.functions.parameters import Parameter
 from p2pmed.kinds.fields import check_types
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.rest.parameters import resource_types
 from p2pmed.medical.record.reads import AuditRead
 from p2pmed.medical.record.searches import AuditSearch
@@ -383,7 +383,7 @@ class Planter:
         tried = [self.known[name]] if name else []
         tried += [] if is_id else [usual]
         if each.says.find and not each.says.form:
-            days = [(today(node) + timedelta(days=days)).isoformat() for days in (0, 7)]
+            days = [(clinic_today(node) + timedelta(days=days)).isoformat() for days in (0, 7)]
             tried += self._newest(act, each) if is_id and each.type is bytes else days
             tried += self.known["any device"] if each.type is bytes and not name else []
             tried = await self._found(node, each, tried)

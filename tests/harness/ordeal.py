@@ -28,7 +28,7 @@ from histories import History, Promise, prefix_faults, unlinearizable
 from p2pmed.errors import P2pmedError
 from p2pmed.testing.census import take_census
 from p2pmed.testing.processes import NotKnown, NotRequested, RealMesh, RealNode, Refused
-from p2pmed.values import Mutable, Value, field
+from p2pmed.values import MutableStruct, Value, field
 
 __all__ = ["FAULTS", "Ordeal", "Report", "Stress"]
 
@@ -61,7 +61,7 @@ class Stress(Value, kw_only=True):
     """Of ``FAULTS``; empty: all."""
 
 
-class Report(Mutable):
+class Report(MutableStruct):
     """What a run did, and what was wrong."""
 
     history: History

@@ -245,7 +245,10 @@ class RawCopy:
 
 def open_facility_secrets(body, secret, *, network, place):
     """The secret halves that a ``FacilityKey`` has for a device, the newest first."""
-    own, context = sealing.box_id(sealing.box_public(secret)), (network, place, str(body.epoch))
+    own, context = (
+        sealing.public_key_id(sealing.box_public(secret)),
+        (network, place, str(body.epoch)),
+    )
     for each in body.wraps:
         if each.grantee == own:
             joined = sealing.unwrap(secret, each.wrapped, domain=FACILITY_DOMAIN, context=context)

@@ -4,7 +4,7 @@ from county_continuity import GTIN
 
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.supply.drugs.boxes import packs_in
-from p2pmed.medical.supply.drugs.rows import OPENED, UNITS, unit_key
+from p2pmed.medical.supply.drugs.rows import OPENED, UNITS, pack_key
 
 CARTON = "106141412345678908"
 DELIVERIES = (
@@ -67,7 +67,7 @@ class Deliveries:
         await self.world.do(site.first, "drugs.receive", shipment=sent["id"])
         # A twin is no judge here: it would execute the hospital's entries after the receipt.
         state, require = site.first.node.state(), self.truth.require
-        key = unit_key(GTIN, "K1A")
+        key = pack_key(GTIN, "K1A")
         require(
             day_text(UNITS.get(state, key).expiry) == "2089-03-31", "K1", site.first, "old date"
         )

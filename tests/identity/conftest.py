@@ -7,7 +7,7 @@ from hashlib import blake2b
 
 import pytest
 
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Validity
 from p2pmed.identity.enrolment import Answer, make_request, open_request
 from p2pmed.identity.keys import DeviceKeys
@@ -31,9 +31,9 @@ class Seeded:
 class Network:
     """An authority, a county under it, a clinic under that, and a device of the clinic."""
 
-    authority: Issuer
-    county: Issuer
-    clinic: Issuer
+    authority: CredentialIssuer
+    county: CredentialIssuer
+    clinic: CredentialIssuer
     county_keys: DeviceKeys
     clinic_keys: DeviceKeys
     device_keys: DeviceKeys
@@ -44,9 +44,11 @@ class Network:
 
 def build(seed: str) -> Network:
     entropy = Seeded(seed)
-    authority = Issuer.create_network("Lin scheme", created_ms=0, entropy=entropy, roots=2)
+    authority = CredentialIssuer.create_network(
+        "Lin scheme", created_ms=0, entropy=entropy, roots=2
+    )
     keys = [DeviceKeys.generate(entropy) for _ in range(3)]
-    county = Issuer.delegated(
+    county = CredentialIssuer.delegated(
         keys[0],
         authority.issue(
             open_request(make_request(keys[0], name="Lin", roles=["county"], place="lin")),
@@ -55,7 +57,7 @@ def build(seed: str) -> Network:
             delegate=["clinic", "pharmacy", "practitioner", "device"],
         ),
     )
-    clinic = Issuer.delegated(
+    clinic = CredentialIssuer.delegated(
         keys[1],
         county.issue(
             open_request(make_request(keys[1], name="Wu", roles=["clinic"], place="lin/wu")),

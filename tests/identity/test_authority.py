@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError, CredentialError, Invalid
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Role, Validity, check_chain
 from p2pmed.identity.enrolment import check_answer, make_request, open_request
 from p2pmed.identity.keys import DeviceKeys, short_id
@@ -59,7 +59,7 @@ def test_a_county_issues_from_its_keystore_alone(
         opslimit=FAST_OPSLIMIT,
         memlimit_bytes=FAST_MEMLIMIT_BYTES,
     )
-    desk = Issuer.from_secret_bytes(open_keystore(sealed, "county"))
+    desk = CredentialIssuer.from_secret_bytes(open_keystore(sealed, "county"))
     assert (desk.key, desk.network_id) == (network.county.key, network.county.network_id)
     keys = DeviceKeys.generate(entropy)
     wish = open_request(make_request(keys, name="Hu", roles=["clinic"], place="lin/hu"))
@@ -71,10 +71,10 @@ def test_a_county_issues_from_its_keystore_alone(
 def test_the_last_link_issues_to_nobody(network: Any, entropy: Any, request_of: Any) -> None:
     """A fourth credential is not issued; a leaf without delegation is no desk."""
     with pytest.raises(CredentialError, match="does not allow issuing"):
-        Issuer.delegated(network.device_keys, network.answer)
+        CredentialIssuer.delegated(network.device_keys, network.answer)
     keys = DeviceKeys.generate(entropy)
     wish = open_request(make_request(keys, name="Tablet", roles=["device"], place="lin/wu"))
-    third = Issuer.delegated(
+    third = CredentialIssuer.delegated(
         keys,
         network.clinic.issue(wish, validity=network.validity, entropy=entropy, delegate=["device"]),
     )
@@ -156,7 +156,7 @@ def test_any_root_may_issue_alone(network: Any, entropy: Any, request_of: Any) -
             at_ms=None,
         )
         assert leaf.issuer == part.key
-        assert Issuer.from_secret_bytes(part.to_secret_bytes()).key == part.key
+        assert CredentialIssuer.from_secret_bytes(part.to_secret_bytes()).key == part.key
         (other,) = {other.seeds[0] for other in parts} - {part.seeds[0]}
         assert other not in part.to_secret_bytes()
 
@@ -172,21 +172,21 @@ def test_a_desk_of_one_network_is_none_of_another(network: Any, stranger: Any) -
         (network.authority.seeds, b"", ()),
     ):
         with pytest.raises(CredentialError):
-            Issuer(seeds=seeds, manifest_raw=manifest, chain=chain)
+            CredentialIssuer(seeds=seeds, manifest_raw=manifest, chain=chain)
 
 
 @pytest.mark.parametrize("roots", [0, 4])
 def test_a_network_has_one_to_three_roots(entropy: Any, roots: int) -> None:
     """Another number is the caller's fault."""
     with pytest.raises(Invalid):
-        Issuer.create_network("Lin", created_ms=0, entropy=entropy, roots=roots)
+        CredentialIssuer.create_network("Lin", created_ms=0, entropy=entropy, roots=roots)
 
 
 def test_other_secret_bytes_are_refused(network: Any) -> None:
     """A device's keystore is no issuer's, and the error holds no secret."""
     for raw in (network.device_keys.to_secret_bytes(), b"", cbor.encode([1, [], b"", []])):
         with pytest.raises(ConfigError, match="does not hold an issuer's keys") as caught:
-            Issuer.from_secret_bytes(raw)
+            CredentialIssuer.from_secret_bytes(raw)
         assert caught.value.__cause__ is None
 
 

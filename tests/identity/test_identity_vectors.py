@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from p2pmed import errors
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Credential, check_chain, issue_credential, sort_roles
 from p2pmed.identity.enrolment import (
     Answer,
@@ -124,7 +124,7 @@ def test_the_keystores_open_and_are_made_again_alike() -> None:
         memlimit_bytes=frozen["memlimit_bytes"],
     )
     assert again.hex() == frozen["raw"]
-    desk = Issuer.from_secret_bytes(bytes.fromhex(FROZEN["issuer_secret"]))
+    desk = CredentialIssuer.from_secret_bytes(bytes.fromhex(FROZEN["issuer_secret"]))
     assert desk.key.hex() == FROZEN["devices"][0]["device_key"]
     assert desk.to_secret_bytes().hex() == FROZEN["issuer_secret"]
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.identity.authority import Issuer, Validity
+from p2pmed.identity.authority import CredentialIssuer, Validity
 from p2pmed.identity.enrolment import (
     answer_from_text,
     answer_to_text,
@@ -29,7 +29,7 @@ def texts() -> dict[str, tuple[str, Callable[[str], Any]]]:
     entropy = SimEntropy(b"a mail")
     keys = DeviceKeys.generate(entropy)
     raw = make_request(keys, name="Mu clinic", roles=["clinic"], place="shan/mu")
-    issuer = Issuer.create_network("Shan", entropy=entropy, created_ms=0)
+    issuer = CredentialIssuer.create_network("Shan", entropy=entropy, created_ms=0)
     answer = issuer.issue(open_request(raw), validity=Validity(0, 10**12), entropy=entropy)
     return {
         "request": (request_to_text(raw), request_from_text),

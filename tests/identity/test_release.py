@@ -7,12 +7,12 @@ import pytest
 
 from p2pmed.aio.clock import SystemEntropy
 from p2pmed.errors import CredentialError
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.release import Release, check_release, sign_release, version_order
 
 
-def issuer() -> Issuer:
-    return Issuer.create_network("Shan", created_ms=1, entropy=SystemEntropy())
+def issuer() -> CredentialIssuer:
+    return CredentialIssuer.create_network("Shan", created_ms=1, entropy=SystemEntropy())
 
 
 def release(network: bytes, version: str = "0.3.0") -> Release:

@@ -8,10 +8,10 @@ import msgspec
 import pytest
 
 from p2pmed.errors import CredentialError
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.roots import (
     Retirement,
-    RetirementSigned,
+    SignedRootStatement,
     check_retirement,
     top_of,
     votes_needed,
@@ -33,16 +33,18 @@ class Counted:
 
 
 @pytest.fixture
-def desks() -> tuple[Issuer, ...]:
-    return Issuer.create_network("Shan", created_ms=0, entropy=Counted(), roots=3).split()
+def desks() -> tuple[CredentialIssuer, ...]:
+    return CredentialIssuer.create_network("Shan", created_ms=0, entropy=Counted(), roots=3).split()
 
 
-def says(desks: tuple[Issuer, ...], **fields: Any) -> RetirementSigned:
+def says(desks: tuple[CredentialIssuer, ...], **fields: Any) -> SignedRootStatement:
     values = {"number": 0, "retired": desks[0].key, "kept": (), "successor": b"", **fields}
-    return RetirementSigned(says=Retirement(network=desks[0].network_id, **values), words=())
+    return SignedRootStatement(says=Retirement(network=desks[0].network_id, **values), words=())
 
 
-def judge(desks: tuple[Issuer, ...], statement: RetirementSigned, number: int = 0) -> None:
+def judge(
+    desks: tuple[CredentialIssuer, ...], statement: SignedRootStatement, number: int = 0
+) -> None:
     voters = desks[0].manifest.root_keys
     check_retirement(statement, network=desks[0].network_id, voters=voters, number=number)
 
@@ -52,7 +54,7 @@ def test_two_of_three_and_never_one() -> None:
     assert [votes_needed(roots) for roots in (1, 2, 3)] == [2, 2, 2]
 
 
-def test_a_majority_retires_and_one_alone_does_not(desks: tuple[Issuer, ...]) -> None:
+def test_a_majority_retires_and_one_alone_does_not(desks: tuple[CredentialIssuer, ...]) -> None:
     """Words of two roots suffice, whichever; one that signs twice is one."""
     one = with_statement(with_statement(says(desks), desks[1]), desks[1])
     with pytest.raises(CredentialError, match="1 roots said it where 2 are needed"):
@@ -60,7 +62,7 @@ def test_a_majority_retires_and_one_alone_does_not(desks: tuple[Issuer, ...]) ->
     judge(desks, with_statement(one, desks[2]))
 
 
-def test_a_word_is_for_what_was_said(desks: tuple[Issuer, ...]) -> None:
+def test_a_word_is_for_what_was_said(desks: tuple[CredentialIssuer, ...]) -> None:
     """Another root, list or turn under the same words is refused, and so is a stranger's word."""
     good = with_statement(with_statement(says(desks), desks[1]), desks[2])
     for change in ({"retired": desks[1].key}, {"kept": (bytes(32),)}):
@@ -69,7 +71,7 @@ def test_a_word_is_for_what_was_said(desks: tuple[Issuer, ...]) -> None:
             judge(desks, msgspec.structs.replace(good, says=changed))
     with pytest.raises(CredentialError, match="out of its turn"):
         judge(desks, good, number=1)
-    stranger = Issuer.create_network("Kayah", created_ms=0, entropy=Counted()).split()[0]
+    stranger = CredentialIssuer.create_network("Kayah", created_ms=0, entropy=Counted()).split()[0]
     other = msgspec.structs.replace(
         good, words=(*good.words[:1], *with_statement(good, stranger).words)
     )
@@ -77,7 +79,7 @@ def test_a_word_is_for_what_was_said(desks: tuple[Issuer, ...]) -> None:
         judge(desks, other)
 
 
-def test_who_is_no_root_cannot_be_retired(desks: tuple[Issuer, ...]) -> None:
+def test_who_is_no_root_cannot_be_retired(desks: tuple[CredentialIssuer, ...]) -> None:
     """And a list of kept pages has one spelling."""
     with pytest.raises(CredentialError, match="is no root"):
         judge(desks, says(desks, retired=bytes(32)))
@@ -87,7 +89,7 @@ def test_who_is_no_root_cannot_be_retired(desks: tuple[Issuer, ...]) -> None:
         top_of([b"rubbish"])
 
 
-def test_the_bytes_are_frozen(desks: tuple[Issuer, ...]) -> None:
+def test_the_bytes_are_frozen(desks: tuple[CredentialIssuer, ...]) -> None:
     """A statement that two roots signed in 2026 holds for ever."""
     signed = with_statement(with_statement(says(desks, kept=(b"k" * 32,)), desks[1]), desks[2])
     assert hash_bytes(codec.encode(signed)).hex() == (

@@ -145,8 +145,10 @@ def test_missing_padding_is_refused(padded: bytes) -> None:
 
 def test_key_names_are_hashes() -> None:
     """A reader is named by half of a hash of the public key, which hides nothing and is short."""
-    assert len(sealing.box_id(PUBLIC)) == 16
-    assert sealing.box_id(PUBLIC) != sealing.box_id(sealing.box_public(bytes(31) + b"\x02"))
+    assert len(sealing.public_key_id(PUBLIC)) == 16
+    assert sealing.public_key_id(PUBLIC) != sealing.public_key_id(
+        sealing.box_public(bytes(31) + b"\x02")
+    )
 
 
 @given(st.binary(max_size=200), st.binary(max_size=40))

@@ -6,7 +6,7 @@ import pytest
 from p2pmed.kinds import transaction
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.registry import Registry
-from p2pmed.kinds.traits import EffectOnReads, NotSealed, Readership, Trait
+from p2pmed.kinds.traits import EffectOnReads, NotSealed, Readership, TransactionTrait
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.node.home.kinds import built_in_kinds
@@ -98,9 +98,11 @@ def test_what_is_sealed_for_a_facility_has_wraps_that_sharing_finds():
 
 
 def test_a_types_traits_are_added_to_its_familys():
-    kind = declared(Letter, Family(traits=(EffectOnReads.ADDS,)), traits=(Trait.AUTOMATIC,))
+    kind = declared(
+        Letter, Family(traits=(EffectOnReads.ADDS,)), traits=(TransactionTrait.AUTOMATIC,)
+    )
     types = Registry([kind])
-    assert types.having(EffectOnReads.ADDS) == types.having(Trait) == {"ward.letter"}
+    assert types.having(EffectOnReads.ADDS) == types.having(TransactionTrait) == {"ward.letter"}
     assert types.having(EffectOnReads.NONE) == set()
     assert types.trait("ward.letter", EffectOnReads) is EffectOnReads.ADDS
 
@@ -111,5 +113,5 @@ def test_a_type_is_work_unless_it_says_otherwise():
 
     assert is_work()
     assert is_work(EffectOnReads.ADDS)
-    assert not is_work(Trait.AUTOMATIC)
-    assert not is_work(Trait.UPKEEP)
+    assert not is_work(TransactionTrait.AUTOMATIC)
+    assert not is_work(TransactionTrait.UPKEEP)

@@ -13,7 +13,7 @@ from toy_ledger import NETWORK, Device, certify, founding_of, genesis_of
 
 from p2pmed.consensus.interface import Header, header_digest
 from p2pmed.ledger.block import Summary, content_hash, verdict_leaf
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.light import Handover, LightBlock, Placed
 from p2pmed.ledger.merkle import merkle_proof, merkle_root
 from p2pmed.ledger.state import Verdict
@@ -51,7 +51,7 @@ class Story:
         self.genesis = genesis_of(
             self.seats, engine=self.engine, liars=self.liars, network=self.network
         )
-        self.founding: Founding = msgspec.structs.replace(
+        self.founding: FoundingProof = msgspec.structs.replace(
             founding_of(self.seats, self.genesis),
             chains=tuple(self.chain_of(device) for device in self.seats),
         )

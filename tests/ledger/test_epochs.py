@@ -27,7 +27,7 @@ from p2pmed.ledger.epochs import next_epoch_of
 from p2pmed.ledger.stored_blocks import StoredBlock
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.quorum.certificate import Epoch, epoch_digest
-from p2pmed.replica.transfer.chains import Chains, Forked, Verified
+from p2pmed.replica.transfer.chains import Forked, LedgerChains, Verified
 from p2pmed.storage.memory import MemoryDisk
 from p2pmed.wire import codec
 
@@ -214,8 +214,8 @@ def story(*, tail: int = 0) -> list[StoredBlock]:
     return [first, stored, StoredBlock(last, (), certify(next_epoch(seal), NEW_SEATS, last.header))]
 
 
-def carrier(disk: MemoryDisk | None = None) -> Chains:
-    chains = Chains(disk=disk or MemoryDisk(), network=NETWORK, open_chain=open_chain)
+def carrier(disk: MemoryDisk | None = None) -> LedgerChains:
+    chains = LedgerChains(disk=disk or MemoryDisk(), network=NETWORK, open_chain=open_chain)
     if disk is None:
         chains.found(founding_of(SEATS, GENESIS))
     return chains
@@ -229,12 +229,12 @@ def raws(blocks: list[StoredBlock]) -> list[bytes]:
 def test_a_carrier_follows_a_seal_by_its_proof_alone(tail: int) -> None:
     """It executes nothing: header, summary, next epoch, certificate and tail are enough."""
     disk = MemoryDisk()
-    chains = Chains(disk=disk, network=NETWORK, open_chain=open_chain)
+    chains = LedgerChains(disk=disk, network=NETWORK, open_chain=open_chain)
     chains.found(founding_of(SEATS, GENESIS))
     assert isinstance(chains.take(OLD.ledger, raws(story(tail=tail))), Verified)
     assert chains.height(OLD.ledger) == 3
     disk.commit()
-    again = Chains(disk=disk, network=NETWORK, open_chain=open_chain)
+    again = LedgerChains(disk=disk, network=NETWORK, open_chain=open_chain)
     epoch = again.epoch(OLD.ledger)
     assert epoch is not None
     assert epoch.number == 1
@@ -327,7 +327,7 @@ def test_an_old_quorum_decides_nothing_after_its_seal() -> None:
 def test_a_seal_is_offered_with_what_only_it_proves() -> None:
     """A peer that lacks it gets the run of blocks up to it, in one answer."""
     disk = MemoryDisk()
-    chains = Chains(disk=disk, network=NETWORK, open_chain=open_chain)
+    chains = LedgerChains(disk=disk, network=NETWORK, open_chain=open_chain)
     chains.found(founding_of(SEATS, GENESIS))
     first, seal, last = story()
     assert isinstance(

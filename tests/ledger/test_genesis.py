@@ -10,7 +10,7 @@ from toy_ledger import NETWORK, Device, devices, founding_of, genesis_of, open_c
 
 from p2pmed.errors import CredentialError, DecodeError, Invalid
 from p2pmed.ledger.genesis import (
-    Founding,
+    FoundingProof,
     Genesis,
     check_founding,
     check_signature,
@@ -24,11 +24,11 @@ SEATS = devices(4)
 GENESIS = genesis_of(SEATS)
 
 
-def check(founding: Founding, **fields: Any) -> None:
+def check(founding: FoundingProof, **fields: Any) -> None:
     check_founding(founding, **{"network": NETWORK, "open_chain": open_chain, **fields})
 
 
-def with_(founding: Founding, **fields: Any) -> Founding:
+def with_(founding: FoundingProof, **fields: Any) -> FoundingProof:
     return msgspec.structs.replace(founding, **fields)
 
 
@@ -36,7 +36,7 @@ def test_a_complete_founding_holds_and_reads_back() -> None:
     """Every founder's signature in its seat, every credential speaking of its founder."""
     founding = founding_of(SEATS, GENESIS)
     check(founding)
-    assert codec.decode(codec.encode(founding), Founding) == founding
+    assert codec.decode(codec.encode(founding), FoundingProof) == founding
 
 
 @pytest.mark.parametrize(

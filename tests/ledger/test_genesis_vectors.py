@@ -10,7 +10,7 @@ import pytest
 from nacl import bindings
 
 from p2pmed.errors import DecodeError
-from p2pmed.ledger.genesis import Founding, Genesis, check_founding, ledger_id, sign_genesis
+from p2pmed.ledger.genesis import FoundingProof, Genesis, check_founding, ledger_id, sign_genesis
 from p2pmed.wire import codec
 
 FROZEN = json.loads((Path(__file__).parents[1] / "vectors" / "genesis.json").read_text("utf-8"))
@@ -46,7 +46,7 @@ def test_founders_sign_as_they_did(frozen: Any) -> None:
 @named
 def test_a_frozen_founding_holds(frozen: Any) -> None:
     """All signatures stand in the order of the seats; it is written as it was."""
-    founding = codec.decode(bytes.fromhex(frozen["founding"]), Founding)
+    founding = codec.decode(bytes.fromhex(frozen["founding"]), FoundingProof)
     seats = iter(founding.genesis.validators)
     check_founding(
         founding, network=founding.genesis.network, open_chain=lambda chain: next(seats).node

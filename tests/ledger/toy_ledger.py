@@ -16,7 +16,7 @@ from nacl import bindings
 from p2pmed.consensus.interface import Block, BlockCheck, Header, header_digest
 from p2pmed.engine import Instant
 from p2pmed.ledger.chain import Chain, Decided
-from p2pmed.ledger.genesis import Founding, Genesis, sign_genesis
+from p2pmed.ledger.genesis import FoundingProof, Genesis, sign_genesis
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import APPLIED, BlockContext, Verdict, View, Weight, ordinary
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, LogKey, sign_entry
@@ -171,9 +171,9 @@ def genesis_of(
     return Genesis(**{**values, **fields})
 
 
-def founding_of(seats: Sequence[Device], genesis: Genesis) -> Founding:
+def founding_of(seats: Sequence[Device], genesis: Genesis) -> FoundingProof:
     """All have signed; a device's credential chain is its key here (``open_chain``)."""
-    return Founding(
+    return FoundingProof(
         genesis=genesis,
         signatures=tuple(sign_genesis(genesis, seed=d.seed, node=d.key) for d in seats),
         chains=tuple((d.key,) for d in seats),

@@ -11,7 +11,7 @@ from stored_policies import issue_policy, publish_product
 
 from p2pmed.app.web.server import serve_http
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.insurance.arbitration.rules import CLAIM_SCOPE
 from p2pmed.medical.insurance.payments.books import first_day, quarter_of, quarter_text
 from p2pmed.medical.public_health.feedback.slips import Tick
@@ -83,7 +83,9 @@ async def test_an_insurers_successor_settles_pays_and_seals(
     await clinic.visits.record(it.patient, diagnoses=("Cough",))
     await insured(clinic, "Zhao")
     later = (await clinic.scheme.claim(it.patient)).receipt
-    assert box_id(old.keys.box_public) not in {e.grantee for e in clinic.body(later.entry).told}
+    assert public_key_id(old.keys.box_public) not in {
+        e.grantee for e in clinic.body(later.entry).told
+    }
     await meet(new, office, clinic)
     assert len(new.scheme.policies().policies) == 3
     assert set((await new.scheme.settle()).claims) == {waiting, later.id}

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from p2pmed.app.web.catalogues import LANGUAGES as PAGE_LANGUAGES
 from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import Calendar, typed_date
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.importing.choices import ImportChoices
 from p2pmed.functions.typed_dates import decided_dates, read_stamp
 from p2pmed.functions.typed_numbers import (
@@ -66,7 +66,7 @@ def test_whatever_number_is_printed_is_read_again(count: int, places: int) -> No
     for code in PAGE_LANGUAGES:
         assert whole_number(ClinicLanguage(code).number(count), "count") == count
     for currency in ("JPY", "CNY", "KWD"):
-        assert minor_units(money(count, currency).split()[0], currency) == count
+        assert minor_units(money_text(count, currency).split()[0], currency) == count
     assert read_quantity(stock_quantity_text(None, count % 10**9), None) == count % 10**9
     value = Decimal(count).scaleb(-places)
     assert measured(f"{shown(value)} kg") == ((value,), "kg")

@@ -11,7 +11,7 @@ from p2pmed.identity.persons import PersonKeys
 from p2pmed.kinds.registry import Registry
 from p2pmed.medical import Demographics, PatientName, kinds
 from p2pmed.medical.care.vaccines.events import SeriousReaction
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.supply.coldchain import ColdItem, ColdOutside
 from p2pmed.medical.supply.coldchain.rules import ColdWithdraw
 from p2pmed.medical.supply.drugs.alerts import CallOutcome
@@ -41,7 +41,7 @@ async def registered(clinic: Any, family: str, phone: str) -> bytes:
     who = Demographics(
         patient=clinic.patients.new_pseudonym(),
         names=(PatientName(family=family),),
-        birth_date=f"{today(clinic).year}-01-01",
+        birth_date=f"{clinic_today(clinic).year}-01-01",
         phone=phone,
     )
     patient, _ = await clinic.patients.register(who)

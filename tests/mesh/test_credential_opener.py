@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hashlib import blake2b
 
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Validity
 from p2pmed.identity.enrolment import make_request, open_request
 from p2pmed.identity.keys import DeviceKeys
@@ -34,7 +34,7 @@ def test_a_chain_serves_its_own_device_only() -> None:
         checks[0] += 1
         return cose.verify(signer, signature, message)
 
-    authority = Issuer.create_network("Lin scheme", created_ms=0, entropy=entropy)
+    authority = CredentialIssuer.create_network("Lin scheme", created_ms=0, entropy=entropy)
     keys = DeviceKeys.generate(entropy)
     request = open_request(make_request(keys, name="Wu", roles=["clinic"], place="lin/wu"))
     answer = authority.issue(request, validity=Validity(10, 2_000), entropy=entropy)

@@ -6,7 +6,7 @@ from p2pmed.ledger.author_log import anchor_log_of
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
-from p2pmed.mesh.county import ANCHOR
+from p2pmed.mesh.county import ANCHOR_TYPE
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.workload import EXPIRY_DAY, GTIN
@@ -67,7 +67,7 @@ class Overtaken:
         verdicts = [
             county.home.chain.verdict_of(entry)
             for entry in county.logs.entries(anchor_log_of(county.own_log), 0, 1 << 20)
-            if entry.kind == ANCHOR
+            if entry.kind == ANCHOR_TYPE
         ]
         return [verdict.code for verdict in verdicts if verdict is not None]
 

@@ -11,7 +11,7 @@ from p2pmed.gossip.messages import Push
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, LogKey, sign_entry
 from p2pmed.medical.supply.drugs.packs import Dispense
-from p2pmed.mesh.county import ANCHOR, BLOCKS_PER_ANCHOR_MAX, Anchor, Refused, anchored_height
+from p2pmed.mesh.county import ANCHOR_TYPE, BLOCKS_PER_ANCHOR_MAX, Anchor, Refused, anchored_height
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.replica import events
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
@@ -92,7 +92,7 @@ class County:
             boot=1,
         )
         first = self.sign("log.open", opening, 0, GENESIS_PREV)
-        second = self.sign(ANCHOR, anchor, 1, first.id)
+        second = self.sign(ANCHOR_TYPE, anchor, 1, first.id)
         push = codec.encode(Push((first.raw, second.raw)))
         self.simulation._step(self.clinic, events.Frame(self.hospital.key, push))
         self.simulation.run_for(10_000)

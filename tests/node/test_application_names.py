@@ -13,7 +13,7 @@ from p2pmed.cli.table import read_names, row_of
 from p2pmed.errors import ConfigError
 from p2pmed.functions import Function, Value, act
 from p2pmed.functions.arguments import Arguments
-from p2pmed.functions.roles import ANYBODY
+from p2pmed.functions.roles import ALL_STAFF
 from p2pmed.node.operations import operation_of
 from p2pmed.testing import PASSPHRASE, local_network
 
@@ -40,7 +40,7 @@ def add_pages(site):
     async def own(request):
         return web.Response(text="the ambulance's")
 
-    site.add("/staff", own, readers=ANYBODY)
+    site.add("/staff", own, readers=ALL_STAFF)
 
 
 DRIVES = Function(

@@ -111,7 +111,7 @@ async def test_each_village_has_one_kit_whatever_is_loaded_revoked_or_interrupte
     county, tmp_path, monkeypatch, seed
 ):
     """A code opens its own kit only and never changes, and every kit that left can be revoked."""
-    dice, drive, write = Random(seed), tmp_path / "drive", service.write_new
+    dice, drive, write = Random(seed), tmp_path / "drive", service.write_new_file
     await county.qualifications.issue(bytes(range(32)), role="doctor", scopes=["record"])
     sheet, codes, revoked, left = [], {}, set(), set()
 
@@ -129,7 +129,7 @@ async def test_each_village_has_one_kit_whatever_is_loaded_revoked_or_interrupte
             revoked.add(codes.pop(name := dice.choice(sorted(codes))))
             await county.kits.revoke(name)
         with monkeypatch.context() as patch, suppress(DiskFull):
-            patch.setattr(service, "write_new", pulled)
+            patch.setattr(service, "write_new_file", pulled)
             await county.kits.make(drive, CLERK)
         left |= {files.read_kit(each).label.key for each in files.kits_in(drive)}
         slips = (await county.kits.make(drive, CLERK)).slips

@@ -23,16 +23,16 @@ from p2pmed.errors import ConfigError, Conflict, Denied, NotFound
 from p2pmed.functions.answers import plain
 from p2pmed.functions.as_of import NOT_CHECKED, AsOf, NewsGap
 from p2pmed.functions.columns import INCOMPLETE, answer_lines
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.editions import release_of
 from p2pmed.medical import ClinicVisit, Demographics, MedicationOrder, PatientName
-from p2pmed.medical.clinic_time import today
-from p2pmed.medical.record.consent import EPOCHS, grants
+from p2pmed.medical.clinic_time import clinic_today
+from p2pmed.medical.record.consent import EPOCHS, patient_grants
 from p2pmed.mesh import membership
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.restore_gaps import RESTORE_GAPS
 from p2pmed.mesh.seat_changes import MeshLeave
-from p2pmed.mesh.successors import acts_as, succession
+from p2pmed.mesh.successors import acts_as_device, succession
 from p2pmed.node.admin import own_ledger
 from p2pmed.node.functions import all_functions
 from p2pmed.node.home.enrolled_people import Enrolled, keep_enrolled
@@ -369,12 +369,14 @@ async def test_a_kits_laptop_waits_for_its_records_and_then_is_the_lost_one(
     await new.linking.apart(again)
     assert await summary_says(new, again) == [True, False]
     assert "Penicillin" not in str(await ask(new, "visits.inbox", patient=patient.hex()))
-    count = len(grants(new.state(), patient))
+    count = len(patient_grants(new.state(), patient))
     await new.consent.turning.run()
     ended = await new.consent.revoke(patient, grant.id)
-    assert EPOCHS.get(new.state(), patient).recipients.count(box_id(old.keys.box_public)) == 0
+    assert (
+        EPOCHS.get(new.state(), patient).recipients.count(public_key_id(old.keys.box_public)) == 0
+    )
     given = await new.consent.grant(patient, reader)
-    assert len(grants(new.state(), patient)) == count + 1, "it needs no grant of its own"
+    assert len(patient_grants(new.state(), patient)) == count + 1, "it needs no grant of its own"
     listed = (await ask(new, "patient.readers", patient=patient.hex()))["readers"]
     assert new.key.hex() in [each["device"] for each in listed]
 
@@ -384,7 +386,7 @@ async def test_a_kits_laptop_waits_for_its_records_and_then_is_the_lost_one(
     await county.catch_up()
     assert [county.receipt(e.id).verdict.code for e in (ended, given)] == ["applied"] * 2
     pairs = (new.key, old.key), (old.key, new.key), (finder.key, old.key)
-    assert [acts_as(county.state(), *each) for each in pairs] == [True, False, False]
+    assert [acts_as_device(county.state(), *each) for each in pairs] == [True, False, False]
     await carry(county, old, tmp_path)
     await old.catch_up()
     with pytest.raises(Denied, match="has been blocked"):
@@ -528,7 +530,7 @@ async def test_a_named_successor_gets_other_clinics_patients_and_its_facilitys_k
         assert "not_successor" not in findings(new)
         for patient in (theirs, ours):
             assert "Latex" in (await new.charts.show(patient)).must_not_have.lines[0].text
-        assert box_id(old.keys.box_public) not in EPOCHS.get(tam.state(), theirs).recipients
+        assert public_key_id(old.keys.box_public) not in EPOCHS.get(tam.state(), theirs).recipients
 
 
 def test_a_notice_of_old_news_does_not_hide_that_records_are_awaited():
@@ -564,7 +566,7 @@ async def test_a_gap_changes_no_count_or_state(network):
 
     async with running(home) as mu:
         await mu.medicines.adopt()
-        child, born = mu.patients.new_pseudonym(), str(today(mu) - timedelta(300))
+        child, born = mu.patients.new_pseudonym(), str(clinic_today(mu) - timedelta(300))
         names = (PatientName(text="Lu"),)
         await mu.patients.register(Demographics(patient=child, names=names, birth_date=born))
         await answer(mu, child)

@@ -15,7 +15,7 @@ from p2pmed.cli import main
 from p2pmed.ledger.author_log import anchor_log_of
 from p2pmed.medical.oversight.cases.proof import check_proof
 from p2pmed.medical.runtime.proofs.service import prove
-from p2pmed.mesh.county import ANCHOR, anchored_height
+from p2pmed.mesh.county import ANCHOR_TYPE, anchored_height
 from p2pmed.mesh.seats import keys_ahead
 from p2pmed.node.home.config import Config, read_config, with_own_part, write_config
 from p2pmed.node.home.setup import load_issuer, new_network
@@ -51,7 +51,7 @@ def test_villages_are_anchored_together_in_a_log_of_their_own(large) -> None:
     anchors = list(node.logs.entries(anchor_log_of(node.own_log), 1, 1_000))
     assert len(anchors) == 260
     assert len({chain.height_of(each) for each in anchors}) == 2
-    assert all(each.kind != ANCHOR for each in node.logs.entries(node.own_log, 0, 1_000))
+    assert all(each.kind != ANCHOR_TYPE for each in node.logs.entries(node.own_log, 0, 1_000))
     assert keys_ahead(chain.state, node.me)
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from p2pmed.errors import CredentialError
-from p2pmed.identity.roots import Retirement, RetirementSigned
+from p2pmed.identity.roots import Retirement, SignedRootStatement
 from p2pmed.node.home.setup import (
     answer_request,
     create_network,
@@ -35,7 +35,7 @@ def test_an_answer_tells_a_new_device_of_retired_roots(tmp_path: Path) -> None:
     spares = [tmp_path / f"authority-spare-{n}" for n in (1, 2)]
     key = load_issuer(stolen, WORDS)
     says = Retirement(network=key.network_id, number=0, retired=key.key, kept=(), successor=b"")
-    raw = codec.encode(RetirementSigned(says=says, words=()))
+    raw = codec.encode(SignedRootStatement(says=says, words=()))
     for spare in spares:
         raw, _ = sign_retirement(spare, raw, WORDS)
     statement = tmp_path / "retire.p2pmed"

@@ -13,7 +13,7 @@ import pytest
 
 from p2pmed.errors import ConfigError, CredentialError
 from p2pmed.identity.revocation import EVERY_SERIAL, RevocationReason
-from p2pmed.identity.roots import RetirementSigned
+from p2pmed.identity.roots import SignedRootStatement
 from p2pmed.mesh.membership import Revocation, member
 from p2pmed.mesh.retirements import RootsRetire
 from p2pmed.node.admin.known_roots import keep_retirements
@@ -114,7 +114,7 @@ async def test_the_other_roots_retire_a_stolen_one(
         await ask(ward, "network.publish", statement=one.hex())
     alone = RootsRetire(
         manifest=ward.inner.replica.identity.manifest_raw,
-        statement=codec.decode(one, RetirementSigned),
+        statement=codec.decode(one, SignedRootStatement),
     )
     place = await (await ward.submit(alone)).decided(timeout=10)
     assert place.verdict.code == "issuer_not_above"

@@ -6,7 +6,7 @@ from typing import Literal
 
 import pytest
 
-from p2pmed.mesh.county import ANCHOR
+from p2pmed.mesh.county import ANCHOR_TYPE
 from p2pmed.replica import events
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.replica.ordering.ledgers import GENESIS
@@ -162,7 +162,7 @@ def _anchors(node: SimNode) -> int:
     assert node.replica is not None
     logs = node.replica.logs
     return sum(
-        entry.kind == ANCHOR
+        entry.kind == ANCHOR_TYPE
         for log_key, next_seq in logs.frontier()
         for entry in logs.entries(log_key, 0, next_seq)
     )

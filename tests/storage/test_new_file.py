@@ -11,14 +11,14 @@ import pytest
 from p2pmed.errors import ConfigError, StorageError
 from p2pmed.storage import new_file
 from p2pmed.storage.named_files import given_path, read_given, uploaded
-from p2pmed.storage.new_file import NewFile, keep_file, temporary_name, write_new
+from p2pmed.storage.new_file import NewFile, keep_file, temporary_name, write_new_file
 from p2pmed.storage.scratch import Scratch
 from p2pmed.world import Space
 
 
 def test_a_new_file_replaces_nothing_unless_forced(tmp_path):
     path = tmp_path / "bundle"
-    write_new(path, b"first")
+    write_new_file(path, b"first")
     for target, cause in (
         (path, "there already"),
         (tmp_path, "is a folder"),
@@ -26,7 +26,7 @@ def test_a_new_file_replaces_nothing_unless_forced(tmp_path):
     ):
         with pytest.raises(ConfigError, match=cause), NewFile(target):
             pass
-    write_new(path, b"second", force=True)
+    write_new_file(path, b"second", force=True)
     assert (path.read_bytes(), [*tmp_path.iterdir()]) == (b"second", [path])
 
 
@@ -45,7 +45,7 @@ def test_a_file_is_read_back_from_the_medium_before_it_gets_its_name(tmp_path, m
     path = tmp_path / "bundle"
     monkeypatch.setattr(new_file, "drop_cache", lambda _: temporary_name(path).write_bytes(b"bad"))
     with pytest.raises(StorageError, match="did not keep"):
-        write_new(path, b"good")
+        write_new_file(path, b"good")
     assert [*tmp_path.iterdir()] == []
 
 

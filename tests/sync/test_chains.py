@@ -31,12 +31,12 @@ from p2pmed.replica.transfer.chains import (
     ChainBlocks,
     ChainEffect,
     ChainRequest,
-    Chains,
     Faulty,
     Forked,
     Founded,
     FromPeer,
     HeadsSeen,
+    LedgerChains,
     PeerGone,
     SendChain,
     Verified,
@@ -71,12 +71,12 @@ def raws(blocks: Sequence[StoredBlock]) -> tuple[bytes, ...]:
     return tuple(codec.encode(block) for block in blocks)
 
 
-def new_chains(disk: MemoryDisk | None = None, **fields: Any) -> Chains:
+def new_chains(disk: MemoryDisk | None = None, **fields: Any) -> LedgerChains:
     values: dict[str, Any] = {"network": NETWORK, "open_chain": open_chain}
-    return Chains(disk=disk or MemoryDisk(), **{**values, **fields})
+    return LedgerChains(disk=disk or MemoryDisk(), **{**values, **fields})
 
 
-def knowing(blocks: Sequence[StoredBlock], disk: MemoryDisk | None = None) -> Chains:
+def knowing(blocks: Sequence[StoredBlock], disk: MemoryDisk | None = None) -> LedgerChains:
     """Somebody who carries the ledger up to the end of ``blocks``."""
     chains = new_chains(disk)
     chains.found(FOUNDING)
@@ -85,7 +85,7 @@ def knowing(blocks: Sequence[StoredBlock], disk: MemoryDisk | None = None) -> Ch
     return chains
 
 
-def answer_of(chains: Chains, ask: ChainRequest) -> ChainBlocks:
+def answer_of(chains: LedgerChains, ask: ChainRequest) -> ChainBlocks:
     (sent,) = chains.step(FromPeer(PEER, ask), NOW)
     assert isinstance(sent, SendChain)
     assert isinstance(sent.message, ChainBlocks)

@@ -21,7 +21,7 @@ from toy_ledger import (
 )
 
 from p2pmed.engine import DeadlineReached, Instant
-from p2pmed.ledger.genesis import Founding, ledger_id
+from p2pmed.ledger.genesis import FoundingProof, ledger_id
 from p2pmed.ledger.stored_blocks import StoredBlock
 from p2pmed.replica.transfer import chains as chains_module
 from p2pmed.replica.transfer.chains import (
@@ -32,11 +32,11 @@ from p2pmed.replica.transfer.chains import (
     ChainBlocks,
     ChainEffect,
     ChainRequest,
-    Chains,
     Faulty,
     Founded,
     FromPeer,
     HeadsSeen,
+    LedgerChains,
     SendChain,
     Verified,
     _is_certified,
@@ -69,12 +69,12 @@ def raws(blocks: Sequence[StoredBlock]) -> tuple[bytes, ...]:
     return tuple(codec.encode(block) for block in blocks)
 
 
-def new_chains(**fields: Any) -> Chains:
+def new_chains(**fields: Any) -> LedgerChains:
     values: dict[str, Any] = {"disk": MemoryDisk(), "network": NETWORK, "open_chain": open_chain}
-    return Chains(**{**values, **fields})
+    return LedgerChains(**{**values, **fields})
 
 
-def knowing(blocks: Sequence[StoredBlock]) -> Chains:
+def knowing(blocks: Sequence[StoredBlock]) -> LedgerChains:
     chains = new_chains()
     chains.found(FOUNDING)
     if blocks:
@@ -90,17 +90,17 @@ def asks(effects: Sequence[ChainEffect]) -> list[tuple[bytes, int]]:
     ]
 
 
-def answer_of(chains: Chains, height: int) -> ChainBlocks:
+def answer_of(chains: LedgerChains, height: int) -> ChainBlocks:
     (sent,) = chains.step(FromPeer(PEER, ChainRequest(ledger=LEDGER, height=height)), NOW)
     assert isinstance(sent, SendChain)
     assert isinstance(sent.message, ChainBlocks)
     return sent.message
 
 
-def alone(device: Device, number: int) -> Founding:
+def alone(device: Device, number: int) -> FoundingProof:
     """A ledger of one."""
     genesis = genesis_of([device], nonce=number.to_bytes(16, "big"), created=CREATED_MS)
-    founding: Founding = founding_of([device], genesis)
+    founding: FoundingProof = founding_of([device], genesis)
     return founding
 
 

@@ -22,7 +22,7 @@ from p2pmed.errors import (
     Unavailable,
 )
 from p2pmed.ledger.genesis import (
-    Founding,
+    FoundingProof,
     Genesis,
     check_founding,
     ledger_id,
@@ -76,7 +76,7 @@ class Founder:
     tokens: Tokens = field(default_factory=Tokens)
     open_row: Genesis | None = None
     patience_ms: int = 0
-    founded: list[Founding] = field(default_factory=list)
+    founded: list[FoundingProof] = field(default_factory=list)
     signed: list[bytes] = field(default_factory=list)
 
     def __post_init__(self) -> None:

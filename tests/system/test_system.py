@@ -32,7 +32,7 @@ from p2pmed.node.home.config import read_config
 from p2pmed.storage.files import make_folder, replace_file
 from p2pmed.storage.home import create_home, open_home
 from p2pmed.storage.named_files import given_path, uploaded
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.system import advice, drives, files, launcher, paths, processes, sleep, sockets
 from p2pmed.system.child import Child
 from p2pmed.system.local_time import local_datetime, utc_at
@@ -41,7 +41,7 @@ from p2pmed.system.local_time import local_datetime, utc_at
 def test_a_file_is_replaced_while_somebody_reads_it(tmp_path: Path) -> None:
     """Windows refuses that until the reader has closed it. No line end is changed."""
     path = tmp_path / "木 村"
-    write_new(path, b"old")
+    write_new_file(path, b"old")
     reading = threading.Timer(0.05, path.open("rb").close)
     reading.start()
     replace_file(path, b"new\n\x1a")
@@ -317,7 +317,7 @@ def test_an_exported_record_stays_in_its_folder(name: str) -> None:
 @pytest.mark.skipif(sys.platform != "win32", reason="Windows' names and code pages")
 def test_what_windows_users_type(tmp_path: Path) -> None:
     with pytest.raises(INPUT_ERRORS, match="cannot contain :"):
-        write_new(tmp_path / "backup 10:30", b"")
+        write_new_file(tmp_path / "backup 10:30", b"")
     raw = "芝麻 é".encode("oem", "ignore")
     (tmp_path / "words").write_bytes(raw + b"\r\n")
     assert secret_in(tmp_path / "words") == raw.decode("oem")

@@ -7,7 +7,7 @@ from typing import Literal
 import pytest
 
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.testing.clock import seeded
 from p2pmed.testing.faults import Mischief
 from p2pmed.testing.simulation import SimNode
@@ -37,7 +37,7 @@ class Calm:
     def seats(self) -> list[bytes]:
         home = self.village.nodes[0].home
         assert home is not None
-        return nodes_of(home.epoch)
+        return validator_keys(home.epoch)
 
     def knows_revoked(self, device: SimNode) -> bool:
         home = self.village.nodes[0].home

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from p2pmed.errors import DecodeError, InvalidTransaction
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Text, TimeMs, Wire
 
 
 class Route(StrEnum):
@@ -25,7 +25,7 @@ class Route(StrEnum):
 class Dose(Wire):
     """A part."""
 
-    units: Count
+    units: NonNegativeInt
     route: Route
 
 
@@ -169,7 +169,7 @@ def test_the_error_of_an_unknown_word_does_not_quote_it() -> None:
 class Knock(Wire, frozen=True, array_like=True, forbid_unknown_fields=True, tag=1):
     """A tagged Struct."""
 
-    number: Count
+    number: NonNegativeInt
 
 
 class Enter(Wire, frozen=True, array_like=True, forbid_unknown_fields=True, tag=2):

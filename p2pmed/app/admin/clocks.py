@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.errors import ConfigError, Conflict
 from p2pmed.functions.argument_types import Day
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ANYBODY
+from p2pmed.functions.roles import ALL_STAFF
 from p2pmed.mesh.agreements import agreeing
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.motions import voices_missing
@@ -71,7 +71,7 @@ class Clocks:
     def __init__(self, node: OperatorPort) -> None:
         self._node = node
 
-    @act(ANYBODY, words=_lines)
+    @act(ALL_STAFF, words=_lines)
     def show(self) -> ClockStatus:
         """Show this computer's date, and whether somebody must confirm it."""
         return self._status()
@@ -89,7 +89,7 @@ class Clocks:
             voices_missing=missing,
         )
 
-    @act(ANYBODY, example="2026-03-01", words=_lines, does="Save")
+    @act(ALL_STAFF, example="2026-03-01", words=_lines, does="Save")
     async def confirm(
         self,
         today: Annotated[Day, Says(help="check a calendar: this computer's clock may be wrong")],
@@ -98,7 +98,7 @@ class Clocks:
 
         Raises ``ConfigError`` if the machine's clock shows another day: set that first.
         """
-        node, typed, before = self._node, EPOCH + timedelta(days=today), self._status()
+        node, typed, before = self._node, DAY_ZERO + timedelta(days=today), self._status()
         if typed.isoformat() != before.today:
             raise ConfigError(
                 say(

@@ -12,7 +12,7 @@ from p2pmed.app.admin.answer_types import BackupMade, StorageReport
 from p2pmed.app.backup.backup_file import copy_home, place_of
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.ledger.stubs import stub_id
 from p2pmed.ledger.transaction import open_entry
 from p2pmed.storage.named_files import local_path
@@ -63,7 +63,7 @@ class Storage:
     def __init__(self, node: FilesOperatorPort) -> None:
         self._node = node
 
-    @act(ANYBODY, typed=False)
+    @act(ALL_STAFF, typed=False)
     async def report(self) -> StorageReport:
         """Bytes by kind; those of the types of transactions are estimated from a sample."""
         node, path = self._node, _disk(self._node).path

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, same_disk_lines, size_text, verdict_lines
+from p2pmed.functions.columns import column_lines, same_disk_lines, size_text, verdict_lines
 from p2pmed.sentences import join_sentences, say, say_check, say_code, say_count
 
 NAMED_MAX: Final = 5
@@ -228,7 +228,7 @@ def roots(answer: Mapping[str, Any]) -> list[str]:
         for key in answer["roots" if current == "votes" else "retired"]
     ]
     return [
-        *columns(rows, empty=say("no root votes")),
+        *column_lines(rows, empty=say("no root votes")),
         say("{0} of them can retire another", answer["needed"]),
     ]
 

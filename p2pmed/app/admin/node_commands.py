@@ -16,7 +16,7 @@ from p2pmed.functions.answers import Written, outcome
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.keys import short_id
@@ -136,13 +136,13 @@ class Itself:
     def __init__(self, node: NodePort) -> None:
         self._node = node
 
-    @act(ANYBODY, alone=True)
+    @act(ALL_STAFF, alone=True)
     def status(self) -> Status:
         """Show this computer's status."""
         places = as_json(watched_by(self._node))
         return Status(self._node.status() | ({"places": places} if places else {}))
 
-    @act(ANYBODY, alone=True, example="3f2a...", shows=_verdicts)
+    @act(ALL_STAFF, alone=True, example="3f2a...", shows=_verdicts)
     def show(self, id: TransactionDigits) -> TransactionShown:
         """Show a transaction's progress and verdict.
 
@@ -220,7 +220,7 @@ class Itself:
             "kept_by": [self._node.desk.describe(key).name or short_id(key) for key in kept_by],
         }
 
-    @act(ANYBODY, typed=False)
+    @act(ALL_STAFF, typed=False)
     def logs(self) -> Logs:
         """How many transactions of each device are on this disk."""
         held: dict[str, int] = {}
@@ -235,7 +235,7 @@ class Itself:
         self._node.inner.shell.set_online(on)
         return Online(self._node.inner.shell.online)
 
-    @act(ANYBODY, alone=True, example="'Mu clinic'", words=holdings_lines)
+    @act(ALL_STAFF, alone=True, example="'Mu clinic'", words=holdings_lines)
     async def holds(self, device: AnyDevice) -> Holdings:
         """Show what only one device holds: patients, stock, entries, a seat."""
         return await holdings_of(self._node, device)
@@ -409,7 +409,7 @@ class Rows:
     def __init__(self, node: OperatorPort) -> None:
         self._node = node
 
-    @act(ANYBODY, typed=False)
+    @act(ALL_STAFF, typed=False)
     async def read(
         self,
         key: Annotated[str, Says(help="the row's key, which begins with x/", limit=256)],

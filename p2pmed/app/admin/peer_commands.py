@@ -12,9 +12,9 @@ from p2pmed.discovery.records import network_tag
 from p2pmed.discovery.web_addresses import read_endpoint
 from p2pmed.errors import ConfigError
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.identity.keys import short_id
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.node.home.config import DEFAULT_PORT
 from p2pmed.node.status.county_line import is_county_line, line_findings
 from p2pmed.node.status.progress import progress_text
@@ -99,7 +99,7 @@ class Nearby:
     def __init__(self, node: OperatorPort) -> None:
         self._node = node
 
-    @act(ANYBODY, alone=True, words=words.peers)
+    @act(ALL_STAFF, alone=True, words=words.peers)
     def peers(
         self,
         *,
@@ -152,7 +152,7 @@ class Nearby:
             return "other"
         if listed.is_typed:
             return "line" if listed.is_far else "own"
-        validators = nodes_of(core.home.epoch) if core.home else ()
+        validators = validator_keys(core.home.epoch) if core.home else ()
         is_colleague = listed.peer and node.desk.describe(listed.peer).place == core.scope.own_place
         return "own" if is_colleague or listed.peer in validators else "other"
 
@@ -198,7 +198,7 @@ class Nearby:
             return tuple(read_invitation(text, network_tag(self._node.network)))
         return (read_endpoint(text, default_port=DEFAULT_PORT).text,)
 
-    @act(ANYBODY, alone=True, words=words.figures)
+    @act(ALL_STAFF, alone=True, words=words.figures)
     def metrics(self) -> Text:
         """Print this computer's metrics for a scraper."""
         from p2pmed.app.health.metrics import metrics

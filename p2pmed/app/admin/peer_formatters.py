@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, size_text
+from p2pmed.functions.columns import column_lines, size_text
 from p2pmed.sentences import join_sentences, say
 
 TRYING_MAX: Final = 8
@@ -37,7 +37,7 @@ def peers(answer: Mapping[str, Any]) -> list[str]:
         for row in answer["trying"][-TRYING_MAX:]
     ]
     return [
-        *columns(rows, empty=say("nobody is connected; `p2pmed doctor` looks for the reason")),
+        *column_lines(rows, empty=say("nobody is connected; `p2pmed doctor` looks for the reason")),
         *([say("fetching: {0}", answer["catching_up"])] if answer["catching_up"] else []),
         *([say("dialled in vain:"), *trying] if trying else []),
         *(say("alarm: {0}", alarm_text(row)) for row in answer["alarms"]),

@@ -10,20 +10,20 @@ from p2pmed.errors import ConfigError, CredentialError, DecodeError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.functions.typed_lookups import find_one, moment_ms
 from p2pmed.functions.wide_parameters import IntOrDate
 from p2pmed.identity.roots import (
     KEPT_MAX,
     Retirement,
-    RetirementSigned,
+    SignedRootStatement,
     check_retirement,
     votes_needed,
 )
 from p2pmed.mesh.membership import incarnations, member
 from p2pmed.mesh.retirements import RootsRetire, roots_now
 from p2pmed.mesh.root_tables import RETIRED, TOPS, VotersRow
-from p2pmed.sentences import say, sentence_of
+from p2pmed.sentences import error_sentence, say
 from p2pmed.values import Value
 from p2pmed.wire import codec
 
@@ -89,7 +89,7 @@ class Roots:
     def _now(self) -> VotersRow:
         return roots_now(self._node.state(), self._node.desk.manifest)
 
-    @act(ANYBODY, words=formatters.roots)
+    @act(ALL_STAFF, words=formatters.roots)
     def roots(self) -> AllRoots:
         """The network's root keys."""
         now, state, enrolled = self._now(), self._node.state(), dict[str, tuple[str, ...]]()
@@ -105,7 +105,9 @@ class Roots:
             enrolled=enrolled,
         )
 
-    @act(ANYBODY, example="77c0 --before 2027-03-01 --out retire.p2pmed", words=formatters.drafted)
+    @act(
+        ALL_STAFF, example="77c0 --before 2027-03-01 --out retire.p2pmed", words=formatters.drafted
+    )
     def retire(
         self,
         root: Annotated[str, Says(help="first digits of the stolen key: `p2pmed network roots`")],
@@ -154,7 +156,7 @@ class Roots:
             successor=successor,
         )
         return Draft(
-            statement=codec.encode(RetirementSigned(says=says, words=())),
+            statement=codec.encode(SignedRootStatement(says=says, words=())),
             needed=votes_needed(len(now.voters)),
             keeps=tuple(sorted(keeps)),
             ends=tuple(sorted(ends)),
@@ -170,7 +172,7 @@ class Roots:
         """Tell the network what its roots signed."""
         now = self._now()
         try:
-            signed = codec.decode(statement, RetirementSigned)
+            signed = codec.decode(statement, SignedRootStatement)
             check_retirement(
                 signed, network=self._node.network, voters=now.voters, number=now.number
             )
@@ -178,7 +180,7 @@ class Roots:
             raise ConfigError("not a statement of the roots", hint="copy the file again") from None
         except CredentialError as error:
             raise ConfigError(
-                sentence_of(error), hint="each root signs by `p2pmed network sign`"
+                error_sentence(error), hint="each root signs by `p2pmed network sign`"
             ) from None
         body = RootsRetire(manifest=self._node.desk.manifest, statement=signed)
         return Retired(retired=signed.says.retired, receipt=await self._node.submit(body))

@@ -20,7 +20,7 @@ from p2pmed.ledger import lthash
 from p2pmed.ledger.author_log import AuthorLogRow
 from p2pmed.ledger.epochs import Epochs
 from p2pmed.ledger.execution import tip_in
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.stored_blocks import STATE_SUM, DurableState, carried_height
 from p2pmed.ledger.transaction import LogKey
@@ -41,7 +41,7 @@ from p2pmed.replica.membership.evidence import kept_evidence
 from p2pmed.replica.ordering.block_time import TrustedTime
 from p2pmed.replica.ordering.ledgers import HOME
 from p2pmed.replica.ordering.local_ledger import LEDGER_FORKED, PLACING
-from p2pmed.replica.transfer.chains import FORKED, Chains
+from p2pmed.replica.transfer.chains import FORKED, LedgerChains
 from p2pmed.replica.transfer.state_installer import is_placing
 from p2pmed.storage.home import HomeFile, damaged_at_rest, look_into, read_home
 from p2pmed.values import replace
@@ -160,7 +160,7 @@ def _home(disk: Disk, ledger: bytes | None, device: bytes) -> dict[str, Any]:
     if ledger is None or raw is None:
         names = ("ledger", "ledger_name", "engine", "seat", "state_root")
         return {**dict.fromkeys(names), "height": 0, "halted": ""}
-    genesis = codec.decode(raw, Founding).genesis
+    genesis = codec.decode(raw, FoundingProof).genesis
     total = disk.get(Space.META, STATE_SUM + ledger) or lthash.to_bytes(lthash.EMPTY) + bytes(8)
     height = int.from_bytes(total[-8:], "big")
     forked = disk.get(Space.LOCAL, FORKED + ledger) is not None
@@ -176,9 +176,9 @@ def _home(disk: Disk, ledger: bytes | None, device: bytes) -> dict[str, Any]:
     }
 
 
-def _chains(disk: Disk, device: bytes) -> Chains:
+def _chains(disk: Disk, device: bytes) -> LedgerChains:
     """Only to be read: it could check nothing."""
-    return Chains(disk=disk, network=b"", open_chain=lambda _: b"", me=device)
+    return LedgerChains(disk=disk, network=b"", open_chain=lambda _: b"", me=device)
 
 
 def _received_ms(disk: Disk) -> int | None:

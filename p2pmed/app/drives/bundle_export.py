@@ -38,7 +38,7 @@ from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 from p2pmed.node.ports import FilesOperatorPort, NodePort
 from p2pmed.replica.transfer.bundle import SNAPSHOT_VERSION, BundleWriter, Counts, bundle_external
 from p2pmed.storage.new_file import NewFile
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 from p2pmed.wire import codec, cose
 
 WRITE_BYTES: Final = 1024 * 1024
@@ -47,7 +47,7 @@ WRITE_BYTES: Final = 1024 * 1024
 Progress: TypeAlias = "Callable[[dict[str, Any]], None]"
 
 
-class _Plan(Mutable):
+class _Plan(MutableStruct):
     """What an export will write, fixed when it begins."""
 
     state: int

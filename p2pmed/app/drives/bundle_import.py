@@ -40,7 +40,7 @@ from p2pmed.app.drives.stored_files import AttachmentImport
 from p2pmed.consensus.interface import Block
 from p2pmed.errors import REQUEST_ERRORS, ConfigError, CredentialError, DecodeError
 from p2pmed.ledger.copies import COPIES
-from p2pmed.ledger.genesis import Founding, ledger_id
+from p2pmed.ledger.genesis import FoundingProof, ledger_id
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, Proof, StoredBlock
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
@@ -60,7 +60,7 @@ from p2pmed.replica.transfer.bundle import (
     StateFrame,
 )
 from p2pmed.sentences import say
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 from p2pmed.wire import codec
 
 PASSES_MAX: Final = 8
@@ -82,7 +82,7 @@ class Contents(Protocol):
     def seek(self, offset: int, /) -> int: ...
 
 
-class _Pass(Mutable):
+class _Pass(MutableStruct):
     """What one reading of the file came to."""
 
     entries: int = 0
@@ -328,7 +328,7 @@ class _Importer:
 
     async def _found(self, raw: bytes) -> None:
         try:
-            ledger = ledger_id(codec.decode(raw, Founding).genesis)
+            ledger = ledger_id(codec.decode(raw, FoundingProof).genesis)
             await self._node.import_chain(ledger, raw, ())
         except (DecodeError, CredentialError) as error:
             self._refuse({"ledger": None, "reason": f"a founding: {error}"})

@@ -28,7 +28,7 @@ from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 from p2pmed.replica.county_sync.copies.copy_server import CopyServer
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.events import FromDrive
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.values import Value
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
@@ -171,4 +171,4 @@ async def leave_missing(node: FilesOperatorPort, own: Path, due: DueFiles) -> No
     if due.lacking:
         raw = signed_file.signed(node, DOMAIN, _MissingFilesRow(due.lacking))
         with suppress(StorageError):  # on a full drive, records go first
-            await in_thread(partial(write_new, path, raw, force=True))
+            await in_thread(partial(write_new_file, path, raw, force=True))

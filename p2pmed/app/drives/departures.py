@@ -32,7 +32,7 @@ from p2pmed.app.drives.state import is_state_due
 from p2pmed.app.drives.wants import wants_on
 from p2pmed.errors import DiskFull
 from p2pmed.ledger.transaction import LogKey
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import FilesOperatorPort, OperatorPort
@@ -107,7 +107,7 @@ async def _write(
     )
     files = {own.with_suffix(notes.SUFFIX): signed_file.signed(node, notes.DOMAIN, note), **files}
     for path, raw in files.items():
-        await in_thread(partial(write_new, path, raw, force=True))
+        await in_thread(partial(write_new_file, path, raw, force=True))
 
     capacity = share - space.taken_by((*map(len, files.values()), found.size + FRAMING))
     carried = due.within(_space_for_files(capacity, note, visitors))

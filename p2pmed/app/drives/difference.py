@@ -18,7 +18,7 @@ from p2pmed.app.drives.holdings import Holdings, Spans, end_of, is_held, is_ledg
 from p2pmed.ledger.author_log import is_copy_log
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
-from p2pmed.values import Mutable, Value, field
+from p2pmed.values import MutableStruct, Value, field
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ class Want(Value):
     is_absent: bool = False
 
 
-class Difference(Mutable):
+class Difference(MutableStruct):
     """What is to be written."""
 
     spans: Spans = field(default_factory=Spans)

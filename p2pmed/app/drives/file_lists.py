@@ -23,7 +23,7 @@ from p2pmed.mesh.membership import MEMBERS
 from p2pmed.replica.attachments.events import Listed
 from p2pmed.replica.events import FromDrive
 from p2pmed.replica.network.attachments import AttachmentDriver
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, TimeMs, Wire
 
@@ -64,7 +64,9 @@ async def leave_file_lists(node: OperatorPort, arrivals: Sequence[Arrival]) -> N
             listed = _FileList(now_ms, tuple(authors), tuple(islice(files, FILES_MAX)))
             raw = signed_file.signed(node, DOMAIN, listed)
             with suppress(StorageError):  # on a full drive, records go first
-                await in_thread(partial(write_new, each.file.with_suffix(SUFFIX), raw, force=True))
+                await in_thread(
+                    partial(write_new_file, each.file.with_suffix(SUFFIX), raw, force=True)
+                )
 
 
 async def take_file_list(node: OperatorPort, own: Path) -> None:

@@ -13,7 +13,7 @@ from typing import Final, TypeAlias
 
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.copies import COPIES
-from p2pmed.ledger.genesis import Founding, ledger_id
+from p2pmed.ledger.genesis import FoundingProof, ledger_id
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.node.ports import NodePort
 from p2pmed.replica.transfer.bundle import AuthorLogFrame, BlockFrame, BundleFrame, LedgerFrame
@@ -85,5 +85,5 @@ def span_of(frame: BundleFrame) -> tuple[bytes, int, int] | None:
         return frame.ledger, max(0, frame.height - 1), frame.height
     if isinstance(frame, LedgerFrame):
         with suppress(DecodeError):  # its importer reports that
-            return ledger_id(codec.decode(frame.genesis, Founding).genesis), 0, 0
+            return ledger_id(codec.decode(frame.genesis, FoundingProof).genesis), 0, 0
     return None

@@ -33,7 +33,7 @@ from p2pmed.replica.county_sync.whole_logs.extracts import ExtractClient
 from p2pmed.replica.county_sync.whole_logs.filters import NAMED_MAX, FilterClient
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes32, Count, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Text, TimeMs, Wire
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import OperatorPort
@@ -46,7 +46,7 @@ COUNTY_HOLDS: Final = LocalTable(b"drives.county holds.", erased="never")
 
 class _Held(Wire):
     series: Annotated[bytes, msgspec.Meta(min_length=32, max_length=48)]
-    count: Count
+    count: NonNegativeInt
 
 
 class Note(Wire):

@@ -147,7 +147,7 @@ def _is_flat(raw: bytes) -> bool:
 
 def _secrets(node: NodePort) -> Iterator[sealing.BoxSecret]:
     """The device's; then its facility's, since a county may list only that key of a place."""
-    own = sealing.box_id(node.keys.box_public)
+    own = sealing.public_key_id(node.keys.box_public)
     yield node.sessions._boxes()[own]
     yield from (secret for name, secret in node.desk.secrets().items() if name != own)
 

@@ -22,7 +22,7 @@ from p2pmed.gossip.messages import Mark, mark
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
-from p2pmed.ledger.genesis import Founding, ledger_id
+from p2pmed.ledger.genesis import FoundingProof, ledger_id
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.extracts import Extract
 from p2pmed.replica import events
@@ -267,7 +267,7 @@ class OwnPart:
                 is_named = frame.start < self._marks.get(frame.log_key, 0)
             return is_named or self._node.desk.scope.is_needed(frame.log_key)
         if isinstance(frame, LedgerFrame):
-            ledger = ledger_id(codec.decode(frame.genesis, Founding).genesis)
+            ledger = ledger_id(codec.decode(frame.genesis, FoundingProof).genesis)
             return ledger in self._ledgers or ledger in self._listed.counties
         return not isinstance(frame, BlockFrame) or frame.ledger in self._ledgers
 

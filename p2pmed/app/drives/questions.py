@@ -27,7 +27,7 @@ from p2pmed.gossip.messages import Mark, mark
 from p2pmed.identity.roles import Role
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.mesh.membership import MEMBERS
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.county_sync.copies.need_mode import LISTINGS_TOPIC, listings_thing
 from p2pmed.replica.county_sync.device_news import DeviceNews
 from p2pmed.replica.county_sync.log_ends import LOG_ENDS
@@ -126,7 +126,7 @@ def _readers(node: OperatorPort, counties: Iterable[bytes]) -> list[bytes]:
     """The county's working devices that are known here."""
     core = node.inner.core
     validators = (
-        e for epoch in map(core.chains.epoch, core.watches) if epoch for e in nodes_of(epoch)
+        e for epoch in map(core.chains.epoch, core.watches) if epoch for e in validator_keys(epoch)
     )
     members = (key for key, row in MEMBERS.scan(node.state()) if Role.COUNTY in row.roles)
     known = dict.fromkeys((*counties, *validators, *members))

@@ -21,7 +21,7 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.mesh.membership import is_turned_away
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 from p2pmed.replica.maintenance.findings import COUNTY_REFUSES, NodeFinding, refusal_finding
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, TimeMs, Wire
 
@@ -49,7 +49,7 @@ async def leave_refusals(node: OperatorPort, arrivals: Sequence[Arrival]) -> Non
                 device, node.desk.clock.wall_ms(), "kit_revoked" if may_be_admitted else "revoked"
             )
             raw = signed_file.signed(node, DOMAIN, said)
-            await in_thread(partial(write_new, each.file.with_suffix(SUFFIX), raw, force=True))
+            await in_thread(partial(write_new_file, each.file.with_suffix(SUFFIX), raw, force=True))
 
 
 async def take_refusal(

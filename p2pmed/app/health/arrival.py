@@ -12,7 +12,7 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.membership import MEMBERS
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import NodePort
@@ -34,4 +34,4 @@ def _holders(node: NodePort, entry: Entry) -> Iterator[bytes]:
     for ledger, _ in core.chains.heads():
         epoch = core.chains.epoch(ledger)
         if epoch and core.village_blocks.ordered_next(ledger, entry.log_key) > entry.seq:
-            yield from nodes_of(epoch)
+            yield from validator_keys(epoch)

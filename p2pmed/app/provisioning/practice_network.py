@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from p2pmed.aio.clock import SystemClock, SystemEntropy
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Credential, Validity
 from p2pmed.identity.enrolment import answer_to_text, request_from_text
 from p2pmed.identity.manifest import PRACTICE
@@ -35,10 +35,10 @@ class _Public:
         return self._last[:size]
 
 
-def practice_issuer(name: str) -> Issuer:
+def practice_issuer(name: str) -> CredentialIssuer:
     """The authority of the practice network ``name``: the same on every machine."""
     full = PRACTICE + name.removeprefix(PRACTICE)
-    return Issuer.create_network(full, created_ms=CREATED_MS, entropy=_Public(full))
+    return CredentialIssuer.create_network(full, created_ms=CREATED_MS, entropy=_Public(full))
 
 
 def enrol_to_practise(home: Path, name: str, passphrase: str) -> Credential:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, local_iso_time
+from p2pmed.functions.columns import column_lines, local_iso_time
 from p2pmed.functions.roles import roles_text
 from p2pmed.sentences import say
 
@@ -36,7 +36,7 @@ def people(answer: Mapping[str, Any]) -> list[str]:
     rows += [[e["name"], e["what"], "", "", say(e["kind"])] for e in answer.get("others", ())]
     for each in answer.get("elsewhere", ()):
         rows.append([each["name"], say("at another computer"), "", "", roles_text(each["roles"])])
-    lines = columns(rows, empty=say("nobody may unlock this device"))
+    lines = column_lines(rows, empty=say("nobody may unlock this device"))
     lines += [line for each in answer.get("laptops", ()) for line in _laptop(each)]
     return lines + [
         say(
@@ -81,7 +81,7 @@ def events(answer: Mapping[str, Any]) -> list[str]:
     verdict = (
         [say("the security log was changed or shortened at event {0}", broken)] if broken else []
     )
-    return [*columns(rows, empty=say("nothing was logged yet")), *verdict]
+    return [*column_lines(rows, empty=say("nothing was logged yet")), *verdict]
 
 
 def sessions(answer: Mapping[str, Any]) -> list[str]:
@@ -94,7 +94,7 @@ def sessions(answer: Mapping[str, Any]) -> list[str]:
         ]
         for e in answer["sessions"]
     ]
-    return columns(rows, empty=say("locked"))
+    return column_lines(rows, empty=say("locked"))
 
 
 def safeguards(answer: Mapping[str, Any]) -> list[str]:

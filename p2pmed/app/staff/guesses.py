@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from p2pmed.errors import INPUT_ERRORS, Locked
-from p2pmed.sentences import say, sentence_of
+from p2pmed.sentences import error_sentence, say
 from p2pmed.storage import staff_files
 
 FREE_TRIES: Final = 10
@@ -75,4 +75,4 @@ class Guesses:
                 yield
             except Locked as locked:
                 hint = say("1 try left") if left == 1 else say("{0} tries left", left)
-                raise Locked(sentence_of(locked), hint=hint) from None
+                raise Locked(error_sentence(locked), hint=hint) from None

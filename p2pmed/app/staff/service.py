@@ -22,7 +22,7 @@ from p2pmed.app.staff.takeover_code import check_code, take_over_code
 from p2pmed.errors import ConfigError, Conflict, Invalid, NotFound, StorageError
 from p2pmed.functions.argument_types import DeviceKey, People
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, StaffRole, covered_by
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, StaffRole, covered_by
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.key_stretching import CHARS_MAX
 from p2pmed.node.roles import require
@@ -132,7 +132,7 @@ class Session:
     def __init__(self, node: NodePort) -> None:
         self._node = node
 
-    @act(ANYBODY, alone=True, example='--as "Ma Aye"', words=words.session)
+    @act(ALL_STAFF, alone=True, example='--as "Ma Aye"', words=words.session)
     async def unlock(
         self,
         *,
@@ -145,7 +145,7 @@ class Session:
         """Open patients' records on a running node, as a staff member."""
         return SessionStatus(await self._node.sessions.unlock(words, name=name, by_pin=by_pin))
 
-    @act(ANYBODY, alone=True, words=words.session)
+    @act(ALL_STAFF, alone=True, words=words.session)
     def lock(self) -> SessionStatus:
         """Close patients' records on a running node."""
         self._node.sessions.lock()
@@ -158,7 +158,7 @@ class Staff:
     def __init__(self, node: _WithTokens) -> None:
         self._node = node
 
-    @act(ANYBODY, words=words.people)
+    @act(ALL_STAFF, words=words.people)
     def list(self) -> Everybody:
         """Who may unlock this device."""
         here, view = self._node.sessions.signed_in(), self._view()
@@ -231,7 +231,7 @@ class Staff:
         self._node.sessions.must_be_open()
         return TakeOverCode(take_over_code(staff_of(self._node.sessions).accounts, name, device))
 
-    @act(ANYBODY, name="take-over", example="'Dr Hla' 7G2K-M9QD-X4TB-R8WC")
+    @act(ALL_STAFF, name="take-over", example="'Dr Hla' 7G2K-M9QD-X4TB-R8WC")
     async def take_over(
         self,
         name: Name,
@@ -343,7 +343,7 @@ class Staff:
         keep_roles(home, file.name, ())
         return Ended(hanging, person=person, tokens=tokens)
 
-    @act(ANYBODY, words=words.session)
+    @act(ALL_STAFF, words=words.session)
     async def passwd(
         self,
         *,
@@ -358,7 +358,7 @@ class Staff:
             await staff_of(self._node.sessions).change_passphrase(words)
         return SessionStatus(self._node.sessions._status())
 
-    @act(ANYBODY, words=words.session)
+    @act(ALL_STAFF, words=words.session)
     async def pin(self, *, words: Pin = "") -> SessionStatus:
         """Set the PIN of whoever is unlocked, or take it away."""
         await staff_of(self._node.sessions).change_pin(words)

@@ -28,7 +28,7 @@ from p2pmed.app.staff.security_log import SecurityEvent
 from p2pmed.app.staff.staff_roles import limits_somebody
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, StorageError
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.key_stretching import CHARS_MAX
 from p2pmed.node.functions import functions
@@ -243,7 +243,7 @@ class Tokens:
             parents=(parent.digest, *parent.parents),
         )
 
-    @act(ANYBODY)
+    @act(ALL_STAFF)
     def list(self) -> AllTokens:
         """Programs that may use this node."""
         kept = self._kept()

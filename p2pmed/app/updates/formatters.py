@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.columns import column_lines, verdict_lines
 from p2pmed.sentences import say
 
 
@@ -32,7 +32,7 @@ def versions(answer: Mapping[str, Any]) -> list[str]:
         )
         for each in answer["devices"]
     ]
-    return [*lines, *columns(rows, empty=say("no other device is known here"))]
+    return [*lines, *column_lines(rows, empty=say("no other device is known here"))]
 
 
 def offered(answer: Mapping[str, Any]) -> list[str]:

@@ -13,7 +13,7 @@ from p2pmed.app.updates.trial import begin_trial
 from p2pmed.app.updates.update_slots import take_update_slot
 from p2pmed.errors import ConfigError
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ANYBODY
+from p2pmed.functions.roles import ALL_STAFF
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.node.status.progress import Report, silent
 from p2pmed.storage.files import raising_disk_errors
@@ -73,7 +73,7 @@ class Updating:
     def __init__(self, node: _WithUpdates) -> None:
         self._node = node
 
-    @act(ANYBODY, typed=False, progress="report")
+    @act(ALL_STAFF, typed=False, progress="report")
     async def fetch(
         self,
         *,
@@ -99,7 +99,7 @@ class Updating:
         )
         return Fetched(codec.encode(release), str(path))
 
-    @act(ANYBODY, typed=False, progress="report")
+    @act(ALL_STAFF, typed=False, progress="report")
     async def packages(
         self,
         *,
@@ -127,7 +127,7 @@ class Updating:
 
         return tell
 
-    @act(ANYBODY, typed=False, progress="report")
+    @act(ALL_STAFF, typed=False, progress="report")
     async def turn(
         self,
         *,
@@ -141,7 +141,7 @@ class Updating:
             )
         )
 
-    @act(ANYBODY, typed=False)
+    @act(ALL_STAFF, typed=False)
     async def restart(
         self, version: Annotated[str, Says(help="a version of p2pmed, such as 0.6.0", limit=32)]
     ) -> Restarts:

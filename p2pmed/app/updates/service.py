@@ -29,7 +29,7 @@ from p2pmed.exports import running_version
 from p2pmed.functions.answers import Written
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.release import Release, ReleaseSigned, check_release, version_order
 from p2pmed.mesh.files import AttachmentDrop
@@ -224,7 +224,7 @@ class Updates:
 
     # --- looking ----------------------------------------------------------------------------
 
-    @act(ANYBODY, words=formatters.versions)
+    @act(ALL_STAFF, words=formatters.versions)
     def see(self) -> Versions:
         """Show the program's version here and on other computers, and any updates."""
         node, here = self._node, self._node.inner.core.links

@@ -27,7 +27,7 @@ from p2pmed.identity.manifest import Manifest, open_manifest
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger import lthash
 from p2pmed.ledger.copies import COPIES
-from p2pmed.ledger.genesis import Founding, check_founding, ledger_id
+from p2pmed.ledger.genesis import FoundingProof, check_founding, ledger_id
 from p2pmed.ledger.parts import PartRef, open_part
 from p2pmed.ledger.stored_blocks import Proof
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LogKey, open_entry
@@ -44,7 +44,7 @@ from p2pmed.replica.transfer.bundle import (
     StateFrame,
 )
 from p2pmed.sentences import say
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 from p2pmed.wire import codec
 from p2pmed.wire.hashing import hash_bytes
 
@@ -53,12 +53,12 @@ DO_COPY: Final = "copy the file again, or ask its author for another one"
 DO_FORGED: Final = "import refuses this part; ask its author, and keep the file as evidence"
 
 
-class _Log(Mutable):
+class _Log(MutableStruct):
     next_seq: int
     head: bytes | None
 
 
-class _State(Mutable):
+class _State(MutableStruct):
     height: int
     following: bytes | None = b""
     """Where the next part begins; ``None`` after the last."""
@@ -208,7 +208,7 @@ class _BundleAudit:
 
     def _founding(self, frame: LedgerFrame) -> None:
         try:
-            founding = codec.decode(frame.genesis, Founding)
+            founding = codec.decode(frame.genesis, FoundingProof)
             check_founding(founding, network=self._of, open_chain=self._device)
         except (DecodeError, CredentialError) as error:
             self._wrong("a founding", str(error))

@@ -12,7 +12,7 @@ from p2pmed.consensus.interface import header_digest
 from p2pmed.errors import ConfigError, CredentialError
 from p2pmed.ledger.checkpoints import Mark, follow, mark_of, parse_mark
 from p2pmed.ledger.epochs import Epochs
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.history import History
 from p2pmed.ledger.light import Checkpoint
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock, carried_height
@@ -73,7 +73,7 @@ def _start(disk: Disk, mark: Mark) -> Checkpoint:
         )
     stored = _stored(disk, mark.ledger, height) if height else None
     here = header_digest(stored.block.header) if stored else mark.ledger if not height else None
-    epoch = Epochs(disk, codec.decode(raw, Founding).genesis.epoch()).at(height + 1)
+    epoch = Epochs(disk, codec.decode(raw, FoundingProof).genesis.epoch()).at(height + 1)
     is_other = here not in (None, mark.digest)
     if is_other or epoch_digest(epoch) != mark.epoch:
         what = "another block" if is_other else "other seats"

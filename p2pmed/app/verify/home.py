@@ -35,9 +35,9 @@ from p2pmed.node.home.kinds import built_in_kinds, discovered_kinds, has_medicin
 from p2pmed.node.home.setup import read_chain
 from p2pmed.node.hosting.bundled_applications import copies_at
 from p2pmed.replica.county_sync.anchors.anchor_tracker import is_county
-from p2pmed.replica.transfer.chains import Chains
+from p2pmed.replica.transfer.chains import LedgerChains
 from p2pmed.replica.transfer.state_installer import is_placing
-from p2pmed.sentences import sentence_of
+from p2pmed.sentences import error_sentence
 from p2pmed.storage.files import read_file
 from p2pmed.storage.home import DATABASE, HomeFile, lock_home
 from p2pmed.wire import cbor
@@ -95,7 +95,7 @@ def _locked(home: Path) -> Any:
         stack.enter_context(lock_home(home))
     except InUse as error:
         raise InUse(
-            sentence_of(error),
+            error_sentence(error),
             hint="stop the node; or make a backup while it runs, restore that to another "
             "folder, and verify that",
         ) from None
@@ -241,7 +241,7 @@ def _home_ledger(
         )
         return
     try:
-        chains = Chains(disk=disk, network=who.network, open_chain=who.device)
+        chains = LedgerChains(disk=disk, network=who.network, open_chain=who.device)
     except (DecodeError, P2pmedError) as error:
         findings.notes.append(f"the home ledger was not executed again: {error}")
         return

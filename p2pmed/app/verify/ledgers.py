@@ -16,27 +16,27 @@ from p2pmed.consensus.interface import Block, Header, header_digest
 from p2pmed.consensus.proofs import check_next, check_proof
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.ledger.block import Body, content_hash, decode_body, tips_root
-from p2pmed.ledger.genesis import Founding, check_founding, ledger_id
+from p2pmed.ledger.genesis import FoundingProof, check_founding, ledger_id
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, Proof, StoredBlock, proof_of
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.node.lifecycle.kept_state import NAME as KEPT
 from p2pmed.quorum.certificate import Epoch
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 from p2pmed.wire import codec
 from p2pmed.world import Space
 
 
-class Ledger(Mutable):
+class Ledger(MutableStruct):
     """A ledger whose founding holds."""
 
     id: bytes
-    founding: Founding
+    founding: FoundingProof
     height: int = 0
     sound: bool = True
     """Whether every block up to ``height`` is linked and has its content."""
 
 
-class BlockChecks(Mutable):
+class BlockChecks(MutableStruct):
     """One chain, block by block; the same for a home and for a bundle."""
 
     epoch: Epoch
@@ -109,7 +109,7 @@ class _LedgerAudit:
             self._findings.counts["ledgers"] += 1
             where = f"ledger {key.hex()[:12]}"
             try:
-                founding = codec.decode(raw, Founding)
+                founding = codec.decode(raw, FoundingProof)
                 if ledger_id(founding.genesis) != key:
                     raise CredentialError("the founding of another ledger stands here")
                 check_founding(founding, network=self._network, open_chain=self._open_chain)

@@ -21,7 +21,7 @@ from p2pmed.ledger.author_log import AuthorLogRow
 from p2pmed.ledger.spans import places_in, row_for
 from p2pmed.ledger.stubs import Why, make_stub, stub_id
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LogKey, open_entry
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 from p2pmed.wire import codec, cose
 from p2pmed.world import Space
 
@@ -30,7 +30,7 @@ BRANCH: Final = b"branch"
 """Of LOCAL: the index of entries that stand beside a forked log (``ledger/logs.py``)."""
 
 
-class _Log(Mutable):
+class _Log(MutableStruct):
     """One log, as its row tells and as its entries have told so far."""
 
     key: LogKey

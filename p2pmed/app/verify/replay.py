@@ -38,7 +38,7 @@ from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.mesh.membership import CredentialOpener
 from p2pmed.replica.county_sync.anchors.anchor_tracker import VillageBlocks
 from p2pmed.replica.ordering.stored_outlines import stored_outline
-from p2pmed.replica.transfer.chains import Chains
+from p2pmed.replica.transfer.chains import LedgerChains
 from p2pmed.wire import cbor, codec
 from p2pmed.world import Space
 
@@ -135,7 +135,7 @@ class _Replay:
         ledger: Ledger,
         registry: Registry,
         opener: CredentialOpener,
-        chains: Chains,
+        chains: LedgerChains,
         *,
         county: bool,
         executed: int,
@@ -373,7 +373,7 @@ def audit_home_ledger(
     *,
     registry: Registry,
     opener: CredentialOpener,
-    chains: Chains,
+    chains: LedgerChains,
     county: bool,
 ) -> None:
     """Execute the home ledger again and compare. ``county``: its machine is the county's."""

@@ -14,7 +14,7 @@ import msgspec
 
 from p2pmed.errors import DecodeError, Invalid
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import Count
+from p2pmed.wire.codec import NonNegativeInt
 
 CHARS_MAX: Final = 6_000
 """What servers and clients let through; enough for 250 logs."""
@@ -39,7 +39,9 @@ def read_event_id(text: str, logs: Iterable[bytes]) -> bytes:
     for log_key in logs:
         names.setdefault(_short(log_key), []).append(log_key)
     try:
-        result = codec.convert(cbor.decode(urlsafe_b64decode(text)), list[tuple[Name, Count]])
+        result = codec.convert(
+            cbor.decode(urlsafe_b64decode(text)), list[tuple[Name, NonNegativeInt]]
+        )
         rows = [(log_key, seq) for name, seq in result for (log_key,) in [names[name]]]
     except ValueError, KeyError, DecodeError:
         raise Invalid("Last-Event-ID: no id of an event of this node") from None

@@ -28,7 +28,7 @@ from p2pmed.app.web.lan import Lan, serve_lan
 from p2pmed.app.web.problems import problem
 from p2pmed.app.web.trust import trust_app
 from p2pmed.errors import ConfigError, Conflict, traceback_places
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.node.functions import no_medicine
 from p2pmed.node.node import Node
 from p2pmed.request import change
@@ -95,8 +95,8 @@ def mount(app: web.Application, node: Node, *, hosts: Iterable[str] = ()) -> Non
     """
     if not node.has_medicine:
         raise no_medicine()
-    if not Extra.PAGES.is_installed:
-        missing = Extra.PAGES.missing()
+    if not OptionalExtra.PAGES.is_installed:
+        missing = OptionalExtra.PAGES.missing()
         log.warning("only the interfaces for programs are served: %s: %s", missing, missing.hint)
     names = (*NAMES, *(host.lower() for host in hosts))
 
@@ -149,7 +149,7 @@ def _add_routes(
         if "text/html" not in request.headers.get("Accept", ""):
             return problem(status, title, hint)
         if site is None:
-            error = Extra.PAGES.missing()
+            error = OptionalExtra.PAGES.missing()
             return web.Response(status=status, text=f"{error}: {error.command_hint}\n")
         if status not in (413, 500):  # the others have only HTTP's own words
             unfit = say("this page cannot take such a request ({0})", status)
@@ -173,7 +173,7 @@ def _add_interfaces(app: web.Application, node: Node) -> Site | None:
     for application in node.applications:
         application.routes(app, node)
     site = None
-    if Extra.PAGES.is_installed:
+    if OptionalExtra.PAGES.is_installed:
         from p2pmed.app.web.pages.site import Site
 
         site = Site(node, app)

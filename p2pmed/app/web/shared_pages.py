@@ -20,9 +20,9 @@ from p2pmed.aio.interfaces import reachable
 from p2pmed.app.web.own_certificate import FILE_BYTES_MAX, OwnCertificate, read_certificate
 from p2pmed.app.web.tls import Authority, is_private, make_authority
 from p2pmed.errors import INPUT_ERRORS, ConfigError, DecodeError
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
 from p2pmed.identity import sealing
 from p2pmed.sentences import join_sentences, say
 from p2pmed.storage.named_files import local_path, read_given
@@ -87,8 +87,8 @@ def answer_lines(answer: Mapping[str, Any]) -> list[str]:
         ]
     first = answer["addresses"][0]
     lines = [say("pages at {0}", join_sentences(", ", answer["addresses"]))]
-    if not Extra.PAGES.is_installed:
-        error = Extra.PAGES.missing()
+    if not OptionalExtra.PAGES.is_installed:
+        error = OptionalExtra.PAGES.missing()
         lines = [
             say("programs at {0}", join_sentences(", ", answer["addresses"])),
             say("{0}: {1}", error, error.hint),
@@ -189,7 +189,7 @@ class Pages:
             await self.server(shared)
         return self.show()
 
-    @act(ANYBODY, words=answer_lines)
+    @act(ALL_STAFF, words=answer_lines)
     def show(self) -> SharedPages:
         """Show the address that phones and tablets open, and its security code."""
         shared = self.shared()

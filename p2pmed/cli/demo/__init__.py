@@ -8,14 +8,14 @@ import signal
 from pathlib import Path
 from typing import Any
 
-from p2pmed.cli.session import add_json, command, run_async
+from p2pmed.cli.session import add_json_option, command, run_async
 
 __all__ = ["add", "add_country"]
 
 
 def add(commands: Any) -> None:
     """Declare ``demo``."""
-    parser = command(commands, "demo", _run, "--records DIR --patients 20", add_json)
+    parser = command(commands, "demo", _run, "--records DIR --patients 20", add_json_option)
     parser.add_argument(
         "--records", type=Path, help="folder of FHIR R4 bundles (else a village day is made up)"
     )

@@ -32,12 +32,12 @@ from p2pmed.cli.demo.stage import Actor
 from p2pmed.cli.demo.story import PATIENCE_S, Story, submit, submit_final
 from p2pmed.cli.demo.village import Village, village_in
 from p2pmed.errors import ConfigError, P2pmedError, counted_noun
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.medical.countries import GENERAL
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
-from p2pmed.sentences import say, sentence_of
+from p2pmed.sentences import error_sentence, say
 from p2pmed.system.processes import die_with_parent, start
 from p2pmed.testing.census import Census, take_census
 
@@ -86,7 +86,7 @@ async def _play(
     try:
         await _scenes(story, files, village)
     except (P2pmedError, TimeoutError) as error:
-        failure = sentence_of(error) or "a step took too long"
+        failure = error_sentence(error) or "a step took too long"
         screen.say(failure)
     finally:
         watching.cancel()
@@ -97,7 +97,7 @@ async def _play(
     try:
         report = await count_all(story, contradictions, failure, kept=kept)
     except P2pmedError as error:  # a node that never started has nothing to count
-        raise ConfigError(failure or sentence_of(error)) from None
+        raise ConfigError(failure or error_sentence(error)) from None
     screen.finish(report, story.steps)
     if report["ok"] and (screen.is_watched or (kept and not quiet)):
         await stay(story, village, until_interrupted=screen.is_watched)
@@ -374,7 +374,7 @@ async def _claim(story: Story, currency: str) -> None:
     await until(story, all_equal, "the claim is not settled alike everywhere")
     story.screen.say(
         "the claim is settled alike on all nodes: "
-        f"{money(settled['allowed'], settled['currency'])} are allowed"
+        f"{money_text(settled['allowed'], settled['currency'])} are allowed"
     )
 
 

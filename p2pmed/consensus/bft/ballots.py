@@ -42,7 +42,7 @@ from p2pmed.quorum.certificate import (
     make_certificate,
     vote_bytes,
 )
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 from p2pmed.wire import codec
 
 SKIP_MAX: Final = 6
@@ -52,7 +52,7 @@ Also how far a vote may lie above what its signer had proof of: R12 counts with 
 """
 
 
-class _Mine(Mutable):
+class _Mine(MutableStruct):
     """What we signed in one view, durable or about to be."""
 
     notarize: bytes | None = None

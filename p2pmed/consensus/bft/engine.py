@@ -52,7 +52,7 @@ from p2pmed.consensus.interface import (
     Work,
     header_digest,
 )
-from p2pmed.engine import DeadlineReached, Instant, Persisted, Rng, earliest
+from p2pmed.engine import DeadlineReached, Instant, Persisted, Rng, earliest_deadline
 from p2pmed.quorum.certificate import Certificate, Epoch, VerifySignature, VoteKind
 from p2pmed.wire import cose
 
@@ -162,7 +162,7 @@ class BftEngine:
         """When to step with ``DeadlineReached``; ``None`` while idle or without a quorum."""
         if not self._pacemaker.armed:
             return self._reads.deadline
-        return earliest(
+        return earliest_deadline(
             self._give_up_at(), self._pacemaker.repeat_at, self._request_at, self._reads.deadline
         )
 

@@ -22,7 +22,7 @@ from p2pmed.consensus.interface import Block, Record
 from p2pmed.errors import DecodeError, StorageError
 from p2pmed.limits import FRAME_BYTES_MAX
 from p2pmed.quorum.certificate import Certificate
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 from p2pmed.wire import codec
 
 _VOTE: Final = b"v"
@@ -34,7 +34,7 @@ _VIEW_BYTES: Final = 8
 _HEAD_BYTES: Final = 1 + _VIEW_BYTES
 
 
-class Memory(Mutable):
+class Memory(MutableStruct):
     """What the rows above the floor said, in the order of their keys."""
 
     votes: list[Vote] = field(default_factory=list)

@@ -21,7 +21,7 @@ from p2pmed.consensus.interface import Block, Header
 from p2pmed.limits import FRAME_BYTES_MAX, VALIDATORS_MAX
 from p2pmed.quorum.certificate import Certificate, VoteKind
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import Bytes32, Bytes64, Count, Wire
+from p2pmed.wire.codec import Bytes32, Bytes64, NonNegativeInt, Wire
 
 JUSTIFICATION_MAX: Final = 17
 """What admits the parent, and sixteen skipped views; older gaps are asked for (R2)."""
@@ -59,7 +59,7 @@ class Vote(Wire, tag=2):
     """The sender's vote; signed over ``quorum.certificate.vote_bytes``."""
 
     kind: Annotated[int, msgspec.Meta(ge=1, le=3)]
-    view: Count
+    view: NonNegativeInt
     digest: Annotated[bytes, msgspec.Meta(max_length=32)]
     """Of the header, 32 bytes; empty for ``NULLIFY``."""
     signature: Bytes64
@@ -88,9 +88,9 @@ class Decided(Wire, tag=4):
 class NewsRequest(Wire, tag=5):
     """News, please: what the sender has not got."""
 
-    floor: Count
+    floor: NonNegativeInt
     """View of the sender's last decided block; a higher floor is answered by ``Decided``."""
-    start: Count
+    start: NonNegativeInt
     """Certificates of this view and above are wanted."""
     blocks: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=REQUEST_BLOCKS_MAX)]
     """Digests of blocks that a certificate names and the sender lacks."""
@@ -111,15 +111,15 @@ class Votes(Wire, tag=7):
 class Hello(Wire, tag=8):
     """Where do you stand? Asked before the first vote of a life, and for a read (R11 to R13)."""
 
-    round: Count
+    round: NonNegativeInt
     """Chosen by dice, so that an answer to an earlier life is not taken for one to this."""
 
 
 class HelloAnswer(Wire, tag=9):
     """The answer to ``Hello``. What it says counts as far as a signature or a quorum proves it."""
 
-    round: Count
-    voted: Count
+    round: NonNegativeInt
+    voted: NonNegativeInt
     """The highest view in which the sender signed anything."""
     admits: Annotated[tuple[Certificate, ...], msgspec.Meta(max_length=1)]
     """The certificate of the highest view that it knows."""

@@ -14,7 +14,7 @@ from p2pmed.consensus.interface import Block, Header
 from p2pmed.consensus.proofs import TAIL_MAX
 from p2pmed.errors import StorageError
 from p2pmed.quorum.certificate import Certificate
-from p2pmed.wire.codec import Bytes32, Bytes64, Count, Wire
+from p2pmed.wire.codec import Bytes32, Bytes64, NonNegativeInt, Wire
 
 COMMAND_BYTES_MAX: Final = 32 * 1024
 COMMANDS_MAX: Final = 1_024
@@ -67,14 +67,14 @@ class MemberIdentity(Wire):
     group: Bytes32
     engine: str
     key: Bytes32
-    run: Count
+    run: NonNegativeInt
     """A number that rises with each start, so that batches of different starts differ."""
 
 
 class GroupRoster(Wire):
     """A consensus group's members and learners for one epoch."""
 
-    epoch: Count
+    epoch: NonNegativeInt
     pairs: tuple[tuple[Annotated[int, msgspec.Meta(ge=0, lt=2 * _LEARNER)], Bytes32], ...]
     """Sorted addresses with their keys. A learner's address is raised by 2**32, so a roster without
     learners has the bytes of 0.6.0."""
@@ -125,9 +125,9 @@ class ProvenBlock(Wire):
 class LogPosition(Wire):
     """The state after a block that is needed to execute the next: height, epoch, counters."""
 
-    height: Count
+    height: NonNegativeInt
     digest: Bytes32
-    epoch: Count
+    epoch: NonNegativeInt
     """The epoch of the next block."""
     cursors: dict[bytes, tuple[int, int]]
     """By author: the run, and the number of its next batch."""
@@ -138,13 +138,13 @@ class LogPosition(Wire):
 class SnapshotHead(Wire):
     """The metadata of a snapshot, which members sign: log position, state size and hash."""
 
-    index: Count
+    index: NonNegativeInt
     base: LogPosition
     """The position before the block that holds command number ``index``."""
-    base_index: Count
+    base_index: NonNegativeInt
     unbatched: bytes
     """Hashes of the proposals in 0.5.0's format up to ``base``, while such blocks may follow."""
-    size: Count
+    size: NonNegativeInt
     state: Bytes32
     """Hash of the state."""
 
@@ -160,8 +160,8 @@ class CommandBatch(Wire, tag=1):
     """A batch of commands, or a membership change, that one member proposes for consensus."""
 
     author: Bytes32
-    run: Count
-    number: Count
+    run: NonNegativeInt
+    number: NonNegativeInt
     commands: Annotated[
         tuple[Annotated[bytes, msgspec.Meta(max_length=COMMAND_BYTES_MAX)], ...],
         msgspec.Meta(max_length=COMMANDS_MAX),
@@ -177,8 +177,8 @@ _Clock = Annotated[int, msgspec.Meta(ge=-(2**62), le=2**62)]
 class Heartbeat(Wire, tag=2):
     """A periodic message that announces the sender's epoch and log height."""
 
-    epoch: Count
-    height: Count
+    epoch: NonNegativeInt
+    height: NonNegativeInt
     is_waiting: bool
     """Whether it has an undecided proposal or an unanswered read."""
     votes: Annotated[tuple[tuple[Bytes32, Bytes64], ...], msgspec.Meta(max_length=VOTES_MAX)]
@@ -197,9 +197,9 @@ class Echo(Wire):
 class IndexedHeartbeat(Heartbeat, tag=13):
     """The heartbeat of version 2."""
 
-    index: Count
+    index: NonNegativeInt
     """The number of the sender's last committed command."""
-    leader: Count | None
+    leader: NonNegativeInt | None
     """The address of the leader, as far as the sender knows; learners go by it."""
     echo: Echo
 
@@ -207,8 +207,8 @@ class IndexedHeartbeat(Heartbeat, tag=13):
 class LogRequest(Wire, tag=3):
     """A catch-up request for membership changes after ``epoch`` and blocks after ``height``."""
 
-    epoch: Count
-    height: Count
+    epoch: NonNegativeInt
+    height: NonNegativeInt
 
 
 class LogReply(Wire, tag=4):
@@ -240,7 +240,7 @@ class SnapshotOffer(Wire, tag=6):
 class StatePartRequest(Wire, tag=7):
     """A request for one chunk of a snapshot, identified by its index and hash."""
 
-    number: Count
+    number: NonNegativeInt
     name: Bytes32
 
 
@@ -260,18 +260,18 @@ class LeadRequest(Wire, tag=9):
 class SliceRequest(Wire, tag=11):
     """A request for some bytes of an announced reply."""
 
-    name: Count
-    start: Count
+    name: NonNegativeInt
+    start: NonNegativeInt
     size: Annotated[int, msgspec.Meta(ge=0, le=SLICE_BYTES_MAX)]
 
 
 class Slice(Wire, tag=12):
     """Some bytes of a long reply; without any, it announces that reply."""
 
-    name: Count
+    name: NonNegativeInt
     """The reply's CRC-32, which only tells it from the one before."""
     length: Annotated[int, msgspec.Meta(ge=1, le=REPLY_BYTES_MAX)]
-    start: Count
+    start: NonNegativeInt
     content: Annotated[bytes, msgspec.Meta(max_length=SLICE_BYTES_MAX)]
 
 

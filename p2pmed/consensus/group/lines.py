@@ -13,7 +13,7 @@ from typing import Final
 from zlib import crc32
 
 from p2pmed.consensus.group.formats import Echo
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 
 QUEUE_MS: Final = 1_000
 """A longer round trip shows a thin line: the default heartbeat suits a fifth of it."""
@@ -29,7 +29,7 @@ _NAMED_BYTES: Final = 256
 """At either end of a message: a block's header, and a batch's signature."""
 
 
-class _Line(Mutable):
+class _Line(MutableStruct):
     stamp: int
     """The peer's clock in its last heartbeat."""
     heard_at: int

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from p2pmed.consensus.group.formats import Heartbeat, IndexedHeartbeat
-from p2pmed.values import Mutable, Value
+from p2pmed.values import MutableStruct, Value
 
 SILENT_TICKS: Final = 4
 """Ticks without a message after which a peer no longer counts as active."""
@@ -26,7 +26,7 @@ class Progress(Value, kw_only=True):
     """The number of its last committed command; ``None`` until it is heard."""
 
 
-class _Peer(Mutable):
+class _Peer(MutableStruct):
     silent_ticks: int = 0
     heartbeat: Heartbeat | None = None
 

@@ -21,7 +21,7 @@ from p2pmed.consensus.group.output import ReadyBuffer
 from p2pmed.consensus.transfer import SnapshotHolds
 from p2pmed.engine import Instant
 from p2pmed.limits import VALIDATORS_MAX
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 
 WHOLE_BYTES_MAX: Final = 2_048
 """A reply up to this size is sent as it is; it is also the smallest slice."""
@@ -63,7 +63,7 @@ class SliceServer:
         self._out.post([receiver], Slice(name, len(raw), start, raw[start : start + size]))
 
 
-class _Pull(Mutable):
+class _Pull(MutableStruct):
     name: int
     length: int
     ends_at: int

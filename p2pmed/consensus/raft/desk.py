@@ -22,10 +22,10 @@ from p2pmed.consensus.interface import (
     SendTo,
     Store,
 )
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 
 
-class Flush(Mutable):
+class Flush(MutableStruct):
     """A ``Store`` on its way to the disk, and what waits for it."""
 
     token: int

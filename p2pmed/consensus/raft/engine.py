@@ -80,7 +80,7 @@ from p2pmed.consensus.raft.messages import (
 )
 from p2pmed.consensus.raft.replica import Handler, Replica, Role
 from p2pmed.consensus.raft.rows import load
-from p2pmed.engine import DeadlineReached, Instant, Persisted, Rng, earliest
+from p2pmed.engine import DeadlineReached, Instant, Persisted, Rng, earliest_deadline
 from p2pmed.errors import DecodeError, LocalProtocolError
 from p2pmed.quorum.certificate import Certificate, Epoch, VerifySignature
 from p2pmed.wire import cose
@@ -177,7 +177,7 @@ class RaftEngine:
             return self._replica.now
         leading = self._leadership
         office = self._replica.election_at if leading is None else leading.deadline
-        return earliest(office, self._reading.deadline)
+        return earliest_deadline(office, self._reading.deadline)
 
     @property
     def accepts_reads(self) -> bool:

@@ -18,7 +18,7 @@ from p2pmed.consensus.raft.bounds import ELECTION_BEATS_MIN, HEARTBEAT_MS, PATIE
 from p2pmed.consensus.raft.messages import TimeoutNow
 from p2pmed.consensus.raft.progress import Progress
 from p2pmed.consensus.raft.replica import Replica
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 
 
 class HandOver:
@@ -38,7 +38,7 @@ class HandOver:
         """When the target had its time, or our own patience ends."""
         stuck = self._stuck_at
         patience = None if stuck is None else Instant(stuck + self._replica.patience_ms)
-        return earliest(self._until, patience)
+        return earliest_deadline(self._until, patience)
 
     def begin(
         self,

@@ -33,7 +33,7 @@ from p2pmed.consensus.raft.messages import Appended, Attest, Attestation, Certif
 from p2pmed.consensus.raft.progress import Pace, Progress
 from p2pmed.consensus.raft.replica import Replica, Role
 from p2pmed.consensus.raft.replication import Sending
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 
 
 class Leadership:
@@ -68,7 +68,7 @@ class Leadership:
     @property
     def deadline(self) -> Instant | None:
         """When a leader has something to do by itself."""
-        return earliest(self.beat_at, self.quorum_at, self.hand_over.deadline)
+        return earliest_deadline(self.beat_at, self.quorum_at, self.hand_over.deadline)
 
     # --- time -----------------------------------------------------------------------------
 

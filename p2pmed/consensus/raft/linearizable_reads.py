@@ -23,14 +23,14 @@ from p2pmed.consensus.interface import ReadAt, ReadFailed
 from p2pmed.consensus.raft.bounds import HEARTBEAT_MS, READ_MS, READS_MAX
 from p2pmed.consensus.raft.messages import Confirm, Confirmed, ReadIndex, RequestRead
 from p2pmed.consensus.raft.replica import Handler, Replica, Role
-from p2pmed.engine import Instant, earliest
-from p2pmed.values import Mutable
+from p2pmed.engine import Instant, earliest_deadline
+from p2pmed.values import MutableStruct
 
 _NUMBER_MAX: Final = 2**48
 """First numbers are dice, so that an answer to a former life of this member is nobody's."""
 
 
-class _Round(Mutable):
+class _Round(MutableStruct):
     """A leader asks whether it still is one."""
 
     number: int
@@ -75,7 +75,7 @@ class Reading:
     @property
     def deadline(self) -> Instant | None:
         """When a question is repeated, or fails."""
-        return earliest(self._again_at, next(iter(self._until.values()), None))
+        return earliest_deadline(self._again_at, next(iter(self._until.values()), None))
 
     @property
     def is_full(self) -> bool:

@@ -20,7 +20,7 @@ import msgspec
 from p2pmed.consensus.interface import Block, header_digest
 from p2pmed.values import Redacted
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Count, OptionalId, Wire
+from p2pmed.wire.codec import NonNegativeInt, OptionalId, Wire
 
 _VERSION = Annotated[int, msgspec.Meta(ge=1, le=1)]
 
@@ -29,7 +29,7 @@ class Entry(Wire):
     """A log entry as it travels and lasts."""
 
     version: _VERSION
-    term: Count
+    term: NonNegativeInt
     block: Block | None
     """``None``: the first entry of a leader, which changes nothing."""
 
@@ -38,9 +38,9 @@ class FloorRow(Wire):
     """What the log stands on."""
 
     version: _VERSION
-    index: Count
-    term: Count
-    height: Count
+    index: NonNegativeInt
+    term: NonNegativeInt
+    height: NonNegativeInt
     """Of the last block at or below ``index``."""
     digest: OptionalId
     """Of that block's header; empty before the first compaction."""

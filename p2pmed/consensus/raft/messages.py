@@ -16,7 +16,7 @@ import msgspec
 from p2pmed.limits import BATCH_ENTRIES_MAX
 from p2pmed.quorum.certificate import Certificate, Epoch
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import Bytes16, Bytes32, Bytes64, Count, OptionalId, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, Bytes64, NonNegativeInt, OptionalId, Wire
 from p2pmed.wire.hashing import digest
 
 
@@ -24,17 +24,17 @@ class RequestPreVote(Wire, tag=1):
     """Would you vote for me? Promises nothing, costs nothing (Raft thesis, section 9.6)."""
 
     mesh: Bytes16
-    term: Count
+    term: NonNegativeInt
     """The term the asker would campaign in: one above its own."""
-    last_index: Count
-    last_term: Count
+    last_index: NonNegativeInt
+    last_term: NonNegativeInt
 
 
 class PreVote(Wire, tag=2):
     """Answer to ``RequestPreVote``."""
 
     mesh: Bytes16
-    term: Count
+    term: NonNegativeInt
     """If granted, the term that was asked for; if not, the answerer's own."""
     granted: bool
 
@@ -43,9 +43,9 @@ class RequestVote(Wire, tag=3):
     """Vote for me in ``term`` (Raft, sections 5.2 and 5.4.1)."""
 
     mesh: Bytes16
-    term: Count
-    last_index: Count
-    last_term: Count
+    term: NonNegativeInt
+    last_index: NonNegativeInt
+    last_term: NonNegativeInt
     forced: bool
     """The leader itself asked for this election: followers need not be loyal to it."""
 
@@ -54,7 +54,7 @@ class Vote(Wire, tag=4):
     """Answer to ``RequestVote``; a granted one is durable at its sender."""
 
     mesh: Bytes16
-    term: Count
+    term: NonNegativeInt
     granted: bool
 
 
@@ -62,11 +62,11 @@ class Append(Wire, tag=5):
     """Entries after ``(prev_index, prev_term)``; without entries, a heartbeat (Raft, 5.3)."""
 
     mesh: Bytes16
-    term: Count
-    prev_index: Count
-    prev_term: Count
-    commit: Count
-    decided: Count
+    term: NonNegativeInt
+    prev_index: NonNegativeInt
+    prev_term: NonNegativeInt
+    commit: NonNegativeInt
+    decided: NonNegativeInt
     """Height of the leader's last decided block."""
     idle: bool
     """The next heartbeat comes after ``IDLE_HEARTBEAT_MS``."""
@@ -77,7 +77,7 @@ class Append(Wire, tag=5):
 class Attestation(Wire):
     """A FINALIZE vote for the block at ``height``; proves itself."""
 
-    height: Count
+    height: NonNegativeInt
     digest: Bytes32
     signature: Bytes64
 
@@ -89,11 +89,11 @@ class Appended(Wire, tag=6):
     """My log equals yours up to ``match``, and that is durable."""
 
     mesh: Bytes16
-    term: Count
-    match: Count
+    term: NonNegativeInt
+    match: NonNegativeInt
     heartbeat: bool
     """Answers an ``Append`` without entries: what is missing may be said again."""
-    decided: Count
+    decided: NonNegativeInt
     """Height of the sender's last decided block."""
     attests: Attestations
 
@@ -102,11 +102,11 @@ class Mismatch(Wire, tag=7):
     """I have no such ``prev``; try at or below ``(hint_index, hint_term)`` (Raft, 5.3)."""
 
     mesh: Bytes16
-    term: Count
-    prev_index: Count
+    term: NonNegativeInt
+    prev_index: NonNegativeInt
     """Of the ``Append`` that is refused."""
-    hint_index: Count
-    hint_term: Count
+    hint_index: NonNegativeInt
+    hint_term: NonNegativeInt
 
 
 class Attest(Wire, tag=8):
@@ -120,7 +120,7 @@ class CertificateKnown(Wire, tag=9):
     """The block at ``height`` is final. Has no term: it proves itself."""
 
     mesh: Bytes16
-    height: Count
+    height: NonNegativeInt
     certificate: Certificate
 
 
@@ -128,59 +128,59 @@ class TimeoutNow(Wire, tag=10):
     """From the leader: campaign at once (Raft thesis, section 3.10)."""
 
     mesh: Bytes16
-    term: Count
+    term: NonNegativeInt
 
 
 class RequestHandOver(Wire, tag=18):
     """To the leader: let this seat lead."""
 
     mesh: Bytes16
-    term: Count
-    seat: Count
+    term: NonNegativeInt
+    seat: NonNegativeInt
 
 
 class Floor(Wire, tag=11):
     """My log begins above this decided block; learn it elsewhere (in place of Raft, 7)."""
 
     mesh: Bytes16
-    term: Count
-    index: Count
-    index_term: Count
-    height: Count
+    term: NonNegativeInt
+    index: NonNegativeInt
+    index_term: NonNegativeInt
+    height: NonNegativeInt
     digest: OptionalId
     """Empty as long as nothing but empty entries was dropped: no block to name yet."""
-    decided: Count
+    decided: NonNegativeInt
 
 
 class HigherTerm(Wire, tag=12):
     """Answer to a leader of a past term (Raft, 5.1)."""
 
     mesh: Bytes16
-    term: Count
+    term: NonNegativeInt
 
 
 class Confirm(Wire, tag=13):
     """Do you know of a term above mine? (Raft, section 8; thesis, 6.4)"""
 
     mesh: Bytes16
-    term: Count
-    round: Count
+    term: NonNegativeInt
+    round: NonNegativeInt
 
 
 class Confirmed(Wire, tag=14):
     """As this round began to reach me, I did not."""
 
     mesh: Bytes16
-    term: Count
-    round: Count
+    term: NonNegativeInt
+    round: NonNegativeInt
 
 
 class RequestRead(Wire, tag=15):
     """From a follower: up to which height must its readers have applied?"""
 
     mesh: Bytes16
-    term: Count
-    number: Count
+    term: NonNegativeInt
+    number: NonNegativeInt
     """The asker's own."""
 
 
@@ -188,9 +188,9 @@ class ReadIndex(Wire, tag=16):
     """Answer to ``RequestRead``: a quorum confirmed this leader after it came."""
 
     mesh: Bytes16
-    term: Count
-    number: Count
-    height: Count
+    term: NonNegativeInt
+    number: NonNegativeInt
+    height: NonNegativeInt
 
 
 class Offer(Append, tag=17):

@@ -16,7 +16,7 @@ from enum import Enum
 
 from p2pmed.consensus.raft.bounds import INFLIGHT_BYTES_MAX, INFLIGHT_MESSAGES_MAX
 from p2pmed.engine import Instant
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 
 
 class Pace(Enum):
@@ -27,7 +27,7 @@ class Pace(Enum):
     FLOOR = "floor"
 
 
-class Progress(Mutable):
+class Progress(MutableStruct):
     """One follower, as its leader sees it."""
 
     next: int

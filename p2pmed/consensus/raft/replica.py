@@ -27,7 +27,7 @@ from p2pmed.consensus.raft.finality import Finality
 from p2pmed.consensus.raft.log import FloorRow, Log, Slot
 from p2pmed.consensus.raft.messages import Message
 from p2pmed.consensus.raft.rows import BallotRow, Memory, ballot_key, entry_key, floor_key, lost_key
-from p2pmed.engine import Instant, Rng, earliest
+from p2pmed.engine import Instant, Rng, earliest_deadline
 from p2pmed.quorum.certificate import Certificate, Epoch
 from p2pmed.wire import codec
 
@@ -169,7 +169,7 @@ class Replica:
         self.loyal_until = min(self.loyal_until, loyal)
         before = self.election_at
         self.arm_election()
-        self.election_at = earliest(before, self.election_at)
+        self.election_at = earliest_deadline(before, self.election_at)
 
     # --- log ----------------------------------------------------------------------------
 

@@ -16,7 +16,7 @@ from p2pmed.consensus.raft.log import FloorRow, Slot, open_slot
 from p2pmed.errors import DecodeError, StorageError
 from p2pmed.values import Redacted
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 
 _PREFIX: Final = b"raft/"
 _BALLOT, _FLOOR, _ENTRY, _LOST = b"\x01", b"\x02", b"\x03", b"\x04"
@@ -27,7 +27,7 @@ class BallotRow(Wire):
     """Term and vote, in one row: neither is worth anything without the other."""
 
     version: Annotated[int, msgspec.Meta(ge=1, le=1)]
-    term: Count
+    term: NonNegativeInt
     voted_for: Annotated[int, msgspec.Meta(ge=0, le=255)] | None
 
 

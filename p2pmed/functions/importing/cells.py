@@ -22,7 +22,7 @@ def line_named(number: int) -> str:
     return say("table: line {0}", number)
 
 
-class Cells(dict[str, str]):
+class RowCells(dict[str, str]):
     """By column. A wrong cell raises ``Invalid``, which ``with cells:`` gives its line."""
 
     def __init__(self, where: str, cells: Mapping[str, str]) -> None:
@@ -115,7 +115,7 @@ def lines_refused(error: P2pmedError) -> Mapping[int, tuple[str, str]]:
     return {int(found[1]): ("", error.with_hint)} if found else {}
 
 
-def read_each[T](rows: Iterable[Cells], read: Callable[[Cells], T]) -> list[T]:
+def read_each[T](rows: Iterable[RowCells], read: Callable[[RowCells], T]) -> list[T]:
     """What ``read`` makes of each line. Raises ``LinesRefused`` after it has tried all."""
     found, lines, first = list[T](), dict[int, tuple[str, str]](), None
     for row in rows:

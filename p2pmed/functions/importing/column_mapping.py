@@ -16,7 +16,7 @@ from itertools import islice, pairwise, zip_longest
 from typing import Final
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.importing import dates, grids
 from p2pmed.functions.importing.choices import ImportChoices, SkippedLine
 from p2pmed.functions.importing.dates import ISO
@@ -53,7 +53,7 @@ class Row:
     def day(self) -> int:
         """Of its stamp, since 1970. Raises ``Invalid`` if there is no such day."""
         with suppress(ValueError):
-            if (day := (date.fromisoformat(self.stamp.date) - EPOCH).days) >= 0:
+            if (day := (date.fromisoformat(self.stamp.date) - DAY_ZERO).days) >= 0:
                 return day
         raise Invalid(say("{0}: not a date", self.stamp.date), code="not-a-date")
 

@@ -20,7 +20,7 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.functions.parameters import Says
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.wide_parameters import OneOrMore
-from p2pmed.kinds.tables import Newest, Table
+from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.request import current_request
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
@@ -38,7 +38,7 @@ Choose: TypeAlias = Annotated[
 ]
 
 
-class LayoutRow(Newest):
+class LayoutRow(NewestWinsRow):
     """A layout that a county has published."""
 
     name: str

@@ -16,7 +16,7 @@ import msgspec
 from p2pmed.ledger.packed.pages import PageCounts, PageIndex, merge, required_row
 from p2pmed.ledger.packed.records import Writes, decode_record, encode_record
 from p2pmed.ledger.state import Readable, View
-from p2pmed.values import Mutable, Redacted, field
+from p2pmed.values import MutableStruct, Redacted, field
 from p2pmed.world import LONG_ROWS
 
 PACKED: Final = b"x/"
@@ -42,7 +42,7 @@ PACE: Final = 4
 """A checkpoint is over before the log has grown by a quarter."""
 
 
-class Head(Mutable, array_like=True):
+class Head(MutableStruct, array_like=True):
     """The write log's stored header: the range of its segments, and the checkpoint's progress.
 
     Pieces are numbered ``oldest <= first <= split <= end``.

@@ -11,7 +11,7 @@ import msgspec
 from p2pmed.errors import CorruptRow
 from p2pmed.ledger.packed.records import Writes
 from p2pmed.ledger.state import Readable, View
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 from p2pmed.world import LONG_ROWS, Space
 
 PAGES: Final = LONG_ROWS + b"p"
@@ -57,7 +57,7 @@ def decode_part(part: bytes) -> list[bytes]:
     return _ITEMS.decode(part)
 
 
-class PageCounts(Mutable, array_like=True):
+class PageCounts(MutableStruct, array_like=True):
     """Counters for storage pages: how many were ever allocated, and their current total bytes."""
 
     made: int = 0

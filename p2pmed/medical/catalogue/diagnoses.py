@@ -15,7 +15,7 @@ from p2pmed.medical.fhir.common_elements import own_codes
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.repeats import cached_by_resource
-from p2pmed.medical.record.typed.fields import ICD_10, TERMINOLOGY
+from p2pmed.medical.record.typed.fields import HL7_CODE_SYSTEMS, ICD_10
 from p2pmed.values import Redacted, replace
 
 
@@ -104,7 +104,7 @@ class Diagnosis(Redacted, kw_only=True):
     def status(self) -> dict[str, Any] | None:
         """The certainty, as a Condition's ``verificationStatus``."""
         code = next((code for code, each in _STATUSES.items() if each is self.certainty), "")
-        coding = {"system": f"{TERMINOLOGY}condition-ver-status", "code": code}
+        coding = {"system": f"{HL7_CODE_SYSTEMS}condition-ver-status", "code": code}
         chosen = {"userSelected": True} if self.certainty is Certainty.CONFIRMED else {}
         return {"coding": [coding | chosen]} if code else None
 

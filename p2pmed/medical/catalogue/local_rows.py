@@ -10,17 +10,17 @@ import msgspec
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.published_tables import PublishedTable
 from p2pmed.kinds.registry import Act, Member
-from p2pmed.kinds.roles import Role, roles
-from p2pmed.kinds.tables import Newest, Table
+from p2pmed.kinds.roles import Role, role_texts
+from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.catalogue.rows import ConceptRow, Name
-from p2pmed.mesh.colleagues import places_of
+from p2pmed.mesh.colleagues import facility_places
 from p2pmed.mesh.membership import member
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.hashing import digest
 
 ROWS_MAX: Final = 100
-AUTHORS: Final = roles(Role.CLINIC, Role.HOSPITAL, Role.COUNTY, Role.PHARMACY)
+AUTHORS: Final = role_texts(Role.CLINIC, Role.HOSPITAL, Role.COUNTY, Role.PHARMACY)
 
 
 class CatalogueDefine(Wire, kw_only=True):
@@ -31,7 +31,7 @@ class CatalogueDefine(Wire, kw_only=True):
     """If given, its one row replaces the place's earlier row for this wording, not for its id."""
 
 
-class _DefinedRow(Newest):
+class _DefinedRow(NewestWinsRow):
     row: ConceptRow
 
 
@@ -65,7 +65,7 @@ _VERSIONS: Final = Table("catalogue_version", _VersionRow, b"Kv")
 def versions_for(state: Readable, place: str) -> dict[str, bytes]:
     """The places whose rows hold at ``place``, the widest first; a value changes with the rows."""
     found = {key.decode(): row.ids for key, row in _VERSIONS.scan(state)}
-    brought = [each for each in places_of(state, place)[1:] if each in found] if found else []
+    brought = [each for each in facility_places(state, place)[1:] if each in found] if found else []
     offices = (each for each in sorted(found, key=len) if place_covers(each, place))
     return {office: found[office] for office in (*brought, *offices)}
 

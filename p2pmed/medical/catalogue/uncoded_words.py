@@ -27,7 +27,7 @@ from p2pmed.medical.fhir.display.codes import codings_of
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.json import Number
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.record.typed.fields import ICD_10
 from p2pmed.sentences import say
 
@@ -163,7 +163,7 @@ def _joined(old: Any, new: dict[str, Any]) -> dict[str, Any]:
 
 
 def _restricted(members: dict[str, Any], row: ConceptRow | None) -> dict[str, Any]:
-    if row and row.secret and (label := meta_of(Category(row.secret))):
+    if row and row.secret and (label := category_meta(Category(row.secret))):
         meta = members.get("meta") or {}
         members["meta"] = meta | {
             "security": [*json_objects(meta.get("security")), *label["security"]]

@@ -13,11 +13,11 @@ import msgspec
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.kinds.fields import Code
-from p2pmed.kinds.tables import Newest, Table
+from p2pmed.kinds.fields import CodeText
+from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.countries.folders import GENERAL, Country, countries
-from p2pmed.mesh.colleagues import places_of
+from p2pmed.mesh.colleagues import facility_places
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.hashing import digest
 
@@ -27,13 +27,13 @@ COUNTRY: Final = "country"
 class Adopted(Wire):
     """One part of the starter set."""
 
-    part: Code
+    part: CodeText
     content: Bytes32
     """Digest of the part as its author's program had it."""
     confirmed_by: Annotated[str, msgspec.Meta(max_length=160)]
 
 
-class AdoptedRow(Newest):
+class AdoptedRow(NewestWinsRow):
     """The newest word of a place on a part."""
 
     adopted: Adopted
@@ -47,7 +47,7 @@ def adopted(state: Readable, place: str, part: str) -> Adopted | None:
     """What a place last said of a part of the starter set."""
     row = ADOPTED.get(state, f"{place}\0{part}".encode())
     if row is None:  # the rules of a laptop that has joined the clinic must not vanish
-        brought = (f"{at}\0{part}".encode() for at in places_of(state, place)[1:])
+        brought = (f"{at}\0{part}".encode() for at in facility_places(state, place)[1:])
         row = next(filter(None, (ADOPTED.get(state, key) for key in brought)), None)
     return row.adopted if row else None
 

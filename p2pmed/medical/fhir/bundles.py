@@ -18,7 +18,7 @@ from p2pmed.medical.fhir.json import decode_json_as, parse_json
 from p2pmed.medical.fhir.references import Links, Place
 from p2pmed.medical.fhir.schema import NESTED_MAX, check_resource
 from p2pmed.sentences import say
-from p2pmed.values import Mutable, Redacted
+from p2pmed.values import MutableStruct, Redacted
 
 _UNSET: Final = msgspec.UNSET
 DELETE: Final = "DELETE"
@@ -66,7 +66,7 @@ class _HolderJson(msgspec.Struct):
     parameter: list[_ParameterJson] = []
 
 
-class Numbers(Mutable):
+class Numbers(MutableStruct):
     """Counts the Bundles within a document of several lines."""
 
     bundles: int = 0

@@ -264,7 +264,7 @@ def _named(complaint: str, path: str) -> InvalidTransaction:
     return InvalidTransaction(say("{0}: {1}", place, what[:1].lower() + what[1:]), field=place)
 
 
-def members_of(raw: bytes) -> dict[str, Any]:
+def json_members_of(raw: bytes) -> dict[str, Any]:
     """The members of a stored resource, numbers as they were written; none if it is no object."""
     try:
         members = _without_repeated_keys(raw) or parse_json(raw, "record")

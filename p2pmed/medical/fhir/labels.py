@@ -19,7 +19,7 @@ from p2pmed.medical.fhir.types import SENSITIVE_CODES
 LEVELS: Final = "ULMNRV"
 """HL7's confidentiality codes, from unrestricted to very restricted."""
 NORMAL: Final = "N"
-NARROWEST: Final = Category.MENTAL_HEALTH
+NARROWEST_CATEGORY: Final = Category.MENTAL_HEALTH
 """Open to the registering facility, and to whom the patient names. All sensitive categories
 are; this is the one that HL7 names first for what is restricted."""
 KEPT: Final = {
@@ -58,7 +58,7 @@ def labelled_category(labels: Iterable[Label], *, named: bool = False) -> Catego
     for code, category in SENSITIVE_CODES.items():
         if code in codes:
             return category
-    return NARROWEST if not named and any(map(_restricts, reported)) else None
+    return NARROWEST_CATEGORY if not named and any(map(_restricts, reported)) else None
 
 
 def labels_in(members: Mapping[str, Any]) -> list[Label]:
@@ -111,7 +111,7 @@ def is_left_open(members: Mapping[str, Any]) -> bool:
     return any(LEFT_OPEN in json_objects(each.get("security")) for each in metas)
 
 
-def meta_of(category: Category | None) -> dict[str, Any] | None:
+def category_meta(category: Category | None) -> dict[str, Any] | None:
     """The ``meta`` of a resource that belongs in a category of secrets; ``None`` for none."""
     return {"security": [{"system": OURS["system"], "code": KEPT[category]}]} if category else None
 

@@ -23,7 +23,7 @@ from p2pmed.medical.fhir import secrecy_lists as lists
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.sections import is_certificate
 from p2pmed.medical.fhir.json import json_objects
-from p2pmed.medical.fhir.labels import NARROWEST, labelled_category, labels_in
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY, labelled_category, labels_in
 from p2pmed.request import changed_request, current_request
 from p2pmed.values import Redacted
 from p2pmed.wire.saved_text import marked_encoding
@@ -166,7 +166,7 @@ class RestrictedWords(Redacted):
     def hints_at(self, text: str) -> Category | None:
         """Return the sensitive-data category that a text may reveal about this patient, if any."""
         with self.in_force():
-            return hints_at(text)
+            return hinted_restriction(text)
 
     def resemble(self, members: Mapping[str, Any]) -> bool:
         """Whether a resource has a word with the same stem as a restricted diagnosis.
@@ -217,14 +217,16 @@ def secret_of(text: str, codes: Iterable[str] = ()) -> Category | None:
     return _judged([text], codes, medicines=False)
 
 
-def hints_at(text: str, codes: Iterable[str] = ()) -> Category | None:
+def hinted_restriction(text: str, codes: Iterable[str] = ()) -> Category | None:
     """As ``secret_of``, and also by a medicine that is given for little else."""
     return _judged([text], codes, medicines=True)
 
 
 def is_delicate(text: str, members: Mapping[str, Any]) -> bool:
     """Whether a record stays off sheets: by its label, or as a medicine that tells an illness."""
-    return bool(labelled_category(labels_in(members)) or (is_medicine(members) and hints_at(text)))
+    return bool(
+        labelled_category(labels_in(members)) or (is_medicine(members) and hinted_restriction(text))
+    )
 
 
 def is_medicine(members: Mapping[str, Any]) -> bool:
@@ -297,8 +299,8 @@ def secrets_in_details(patient: Mapping[str, Any]) -> dict[str, Category]:
             said[part] = None
     lives_at = _secret_addresses(patient)
     names -= {*_PIECE.findall(_plain(" ".join(lives_at)))}
-    found = {text: hints_at(_UUID.sub(" ", text)) for text in said}
-    found |= {code: hints_at("", [code]) for code in coded}
+    found = {text: hinted_restriction(_UUID.sub(" ", text)) for text in said}
+    found |= {code: hinted_restriction("", [code]) for code in coded}
     if isinstance(reported := patient.get("text"), dict) and isinstance(reported.get("div"), str):
         shown = (_UUID.sub(" ", unmarked(each)[-1]) for each in windows([reported["div"]]))
         words = (word for each in shown for word in _PIECE.findall(_plain(each)))
@@ -313,7 +315,9 @@ def _secret_addresses(patient: Mapping[str, Any]) -> dict[str, Category]:
     lines = (each.get("line") for each in addresses)
     texts = [*(each.get("text") for each in addresses)]
     texts += (text for some in lines if isinstance(some, list) for text in some)
-    found = {text: hints_at(_without_names(text)) for text in texts if isinstance(text, str)}
+    found = {
+        text: hinted_restriction(_without_names(text)) for text in texts if isinstance(text, str)
+    }
     return {text: secret for text, secret in found.items() if secret}
 
 
@@ -432,7 +436,7 @@ def _judged_window(text: str, codes: Iterable[str], *, medicines: bool) -> Categ
         or _named(words, lists.RESTRICTED_TERMS)
         or lists.ALONE.get(head[0].strip() if head else "")
         or (_named(words, lists.MEDICINES) if medicines else None)
-        or (NARROWEST if is_shut else None)
+        or (NARROWEST_CATEGORY if is_shut else None)
     )
 
 

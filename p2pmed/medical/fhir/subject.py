@@ -82,7 +82,7 @@ def _named(value: Any, path: str) -> Iterator[Named]:
         )
 
 
-def numbers_of(patient: Mapping[str, Any]) -> list[str]:
+def patient_identifiers(patient: Mapping[str, Any]) -> list[str]:
     """The numbers of a Patient that tell people apart, each as ``system|value``."""
     found = patient.get("identifier")
     numbers = map(_number, found if isinstance(found, list) else ())

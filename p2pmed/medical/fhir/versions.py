@@ -13,7 +13,7 @@ import msgspec
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
-from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.fhir.subject import patient_identifiers
 
 WITHDRAWN: Final = "entered-in-error"
 _IS_FINAL: Final = {
@@ -69,7 +69,7 @@ def speak_of_one(one: bytes, other: bytes) -> bool:
     """
     first, second = msgspec.json.decode(one), msgspec.json.decode(other)
     if first.get("resourceType") == "Patient":
-        numbers, others = set(numbers_of(first)), set(numbers_of(second))
+        numbers, others = set(patient_identifiers(first)), set(patient_identifiers(second))
         return numbers <= others or others <= numbers
     things = [_thing(members) for members in (first, second)]
     days = [occurred_day(members) for members in (first, second)]

@@ -13,7 +13,7 @@ import msgspec
 
 from p2pmed.engine import Entropy
 from p2pmed.identity import sealing
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -28,20 +28,20 @@ Readers: TypeAlias = Annotated[tuple[WrappedKeys, ...], msgspec.Meta(max_length=
 
 def wrap_key(key: bytes, boxes: Iterable[bytes]) -> tuple[WrappedKeys, ...]:
     """Wrap a key for each of these X25519 public keys."""
-    return Envelope(DOMAIN).wrap_for(boxes, key)
+    return ReaderEnvelope(DOMAIN).wrap_for(boxes, key)
 
 
 def unwrap_key(readers: Iterable[WrappedKeys], secrets: Mapping[bytes, sealing.BoxSecret]) -> bytes:
     """The key, if it was wrapped for one of ``secrets``; else empty."""
-    return Envelope(DOMAIN).one_for(readers, secrets) or b""
+    return ReaderEnvelope(DOMAIN).one_for(readers, secrets) or b""
 
 
 def encrypt(key: bytes, contents: Wire, author: bytes, entropy: Entropy) -> bytes:
     """Encrypt ``contents``, bound to their author: a copy under another signature does not open."""
-    envelope = Envelope(padding=PADDING_BYTES, associated=author)
+    envelope = ReaderEnvelope(padding=PADDING_BYTES, associated=author)
     return envelope.seal(key, codec.encode(contents), entropy)
 
 
 def decrypt[WireT: Wire](key: bytes, raw: bytes, author: bytes, kind: type[WireT]) -> WireT | None:
     """The contents, or ``None`` if they do not open with this key or are no ``kind``."""
-    return Envelope(padding=PADDING_BYTES, associated=author).open_as(key, raw, kind)
+    return ReaderEnvelope(padding=PADDING_BYTES, associated=author).open_as(key, raw, kind)

@@ -14,7 +14,7 @@ from aiohttp import web
 from p2pmed.app.health.arrival import places_without
 from p2pmed.app.web.pages.rights import may_write, place_named
 from p2pmed.errors import Conflict, P2pmedError
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.medical.insurance.claims.adjudication import PRODUCTS
 from p2pmed.medical.insurance.claims.answers import Claim
 from p2pmed.medical.insurance.claims.views import unsettled
@@ -151,7 +151,7 @@ def _page(
         branches=branches(places, node.desk.clock.wall_ms()),
         claims=claims,
         agreeing=[each.claim for each in ready],
-        agreed=[money(total, currency) for currency, total in agreed.items()],
+        agreed=[money_text(total, currency) for currency, total in agreed.items()],
         to_check=[(each, _counts_here(node, each)) for each in claims if each not in ready],
         contracts=_contracts(node),
         may_sign=may_write(node, "product.approve"),
@@ -167,7 +167,7 @@ def _page(
         recalled_loose=_recalled_loose(node),
         openings=[each for each in node.emergency.overview().emergencies if not each.finding],
         contradictions=len(node.contradictions.unresolved().discrepancies),
-        money=money,
+        money=money_text,
         settled=settled,
         refused=refused or [],
     )
@@ -180,7 +180,7 @@ def _contracts(node: Node) -> list[Contract]:
             name=row.terms.product,
             version=row.terms.version,
             insurer=node.desk.describe(row.terms.insurer).name or "?",
-            ceiling=money(row.terms.ceiling, row.terms.currency),
+            ceiling=money_text(row.terms.ceiling, row.terms.currency),
             waiting_days=row.terms.waiting_days,
             conditions=tuple(
                 (encoded_rule(each.rule), each.reason) for each in row.terms.conditions

@@ -15,7 +15,7 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import Chart, moment_of, orders_of
 from p2pmed.medical.patient.chart.medicines import is_refill_late, is_single_dose, with_other_parts
 from p2pmed.medical.patient.chart.order_ends import may_have_expired
-from p2pmed.medical.record.origins import event_in
+from p2pmed.medical.record.origins import origin_event_in
 from p2pmed.values import Redacted, replace
 
 NEVER_LISTED: Final = ("Encounter", "Observation")
@@ -133,7 +133,7 @@ def _main_diagnosis_last(
     """Reverse each visit's diagnoses: a list with the newest first then has them as entered."""
 
     def visit_of(each: tuple[ResourceDescription, Mapping[str, Any]]) -> str:
-        return event_in(each[1]) if each[1].get("resourceType") == "Condition" else ""
+        return origin_event_in(each[1]) if each[1].get("resourceType") == "Condition" else ""
 
     for visit, some in groupby(records, visit_of):
         found = [*some]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from p2pmed.functions.function import GOODS
-from p2pmed.functions.roles import ADMINISTRATOR, DESK, PRESCRIBER, StaffRole
+from p2pmed.functions.roles import ADMINISTRATOR, FRONT_DESK_ROLES, PRESCRIBER, StaffRole
 from p2pmed.identity.roles import Role
 from p2pmed.medical.node_types import Node
 from p2pmed.mesh.membership import member
@@ -15,7 +15,7 @@ TREATING: Final = frozenset({Role.CLINIC, Role.HOSPITAL})
 OVERSEEING: Final = frozenset({Role.COUNTY, Role.INSURER})
 DESKS: Final = (
     ("/ward", {Role.HOSPITAL}, PRESCRIBER, "refer"),
-    ("/today", TREATING, DESK, "visits"),
+    ("/today", TREATING, FRONT_DESK_ROLES, "visits"),
     ("/county", OVERSEEING, ADMINISTRATOR, "claim"),
     ("/dispense", {*TREATING, Role.PHARMACY}, {StaffRole.PHARMACIST}, "prescription"),
     ("/stock", GOODS, {StaffRole.STOREKEEPER}, "stock"),

@@ -16,8 +16,8 @@ from aiohttp import web
 from p2pmed.app.web.pages.frame import Tab
 from p2pmed.app.web.pages.task_search import tasks
 from p2pmed.errors import INPUT_ERRORS, DecodeError, Denied
-from p2pmed.functions.roles import DESK
-from p2pmed.medical.clinic_time import today
+from p2pmed.functions.roles import FRONT_DESK_ROLES
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.people import Row, rows_of, search
@@ -92,7 +92,7 @@ async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResp
     names = [name for row in rows for name in (row.name, *row.names)]
     is_sure = is_sure or any(has_words(name, typed) for name in names)
     if len(rows) == 1 and is_sure and not (more or closed or unread):
-        is_scan = typed.startswith(CARD_PREFIX) and has_role(node.sessions, DESK)
+        is_scan = typed.startswith(CARD_PREFIX) and has_role(node.sessions, FRONT_DESK_ROLES)
         if is_scan and is_stranger(node, people[0][0]):
             return await ask_for_card(site, request, rows[0].handle, card=typed)
         raise web.HTTPSeeOther(f"/p/{rows[0].handle}")
@@ -101,7 +101,7 @@ async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResp
     medicines = _medicines(site, request, typed) if is_name and not rows else []
     if kind and is_identity and not rows:
         try:
-            kind.read(typed, today(node))
+            kind.read(typed, clinic_today(node))
         except INPUT_ERRORS as error:
             faults["identity"] = error.with_hint
     written = [row for row in rows if _is_written_so(row, typed)]

@@ -32,7 +32,7 @@ from p2pmed.medical.record.cards import CARD_PREFIX, EMERGENCY_PREFIX
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY
 from p2pmed.medical.record.patients import PATIENTS
-from p2pmed.medical.record.policy import ORDINARY, SENSITIVE
+from p2pmed.medical.record.policy import ORDINARY, RESTRICTED_CATEGORIES
 from p2pmed.medical.supply.medicines.rulebook.in_force import law_at
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.roles import has_role
@@ -61,7 +61,7 @@ class ClinicFrame(Frame):
             "part_named": lambda each: ALIKE.get(each, each.replace("_", " ")),
             "is_whole_record": frozenset(EVERY_CATEGORY).issubset,
             "has_ordinary_parts": frozenset(ORDINARY).issubset,
-            "restricted_parts": sorted(SENSITIVE),
+            "restricted_parts": sorted(RESTRICTED_CATEGORIES),
             "identity": lambda: country_of(node.desk).identity,
             "weighs_in_jin": is_staff and country_of(node.desk).weighs_in_jin,
             "country": lambda: law_at(node.state(), own_place(node.desk)),

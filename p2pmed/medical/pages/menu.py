@@ -10,7 +10,7 @@ from typing import Final
 
 from p2pmed.app.web.pages.frame import Tab
 from p2pmed.functions.function import CLINICS
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, BILLING, DESK, STOCK
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, BILLING, FRONT_DESK_ROLES, STOCK_ROLES
 from p2pmed.identity.roles import Role
 from p2pmed.medical.pages.desks import desks_of, roles_of
 from p2pmed.medical.pages.site_types import Site
@@ -101,10 +101,10 @@ UNDER: Final = dict.fromkeys(
 """Pages whose address does not begin with that of their tab."""
 
 DESTINATIONS: Final = {
-    "day": DESK | ADMINISTRATOR,
-    "storeroom": STOCK,
+    "day": FRONT_DESK_ROLES | ADMINISTRATOR,
+    "storeroom": STOCK_ROLES,
     "office": BILLING,
-    "settings": ANYBODY,
+    "settings": ALL_STAFF,
 }
 """The groups of the bar, with the staff roles that work there."""
 _ONLY_AT: Final = {"/totals": (Role.COUNTY,), "/reports": (*CLINICS, Role.COUNTY)}

@@ -6,7 +6,7 @@ from bisect import bisect
 from collections import Counter, deque
 from typing import Final
 
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.author_log import accounts_log_of
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.node_types import Node
@@ -73,7 +73,7 @@ class OwnEntries:
         noted += [
             _Noted(each.id, each.kind, each.envelope.hlc >> 16)
             for each in logs.undropped(log, max(read, end - COUNTED), end)
-            if each.kind not in self._node.desk.types.having(Trait.AUTOMATIC)
+            if each.kind not in self._node.desk.types.having(TransactionTrait.AUTOMATIC)
         ]
         self._noted[log] = end, noted
         return noted

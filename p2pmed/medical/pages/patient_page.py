@@ -45,7 +45,7 @@ from p2pmed.medical.record.cards import card_row
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY, Category
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.supply.drugs.answers import CheckedPack
 from p2pmed.sentences import join_sentences
@@ -281,7 +281,7 @@ async def _record(
             if place not in {each.place for each in allowed if each.basis == "grant"}
         },
         parts=PARTS,
-        sensitive=SENSITIVE,
+        sensitive=RESTRICTED_CATEGORIES,
         sheet=sheet,
         left_out=left_out,
         code=_square(sheet.code),

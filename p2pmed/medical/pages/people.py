@@ -7,7 +7,7 @@ from datetime import date
 from typing import Final
 
 from p2pmed.aio.threads import in_thread_if_large
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.names import is_former_name, name_text
 from p2pmed.medical.fhir.display.parts import json_objects
@@ -78,7 +78,7 @@ async def rows_of(site: Site, patients: Iterable[tuple[bytes, bytes | None]]) ->
 
 
 async def _row(site: Site, patient: bytes, raw: bytes) -> Row:
-    node, day, members = site.node, today(site.node).isoformat(), parse_json(raw, "Patient")
+    node, day, members = site.node, clinic_today(site.node).isoformat(), parse_json(raw, "Patient")
     who = describe_person(raw, day)
     names = [name_text(n) for n in json_objects(members.get("name")) if not is_former_name(n, day)]
     cards = [card for card, row in node.cards.known(patient).items() if not row.revoked]

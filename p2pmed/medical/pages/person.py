@@ -13,7 +13,7 @@ from p2pmed.aio.threads import in_thread_if_many
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import COUNTER
 from p2pmed.medical.catalogue.suitability import Who
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display import ResourceDescription
 from p2pmed.medical.fhir.display.names import is_former_name, name_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
@@ -142,7 +142,10 @@ async def person_of(
     For a page that shows the ``strip`` alone, the audit names only the records that it shows.
     ``known_ms``: the entries as this device had them then, under the name that is known now.
     """
-    day, (opened, chart) = today(node).isoformat(), await _opened(node, patient, strip, known_ms)
+    day, (opened, chart) = (
+        clinic_today(node).isoformat(),
+        await _opened(node, patient, strip, known_ms),
+    )
     known = opened.registration
     who, demographics = describe_person(known, day), parse_json(known, "Patient")
     holding = [
@@ -158,7 +161,7 @@ async def person_of(
         names=tuple(dict.fromkeys(name for name in holding if name and name != who["name"])),
         gender=who["gender"],
         birth_date=birth_date,
-        age=spoken_age(birth_date, today(node)),
+        age=spoken_age(birth_date, clinic_today(node)),
         died=opened.died,
         addresses=tuple(filter(None, map(data_text, json_objects(demographics.get("address"))))),
         phones=tuple(telephones(demographics)),

@@ -18,7 +18,7 @@ from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import LotOnShelf, balances_at, lot_number
 from p2pmed.medical.supply.stockbook.current_shelf import shelves_now
 from p2pmed.medical.supply.stockbook.queries import expiry_of
-from p2pmed.medical.supply.stockbook.rules import SHELVES, EndKind
+from p2pmed.medical.supply.stockbook.rules import SHELF_ENDS, MovementEndKind
 from p2pmed.medical.supply.stockbook.usable import sealed_packs
 from p2pmed.values import Value
 
@@ -100,7 +100,7 @@ def recalled_on_shelf(node: Node) -> list[tuple[str, str, str]]:
     recalls, place = Recalls(node.desk), store_place(node.desk)
     if not recalls.has_any:
         return []
-    lots = [each for each in shelves_now(node.desk, place) if each.end.kind in SHELVES]
+    lots = [each for each in shelves_now(node.desk, place) if each.end.kind in SHELF_ENDS]
     lying = (each for each in lots if each.quantity > 0 and recalls.of(each.item, each.lot))
     found = [(recalls.name_of(each.item), each.lot, each.item) for each in lying]
     named = {each[:2] for each in found}
@@ -145,7 +145,7 @@ def holders_of_recalled(node: Node) -> dict[bytes, Counter[tuple[str, str]]]:
     """By recall, the loose units that this area's books still have, by place and item."""
     recalls, found = Recalls(node.desk), defaultdict[bytes, Counter[tuple[str, str]]](Counter)
     for each in balances_at(node.state(), own_place(node.desk), below=True):
-        if each.end.kind in (*SHELVES, EndKind.WAY):
+        if each.end.kind in (*SHELF_ENDS, MovementEndKind.WAY):
             for recall in recalls.of(each.item, each.lot):
                 found[recall][each.end.place, each.item] += each.quantity
     return found

@@ -25,7 +25,7 @@ from p2pmed.medical.care.visits.orders import unsigned_orders
 from p2pmed.medical.care.visits.pending_tests import pending_tests
 from p2pmed.medical.care.visits.sheet import own_visits, visit_of_day
 from p2pmed.medical.care.visits.visit_form_pages import trends_of
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.long_texts import long_texts
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.pages.charts import Chart, charts
@@ -113,7 +113,7 @@ async def _page(site: Site, request: web.Request, person: OpenedPatient) -> web.
         "patient.html",
         person=person,
         pregnancy=person.chart.pregnancy,
-        weeks_after=_weeks_after((today(site.node) - ended).days) if ended else None,
+        weeks_after=_weeks_after((clinic_today(site.node) - ended).days) if ended else None,
         called_off=await _called_off(site, person) if ended else (),
         barred=list(
             dict.fromkeys(e.name for e in chart.medicines.past if e.ended is EndReason.ALLERGY)

@@ -45,13 +45,13 @@ from p2pmed.medical.supply.medicines.starter import (
 from p2pmed.sentences import (
     Sentence,
     Term,
+    error_sentence,
     first_term,
     in_words,
     packed,
     say,
     say_amount,
     say_as,
-    sentence_of,
     severity_of,
     terms_of,
     unpacked,
@@ -200,7 +200,7 @@ class ClinicLanguage(Language):
 
     def warning(self, text: str | BaseException) -> str:
         """What speaks against a medicine, with the English beside it."""
-        text = self._reworded(sentence_of(text) if isinstance(text, BaseException) else text)
+        text = self._reworded(error_sentence(text) if isinstance(text, BaseException) else text)
         if self.is_translated:
             return self.care(say("{0}", say(text)))
         return str(in_staff_english(text))

@@ -15,7 +15,7 @@ from p2pmed.app.web.pages.outcomes import ID
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.columns import verdict_lines
-from p2pmed.functions.roles import ANYBODY, StaffRoles
+from p2pmed.functions.roles import ALL_STAFF, StaffRoles
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.form_page import FormPage, add_form
@@ -161,7 +161,7 @@ async def second_person(
     return (await stack.enter_async_context(signing),)
 
 
-def staff_of(site: Site, roles: StaffRoles = ANYBODY) -> list[str]:
+def staff_of(site: Site, roles: StaffRoles = ALL_STAFF) -> list[str]:
     """Names of those with one of ``roles`` who can sign beside whoever is signed in."""
     return [
         each.name

@@ -20,7 +20,7 @@ from p2pmed.app.web.pages.seen_notices import unseen
 from p2pmed.app.web.pages.site import SIGNED_IN
 from p2pmed.app.web.pages.visitors import UNATTENDED
 from p2pmed.errors import INPUT_ERRORS, ConfigError, StorageError
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_lookups import day_text, own_place
@@ -37,7 +37,7 @@ from p2pmed.medical.care.visits.follow_up import offered
 from p2pmed.medical.care.visits.measurements.number_checks import label_of
 from p2pmed.medical.care.visits.orders.unsigned_orders import patients_waiting
 from p2pmed.medical.care.visits.value import ClinicVisit
-from p2pmed.medical.clinic_time import clock_time, today
+from p2pmed.medical.clinic_time import clinic_today, clock_time
 from p2pmed.medical.exchange.intake.store import takes_hl7, untied_referrals, waiting_gravities
 from p2pmed.medical.insurance.cashier.answers import VisitBill
 from p2pmed.medical.node_types import Node
@@ -299,7 +299,7 @@ def _line(site: Site, row: Listed) -> Line:
     return Line(
         row=row,
         handle=site.handles.handle(row.patient),
-        age=spoken_age(row.birth_date, today(site.node)),
+        age=spoken_age(row.birth_date, clinic_today(site.node)),
         is_seen=bool(row.danger) and site.node.visits._agenda.is_seen(row.patient, row.record),
     )
 
@@ -402,7 +402,7 @@ async def _awake(request: web.Request) -> web.StreamResponse:
 def picked_day(text: str) -> int | None:
     """A day from a browser's own field, which is in our calendar whatever the clinic uses."""
     try:
-        return (date.fromisoformat(text) - EPOCH).days if text else None
+        return (date.fromisoformat(text) - DAY_ZERO).days if text else None
     except ValueError:
         raise ConfigError(
             "that is not a valid date", hint="write it as 2027-03-31", code="not-a-date"

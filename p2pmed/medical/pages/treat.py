@@ -24,9 +24,11 @@ from p2pmed.medical.pages.photos import posted
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.record.access.patient_keys import UnlockedKeys
 from p2pmed.medical.record.access.visitor_records import card_holder
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 
-PARTS: Final = tuple((each, ALIKE.get(each, each.replace("_", " "))) for each in sorted(SENSITIVE))
+PARTS: Final = tuple(
+    (each, ALIKE.get(each, each.replace("_", " "))) for each in sorted(RESTRICTED_CATEGORIES)
+)
 """What only the patient's tick opens, each with its name."""
 
 

@@ -24,8 +24,8 @@ from p2pmed.errors import DecodeError, InvalidTransaction
 from p2pmed.identity import sealing
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.record.typed.fields import (
+    HL7_CODE_SYSTEMS,
     LOINC,
-    TERMINOLOGY,
     Code,
     Coding,
     When,
@@ -226,7 +226,9 @@ class Attached(Redacted, kw_only=True):
         return fhir_json(
             resourceType="Media",
             status="completed",
-            type=coded(Coding(form, TERMINOLOGY + "media-type"), TERMINOLOGY, "Media.type"),
+            type=coded(
+                Coding(form, HL7_CODE_SYSTEMS + "media-type"), HL7_CODE_SYSTEMS, "Media.type"
+            ),
             subject=patient_reference(patient),
             createdDateTime=fhir_time(self.made, "Attached.made") if self.made else None,
             content=self.to_attachment(),

@@ -30,14 +30,14 @@ from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import EffectOnReads, NotSealed, Trait
+from p2pmed.kinds.traits import EffectOnReads, NotSealed, TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keys.keyring import CategoryKey, Keeper, KeyRing, WrappedKeys
-from p2pmed.medical.record.patients import WRAPS_MAX, about_patient, wraps_fault
+from p2pmed.medical.record.patients import WRAPS_MAX, check_about_patient, wraps_fault
 from p2pmed.medical.record.traits import SealedFor
-from p2pmed.mesh.colleagues import places_of
+from p2pmed.mesh.colleagues import facility_places
 from p2pmed.wire import cbor
-from p2pmed.wire.codec import ERASABLE, Bytes16, Count, Text, Wire
+from p2pmed.wire.codec import ERASABLE, Bytes16, NonNegativeInt, Text, Wire
 from p2pmed.wire.hashing import digest
 from p2pmed.wire.text import nfc_text
 
@@ -97,7 +97,7 @@ class IndexEntry(Wire):
     """``index.entry``: tokens by which the subject, and some records, can be found."""
 
     scope: Bytes16
-    epoch: Count
+    epoch: NonNegativeInt
     person: bool
     """Whether the first ``PERSON_TOKENS`` tokens are of the person."""
     records: Annotated[tuple[EntryId, ...], msgspec.Meta(max_length=RECORDS_MAX)]
@@ -122,13 +122,13 @@ class ScopeRow(Wire):
 
     use: IndexUse
     place: Text
-    epoch: Count
+    epoch: NonNegativeInt
     """The newest."""
 
 
 SCOPES: Final = Table("scope", ScopeRow, b"ix")
 """Key: index scope (16)."""
-_transaction: Final = Family(ordered=False, traits=(Trait.AUTOMATIC, EffectOnReads.NONE))
+_transaction: Final = Family(ordered=False, traits=(TransactionTrait.AUTOMATIC, EffectOnReads.NONE))
 
 
 def scope_id(use: IndexUse, place: str) -> bytes:
@@ -219,7 +219,7 @@ def may_begin(member_place: str, place: str) -> bool:
 def _check_key(act: Act[IndexKey], view: View) -> Rejection | None:
     if fault := wraps_fault(act.body.wraps):
         return fault
-    places = places_of(view, act.member.place)
+    places = facility_places(view, act.member.place)
     return None if any(may_begin(at, act.body.place) for at in places) else Rejection.NOT_THE_PARTY
 
 
@@ -242,7 +242,7 @@ def _key(act: Act[IndexKey], view: View) -> None:
 def _check_entry(act: Act[IndexEntry], view: View) -> Rejection | None:
     if not act.body.whole:
         return Rejection.MALFORMED
-    return about_patient(act, view)
+    return check_about_patient(act, view)
 
 
 @_transaction(

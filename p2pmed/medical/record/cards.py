@@ -27,13 +27,13 @@ from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Refusal, always_urgent
-from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS, Role, roles
+from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES, Role, role_texts
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.custody import MASTER_WRAP_BYTES
 from p2pmed.medical.record.grant_sources import end_everywhere, end_source, ending
-from p2pmed.medical.record.patients import about_patient, key_fault
+from p2pmed.medical.record.patients import check_about_patient, key_fault
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
 from p2pmed.sentences import say
@@ -162,7 +162,7 @@ NUMBERS: Final = Table("card_number", NumberRow, b"cn")
 """Key: fallback number (4) + card id (16)."""
 _NOTICED: Final = Table("card_notice", NumberRow, b"Cn")
 """Key: card id (16)."""
-_transaction: Final = Family(ordered=False, traits=(Trait.UPKEEP,))
+_transaction: Final = Family(ordered=False, traits=(TransactionTrait.UPKEEP,))
 
 
 # --- the card's key -------------------------------------------------------------------------
@@ -297,7 +297,7 @@ def cards_by_number(view: Readable, number: str) -> list[tuple[bytes, CardRow]]:
 
 
 def _check_issue(act: Act[CardIssue], view: View) -> Rejection | Refusal | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     body, patient = act.body, act.entry.envelope.subject
     opens = len(body.master) == MASTER_WRAP_BYTES
@@ -338,7 +338,7 @@ def base_issue(act: Act[CardIssue], view: View) -> None:
 
 
 def _check_revoke(act: Act[CardRevoke], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     row = card_row(view, act.body.card)
     if row is None or row.patient != act.entry.envelope.subject:
@@ -352,7 +352,7 @@ def _check_revoke(act: Act[CardRevoke], view: View) -> Rejection | None:
     _check_revoke,
     concerns=ENDING,
     urgent=always_urgent,
-    roles=CARE_ROLES | OVERSEERS,
+    roles=CARE_ROLES | OVERSEER_ROLES,
     title="blocking of a card",
     traits=(PublicReason(), ReadersChange.CARD_BLOCKED),
 )
@@ -364,7 +364,7 @@ def base_revoke(act: Act[CardRevoke], view: View) -> None:
 
 
 @_transaction(
-    "card.notice", CardNotice, lambda act, view: None, roles=roles(Role.AUTHORITY), since=6
+    "card.notice", CardNotice, lambda act, view: None, roles=role_texts(Role.AUTHORITY), since=6
 )
 def base_notice(act: Act[CardNotice], view: View) -> None:
     """Never refused. It revokes the card, also one that becomes known later."""

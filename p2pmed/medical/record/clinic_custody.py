@@ -12,7 +12,7 @@ from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Member
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.cards import cards_of
 from p2pmed.medical.record.facilities import holds_key
@@ -23,13 +23,13 @@ from p2pmed.medical.record.patients import (
     PATIENT_KEYS,
     ClinicMadeRow,
     PatientKeyRow,
-    about_patient,
+    check_about_patient,
     key_fault,
     patient_row,
 )
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.traits import SealedFor
-from p2pmed.mesh.colleagues import is_at
+from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.mesh.expulsions import is_put_out
 from p2pmed.mesh.membership import member
 from p2pmed.wire import codec
@@ -59,14 +59,18 @@ def may_take_custody(view: Readable, patient: bytes, who: Member) -> bool:
     """Whether a device is of the clinic that registered a patient, and manages her consent."""
     row = patient_row(view, patient)
     registrar = member(view, row.author) if row else None
-    if registrar is None or not is_at(view, who.place, registrar.place) or not holds_key(view, who):
+    if (
+        registrar is None
+        or not is_at_facility(view, who.place, registrar.place)
+        or not holds_key(view, who)
+    ):
         return False
     rows = own_grants(view, patient, who)
     return any(not each.revoked and is_managing(view, patient, each) for each in rows)
 
 
 def _check_custody(act: Act[PatientCustody], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     body, patient = act.body, act.entry.envelope.subject
     if isinstance(before := key_fault(act, view, body.before), Rejection):
@@ -88,7 +92,7 @@ def _check_custody(act: Act[PatientCustody], view: View) -> Rejection | None:
     _check_custody,
     ordered=False,
     since=13,
-    traits=(SealedFor.NAMED, Trait.AUTOMATIC),
+    traits=(SealedFor.NAMED, TransactionTrait.AUTOMATIC),
 )
 def _custody(act: Act[PatientCustody], view: View) -> None:
     """Refused `not_the_party` if the patient has had a card, or the author is put out. Unless the

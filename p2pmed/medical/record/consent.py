@@ -23,7 +23,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.identity.sealing import WRAP_BYTES, box_id
+from p2pmed.identity.sealing import WRAP_BYTES, public_key_id
 from p2pmed.kinds.concerns import ENDING, Concerns
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import OptionalEntryId, UndoneEntryId
@@ -31,7 +31,7 @@ from p2pmed.kinds.fields import period_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, always_urgent
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.delegation import (
@@ -55,7 +55,7 @@ from p2pmed.medical.record.patients import (
     GRANTS,
     WRAPS_MAX,
     GrantRow,
-    about_patient,
+    check_about_patient,
     granted,
     patient_keys,
     readers_fault,
@@ -66,10 +66,10 @@ from p2pmed.medical.record.scopes import Told
 from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
 from p2pmed.mesh.expulsions import is_put_out
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import Redacted
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, TimeMs, Wire
 from p2pmed.wire.hashing import hash_bytes
 
 EPOCH_PURPOSE: Final = "epoch"
@@ -100,7 +100,7 @@ class AccessGrant(Wire):
     """``access.grant``: gives one reader the patient's keys of some categories."""
 
     grantee_key: Bytes32
-    """X25519 public key of the reader, whose ``box_id`` is the grantee."""
+    """X25519 public key of the reader, whose ``public_key_id`` is the grantee."""
     purpose: PurposeCode
     epoch: Annotated[int, msgspec.Meta(ge=0, le=GRANT_EPOCH_MAX)]
     """The newest epoch among the wrapped keys."""
@@ -185,13 +185,13 @@ def _hash_wraps(wraps: tuple[WrappedKeys, ...]) -> bytes:
 class KeyedRow(Wire):
     """That a transaction hands out keys of an epoch: found without walking a life."""
 
-    epoch: Count
+    epoch: NonNegativeInt
 
 
 class EpochRow(Wire):
     """State of a patient's newest epoch: the pseudonym's row."""
 
-    epoch: Count
+    epoch: NonNegativeInt
     recipients: tuple[Bytes16, ...]
     """All who were given keys of it by a revocation, in ascending order."""
 
@@ -202,7 +202,7 @@ READER_LEFT: Final = "reader-left"
 """The reason of a rotation that a node makes by itself; it changes no lock."""
 EPOCH_KEYS: Final = Table("epoch_keys", KeyedRow, b"ek")
 """Key: pseudonym (16) + id of what hands out keys of an epoch (32)."""
-_transaction: Final = Family(ordered=False, traits=(SealedFor.NAMED, Trait.AUTOMATIC))
+_transaction: Final = Family(ordered=False, traits=(SealedFor.NAMED, TransactionTrait.AUTOMATIC))
 
 
 class Grant(Redacted, kw_only=True):
@@ -217,7 +217,7 @@ def grant_row(view: Readable, patient: bytes, grant: bytes) -> GrantRow | None:
     return GRANTS.get(view, patient, grant)
 
 
-def grants(view: Readable, patient: bytes) -> list[Grant]:
+def patient_grants(view: Readable, patient: bytes) -> list[Grant]:
     """All grants of ``patient`` by id, revoked ones too."""
     return [Grant(id=grant, row=row) for grant, row in GRANTS.scan(view, patient)]
 
@@ -237,7 +237,7 @@ def active_grants(
     its holder's membership, unless that has a successor. ``inherited`` are revoked devices' keys
     that the caller holds by right.
     """
-    every = grants(view, patient)
+    every = patient_grants(view, patient)
     if not every:
         return []
     ended = ended_with_devices(view, patient, every, lost_keys(view, inherited))
@@ -286,10 +286,10 @@ def rotation_due(view: Readable, patient: bytes, lost: LostKeys | None = None) -
     Rotation is also due if the key epoch has no keys.
     It is settled by a newer epoch. A facility's exposed key counts once it has been renewed.
     """
-    every, lost = grants(view, patient), lost_keys(view) if lost is None else lost
+    every, lost = patient_grants(view, patient), lost_keys(view) if lost is None else lost
     ended = ended_with_devices(view, patient, every, lost)
     kept = {each.row.grantee for each in every if not each.row.revoked and each.id not in ended}
-    heirs = {key: box_id(heir) for key, heir in lost.succeeded.items()}
+    heirs = {key: public_key_id(heir) for key, heir in lost.succeeded.items()}
     kept |= {heirs[each] for each in kept & heirs.keys()}
     kept -= {each for each in kept if each in lost.dead or is_outdated(view, each, lost)}
     return _has_left(view, patient, every, kept, lost)
@@ -306,7 +306,7 @@ def _has_left(
     given = frozenset(newest.recipients)
     if not given or _are_unsafe(view, given, lost):
         return True
-    heirs = map(box_id, filter(None, (lost.succeeded.get(row.grantee) for row in gone)))
+    heirs = map(public_key_id, filter(None, (lost.succeeded.get(row.grantee) for row in gone)))
     return not (given - kept).isdisjoint(heirs) or any(
         row.grantee in given or row.epoch >= newest.epoch for row in gone
     )
@@ -323,8 +323,8 @@ def successor_is_missing_keys(view: Readable, patient: bytes, lost: LostKeys, at
         if newest and (heir := lost.succeeded.get(grant.row.grantee)):
             shared = current_facility_key(view, facility_of_key(view, grant.row.grantee) or "")
             if (
-                box_id(heir) not in newest.recipients
-                and box_id(shared or heir) not in newest.recipients
+                public_key_id(heir) not in newest.recipients
+                and public_key_id(shared or heir) not in newest.recipients
             ):
                 return True
     return False
@@ -335,7 +335,7 @@ def is_outdated(view: Readable, key: bytes, lost: LostKeys) -> bool:
     newest = (
         current_facility_key(view, facility_of_key(view, key) or "") if key in lost.exposed else b""
     )
-    return bool(newest and box_id(newest) not in lost.exposed | lost.dead)
+    return bool(newest and public_key_id(newest) not in lost.exposed | lost.dead)
 
 
 def request_rotation(view: View, patient: bytes) -> None:
@@ -349,7 +349,7 @@ def _epoch_row(view: Readable, patient: bytes) -> EpochRow | None:
 
 
 def _check_grant(act: Act[AccessGrant], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     body, patient = act.body, act.entry.envelope.subject
     if body.fault:
@@ -395,7 +395,7 @@ def base_grant(act: Act[AccessGrant], view: View) -> None:
     """
     body, entry = act.body, act.entry
     row = GrantRow(
-        grantee=box_id(body.grantee_key),
+        grantee=public_key_id(body.grantee_key),
         grantee_key=body.grantee_key,
         purpose=body.purpose,
         epoch=body.epoch,
@@ -411,7 +411,7 @@ def base_grant(act: Act[AccessGrant], view: View) -> None:
 
 
 def _check_revoke(act: Act[AccessRevoke], view: View) -> Rejection | None:
-    if fault := about_patient(act, view) or wraps_fault(act.body.wraps):
+    if fault := check_about_patient(act, view) or wraps_fault(act.body.wraps):
         return fault
     row = grant_row(view, act.entry.envelope.subject, act.body.grant)
     if row is None:
@@ -428,7 +428,9 @@ def _check_revoke(act: Act[AccessRevoke], view: View) -> Rejection | None:
 def _may_end(act: Act[AccessRevoke], view: View, row: GrantRow) -> Rejection | None:
     if _is_against_own_clinic(act, view, row):
         return Rejection.NOT_THE_PARTY
-    concerned = acts_as(view, act.entry.author, row.author) or is_grantee(view, act.member, row)
+    concerned = acts_as_device(view, act.entry.author, row.author) or is_grantee(
+        view, act.member, row
+    )
     if concerned and not act.body.wraps and not act.body.proof:
         return None  # one's own word, or one's own leave; it hands out no key
     return _may_rotate(act, view, "revoke")
@@ -461,7 +463,7 @@ def base_revoke(act: Act[AccessRevoke], view: View) -> None:
 
 
 def _check_rotate(act: Act[AccessRotate], view: View) -> Rejection | None:
-    fault = about_patient(act, view) or wraps_fault(act.body.wraps)
+    fault = check_about_patient(act, view) or wraps_fault(act.body.wraps)
     return fault or _may_rotate(act, view, "rotate")
 
 

@@ -27,14 +27,14 @@ from p2pmed.kinds.entry_ids import EntryId, OptionalEntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.grant_sources import end_everywhere, ending
 from p2pmed.medical.record.keys.key_custody import CUSTODIANS_MAX, SHARE_BYTES, Holding
 from p2pmed.medical.record.patients import (
     PATIENT_KEYS,
     PatientKeyRow,
-    about_patient,
+    check_about_patient,
     key_fault,
     key_made_by,
 )
@@ -150,7 +150,7 @@ def releases(view: Readable, request: bytes) -> dict[int, ReleaseRow]:
 
 
 def _check_rekey(act: Act[PatientRekey], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     body, patient = act.body, act.entry.envelope.subject
     before = key_fault(act, view, body.before)
@@ -183,7 +183,7 @@ def _release_fault(act: Act[PatientRekey], view: View) -> Rejection | None:
     PatientRekey,
     _check_rekey,
     title="new key of a patient, as for a card",
-    traits=(SealedFor.NAMED, ReadersChange.REKEYED, Trait.AUTOMATIC),
+    traits=(SealedFor.NAMED, ReadersChange.REKEYED, TransactionTrait.AUTOMATIC),
 )
 def base_rekey(act: Act[PatientRekey], view: View) -> None:
     """Refused unless the key of the generation before signed it; where it claims that custodians
@@ -202,7 +202,7 @@ def base_rekey(act: Act[PatientRekey], view: View) -> None:
 
 
 def _check_request(act: Act[CardRequest], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     found = key_fault(act, view, act.body.custody)
     return found if isinstance(found, Rejection) else None
@@ -213,7 +213,7 @@ def _check_request(act: Act[CardRequest], view: View) -> Rejection | None:
     CardRequest,
     _check_request,
     title="request for a new card",
-    traits=(PublicReason(), ReadersChange.CARD_RECOVERY, Trait.UPKEEP),
+    traits=(PublicReason(), ReadersChange.CARD_RECOVERY, TransactionTrait.UPKEEP),
 )
 def _request(act: Act[CardRequest], view: View) -> None:
     """Refused unless it names a custody of the patient's key."""
@@ -226,7 +226,7 @@ def _request(act: Act[CardRequest], view: View) -> None:
 
 
 def _check_release(act: Act[CardRelease], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     body, patient = act.body, act.entry.envelope.subject
     if card_request_row(view, patient, body.request) is None:
@@ -245,7 +245,7 @@ def _check_release(act: Act[CardRelease], view: View) -> Rejection | None:
     "card.release",
     CardRelease,
     _check_release,
-    traits=(SealedFor.NAMED, ReadersChange.CARD_RECOVERY, Trait.UPKEEP),
+    traits=(SealedFor.NAMED, ReadersChange.CARD_RECOVERY, TransactionTrait.UPKEEP),
 )
 def _release(act: Act[CardRelease], view: View) -> None:
     """Refused unless it answers a request of the patient and a person signed it."""

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Final
 
 from p2pmed.errors import Denied
-from p2pmed.medical.fhir.labels import NARROWEST
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.fhir.secrecy import with_restriction_choices
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
 from p2pmed.values import Redacted
@@ -81,6 +81,6 @@ def sealed_category(kind: str, undecided: Callable[[], Category | None]) -> Cate
     """
     _, is_decided, decision = kind.partition(";")
     if is_decided:
-        return _DECISIONS.get(decision, NARROWEST)
+        return _DECISIONS.get(decision, NARROWEST_CATEGORY)
     with with_restriction_choices():  # no reader's choice changes it
         return undecided()

@@ -14,10 +14,10 @@ import msgspec
 from p2pmed.kinds.concerns import ENDING
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.tables import Newest, Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.tables import NewestWinsRow, Table
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.record.patients import about_patient
+from p2pmed.medical.record.patients import check_about_patient
 from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.wire.codec import ERASABLE, Bytes16, Bytes32, Wire
 
@@ -37,7 +37,7 @@ class AccessDecline(Wire):
     """For that key: what the clinic keeps of her (``access/recall_contacts.py``)."""
 
 
-class Decline(Newest):
+class Decline(NewestWinsRow):
     """The row of one ``access.decline``: when a patient ended a clinic's access, and where."""
 
     author: Bytes32
@@ -55,12 +55,12 @@ def declined_patients(view: Readable) -> list[bytes]:
 @transaction(
     DECLINE,
     AccessDecline,
-    about_patient,
+    check_about_patient,
     ordered=False,
     concerns=ENDING,
     since=12,
     title="end of a clinic's access",
-    traits=(SealedFor.FACILITY, ReadersChange.REVOKED, Trait.AUTOMATIC),
+    traits=(SealedFor.FACILITY, ReadersChange.REVOKED, TransactionTrait.AUTOMATIC),
 )
 def _decline(act: Act[AccessDecline], view: View) -> None:
     """Refused unless the patient is registered. It binds only its author's clinic."""

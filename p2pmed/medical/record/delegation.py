@@ -15,7 +15,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.identity.sealing import WRAP_BYTES, box_id
+from p2pmed.identity.sealing import WRAP_BYTES, public_key_id
 from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import OptionalEntryId
@@ -23,7 +23,7 @@ from p2pmed.kinds.fields import period_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Opening
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.grant_sources import giving
@@ -31,7 +31,7 @@ from p2pmed.medical.record.keys.keyring import WRAPPED_BYTES_MAX, WrappedKeys
 from p2pmed.medical.record.patients import (
     GRANTS,
     GrantRow,
-    about_patient,
+    check_about_patient,
     granted,
     patient_keys,
     readers_fault,
@@ -40,7 +40,7 @@ from p2pmed.medical.record.patients import (
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.scopes import Told
 from p2pmed.medical.record.traits import ReadersChange, SealedFor
-from p2pmed.wire.codec import ERASABLE, Bytes32, Count, OptionalId, Text, TimeMs, Wire
+from p2pmed.wire.codec import ERASABLE, Bytes32, NonNegativeInt, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import hash_bytes
 
 DELEGATION_DEPTH_MAX: Final = 2
@@ -58,7 +58,7 @@ class AccessDelegate(Wire):
     """X25519 public key of the delegate."""
     sign_key: Bytes32
     """Ed25519 public key of the delegate."""
-    epoch: Count
+    epoch: NonNegativeInt
     since: TimeMs
     until: TimeMs
     """0: open."""
@@ -120,7 +120,7 @@ class DelegationRow(Wire):
     """State of a delegation; that it may read is the grant of the same id."""
 
     sign_key: Bytes32
-    depth: Count
+    depth: NonNegativeInt
     since: TimeMs
     until: TimeMs
     under: OptionalId
@@ -141,7 +141,7 @@ DELEGATIONS: Final = Table("delegation", DelegationRow, b"dg")
 """Key: pseudonym (16) + delegation (32)."""
 REQUESTS: Final = Table("access_request", RequestRow, b"aq")
 """Key: pseudonym (16) + request (32)."""
-_transaction: Final = Family(ordered=False, traits=(SealedFor.NAMED, Trait.AUTOMATIC))
+_transaction: Final = Family(ordered=False, traits=(SealedFor.NAMED, TransactionTrait.AUTOMATIC))
 
 
 def delegation_row(view: Readable, patient: bytes, delegation: bytes) -> DelegationRow | None:
@@ -195,7 +195,7 @@ def answer_requests(view: View, entry: Entry) -> None:
 
 
 def _check_delegate(act: Act[AccessDelegate], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     body, patient = act.body, act.entry.envelope.subject
     if body.fault:
@@ -239,7 +239,7 @@ def base_delegate(act: Act[AccessDelegate], view: View) -> None:
     )
     DELEGATIONS.put(view, row, patient, entry.id)
     grant = GrantRow(
-        grantee=box_id(body.grantee_key),
+        grantee=public_key_id(body.grantee_key),
         grantee_key=body.grantee_key,
         purpose=DELEGATION_PURPOSE,
         epoch=body.epoch,
@@ -254,7 +254,7 @@ def base_delegate(act: Act[AccessDelegate], view: View) -> None:
 
 
 def _check_request(act: Act[AccessRequest], view: View) -> Rejection | None:
-    return about_patient(act, view) or wraps_fault(act.body.wraps)
+    return check_about_patient(act, view) or wraps_fault(act.body.wraps)
 
 
 def _requesting(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:

@@ -22,12 +22,12 @@ from p2pmed.kinds.registry import Act, Kind
 from p2pmed.ledger.state import View
 from p2pmed.medical.record.delegation import delegation_holds, delegation_row
 from p2pmed.medical.record.dispute_rows import DISPUTES, DisputeRow, answer_disputes, dispute_row
-from p2pmed.medical.record.patients import about_patient, patient_keys
+from p2pmed.medical.record.patients import check_about_patient, patient_keys
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import SealedFor
-from p2pmed.mesh.colleagues import is_at
+from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.wire.codec import Wire
 
 WORDS_TYPE: Final = "p2pmed/words"
@@ -84,7 +84,7 @@ def _inline(sealed: SealedContent) -> bool:
 
 
 def _check_dispute(act: Act[RecordDispute], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     body, patient = act.body, act.entry.envelope.subject
     if not _inline(body.sealed):
@@ -124,7 +124,7 @@ def _dispute(act: Act[RecordDispute], view: View) -> None:
 
 def _check_answer(act: Act[DisputeAnswer], view: View) -> Rejection | None:
     """Whoever may amend the record: the device that wrote it, or its facility."""
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     body, envelope = act.body, act.entry.envelope
     if not _inline(body.sealed):
@@ -136,7 +136,7 @@ def _check_answer(act: Act[DisputeAnswer], view: View) -> Rejection | None:
         return Rejection.REFERENCE_MISSING
     record = record_row(view, row.record)
     assert record is not None  # a dispute names a record
-    at_home = is_at(view, act.member.place, record.place)
+    at_home = is_at_facility(view, act.member.place, record.place)
     return None if at_home or record.author == act.entry.author else Rejection.NOT_THE_AUTHOR
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.consent import EPOCH_PURPOSE, AccessGrant, AccessRevoke, AccessRotate
 from p2pmed.medical.record.delegation import DELEGATION_PURPOSE, AccessDelegate
@@ -51,7 +51,7 @@ def part_drafts(sealed: RecordDraft, subject: bytes, refs: tuple[bytes, ...]) ->
 
 
 def wraps_in(body: Any) -> list[tuple[bytes, bytes, str]]:
-    """Wrapped key rings in ``body``: for whom (``box_id``), the bytes, what they are bound to."""
+    """Wrapped key rings in ``body``: for whom (``public_key_id``), the bytes, their binding."""
     match body:
         case PatientRegister(wraps=wraps):
             return [(w.grantee, w.wrapped, REGISTRATION_PURPOSE) for w in wraps]
@@ -60,7 +60,7 @@ def wraps_in(body: Any) -> list[tuple[bytes, bytes, str]]:
         case AccessSecret(wraps=wraps):
             return [(w.grantee, w.wrapped, FRESH_PURPOSE) for w in wraps]
         case AccessGrant():
-            return [(box_id(body.grantee_key), body.wrapped, body.purpose)]
+            return [(public_key_id(body.grantee_key), body.wrapped, body.purpose)]
         case AccessDelegate():
-            return [(box_id(body.grantee_key), body.wrapped, DELEGATION_PURPOSE)]
+            return [(public_key_id(body.grantee_key), body.wrapped, DELEGATION_PURPOSE)]
     return []

@@ -21,23 +21,23 @@ import msgspec
 from p2pmed.errors import CredentialError
 from p2pmed.identity.joint import HOLDERS_MAX
 from p2pmed.identity.persons import Countersignature, check_countersignature
-from p2pmed.identity.sealing import WRAP_BYTES, box_id
+from p2pmed.identity.sealing import WRAP_BYTES, public_key_id
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Refusal, always_urgent
-from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS
+from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.key_authority import may_close
 from p2pmed.medical.record.keys.category_keys import EVERY_CATEGORY, Category, categories_fault
-from p2pmed.medical.record.patients import about_patient
+from p2pmed.medical.record.patients import check_about_patient
 from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.mesh.qualifications import qualification_fault
 from p2pmed.wire import cbor
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
 EMERGENCY_MS_MAX: Final = 4 * 3_600_000
@@ -72,7 +72,7 @@ class Holder(Wire):
     point: Annotated[int, msgspec.Meta(ge=1, le=HOLDERS_MAX)]
     person: Bytes32
     grantee: Bytes16
-    """``box_id`` of the person's X25519 key."""
+    """``public_key_id`` of the person's X25519 key."""
     wrapped: Annotated[bytes, msgspec.Meta(min_length=SHARE_BYTES, max_length=SHARE_BYTES)]
 
 
@@ -121,7 +121,7 @@ class EmergencyReview(Wire):
 class EmergencyKeyRow(Wire):
     """State of one epoch of an emergency key."""
 
-    epoch: Count
+    epoch: NonNegativeInt
     public: Bytes32
     entry: Bytes32
 
@@ -172,7 +172,7 @@ def emergency_keys(view: Readable, place: str) -> list[EmergencyKeyRow]:
 
 
 def emergency_of(view: Readable, grantee: bytes) -> str | None:
-    """The place whose emergency key (of any epoch) has this ``box_id``, or ``None``."""
+    """The place whose emergency key (of any epoch) has this ``public_key_id``, or ``None``."""
     row = BOXES.get(view, grantee)
     return None if row is None else row.place
 
@@ -217,7 +217,7 @@ def _check_key(act: Act[EmergencyKey], view: View) -> Rejection | None:
         return Rejection.SIGNER_REPEATED  # two shares in one hand are one key in one hand
     if body.threshold > len(points):
         return Rejection.MALFORMED
-    if not place or emergency_of(view, box_id(body.public)) not in (None, place):
+    if not place or emergency_of(view, public_key_id(body.public)) not in (None, place):
         return Rejection.NOT_THE_PARTY
     return None
 
@@ -227,7 +227,7 @@ def _check_key(act: Act[EmergencyKey], view: View) -> Rejection | None:
     EmergencyKey,
     _check_key,
     roles=CARE_ROLES,
-    traits=(SealedFor.NAMED, Trait.AUTOMATIC),
+    traits=(SealedFor.NAMED, TransactionTrait.AUTOMATIC),
 )
 def _key(act: Act[EmergencyKey], view: View) -> None:
     """Refused unless the author's credential names a place, whose key it is, and the shares are
@@ -236,7 +236,7 @@ def _key(act: Act[EmergencyKey], view: View) -> None:
     body, place = act.body, act.member.place
     row = EmergencyKeyRow(epoch=body.epoch, public=body.public, entry=act.entry.id)
     KEYS.put(view, row, _name(place), body.epoch.to_bytes(4, "big"), act.entry.id)
-    BOXES.put(view, EmergencyBoxRow(place=place), box_id(body.public))
+    BOXES.put(view, EmergencyBoxRow(place=place), public_key_id(body.public))
 
 
 def _opened_ms(entry: Entry) -> int:
@@ -245,7 +245,7 @@ def _opened_ms(entry: Entry) -> int:
 
 
 def _check_open(act: Act[EmergencyOpen], view: View) -> Rejection | Refusal | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     body, patient, now = act.body, act.entry.envelope.subject, _opened_ms(act.entry)
     if body.fault or not now < body.until <= now + EMERGENCY_MS_MAX:
@@ -304,7 +304,7 @@ def _open(act: Act[EmergencyOpen], view: View) -> None:
 
 def _opening(act: Act[Any], view: View) -> EmergencyRow | Rejection:
     """The opening that ``act`` is about, which every order puts before it."""
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     entry = act.entry
     row = emergency_row(view, entry.envelope.subject, act.body.opening)
@@ -352,7 +352,7 @@ def _check_review(act: Act[EmergencyReview], view: View) -> Rejection | None:
     EmergencyReview,
     _check_review,
     urgent=always_urgent,
-    roles=CARE_ROLES | OVERSEERS,
+    roles=CARE_ROLES | OVERSEER_ROLES,
 )
 def _review(act: Act[EmergencyReview], view: View) -> None:
     """Refused unless it names an emergency of the patient and somebody signed it who did not open

@@ -33,7 +33,7 @@ from p2pmed.medical.record.emergency import (
     open_digest,
 )
 from p2pmed.medical.record.keys.category_keys import EVERY_CATEGORY, Category, categories_fault
-from p2pmed.medical.record.patients import about_patient
+from p2pmed.medical.record.patients import check_about_patient
 from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.mesh.qualifications import qualification_fault
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
@@ -114,7 +114,7 @@ def _fault(act: Act[Any], view: View, word: Countersignature, message: bytes) ->
 
 
 def _check_request(act: Act[EmergencyAsk], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     body, entry = act.body, act.entry
     now = entry.envelope.hlc >> 16
@@ -155,7 +155,7 @@ def _record_request(act: Act[EmergencyAsk], view: View) -> None:
 
 
 def _check_second(act: Act[EmergencySecond], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     body, entry = act.body, act.entry
     row = asked_row(view, entry.envelope.subject, body.ask)

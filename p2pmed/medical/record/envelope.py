@@ -34,7 +34,7 @@ class Addressed(Protocol):
     def wrapped(self) -> bytes: ...
 
 
-class Envelope(Redacted):
+class ReaderEnvelope(Redacted):
     """Encrypts for readers' public keys (``wrap``), or under a shared key (``seal``).
 
     What does not open is ``None``, whether it is for somebody else or was altered.
@@ -55,7 +55,7 @@ class Envelope(Redacted):
     def wrap_for(self, readers: Iterable[bytes], contents: bytes) -> tuple[WrappedKeys, ...]:
         """As ``wrap`` for each reader, addressed by the id of its key."""
         return tuple(
-            WrappedKeys(grantee=sealing.box_id(each), wrapped=self.wrap(each, contents))
+            WrappedKeys(grantee=sealing.public_key_id(each), wrapped=self.wrap(each, contents))
             for each in dict.fromkeys(readers)
         )
 

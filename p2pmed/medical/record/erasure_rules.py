@@ -28,20 +28,20 @@ from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.blind_index import IndexEntry
 from p2pmed.medical.record.delegation import delegation_holds, delegation_row
 from p2pmed.medical.record.key_authority import is_manager
 from p2pmed.medical.record.names.duplicates import MatchEntry
-from p2pmed.medical.record.patients import about_patient, patient_keys
+from p2pmed.medical.record.patients import check_about_patient, patient_keys
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import InViews, ReadersChange
 from p2pmed.mesh.qualifications import qualification_fault
 from p2pmed.wire import cbor
-from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
 RECORDS_MAX: Final = 512
@@ -92,9 +92,9 @@ class ShredReceipt(Wire):
     """``shred.receipt``: at the author's device nothing opens any more what a shred covers."""
 
     shred: EntryId
-    erased: Count
+    erased: NonNegativeInt
     """Covered transactions that have no loose key there any more."""
-    left: Count
+    left: NonNegativeInt
     """Covered transactions of an old version, which have no key that could be destroyed."""
 
 
@@ -114,8 +114,8 @@ class ReceiptRow(Wire):
 
     entry: Bytes32
     at: TimeMs
-    erased: Count
-    left: Count
+    erased: NonNegativeInt
+    left: NonNegativeInt
 
 
 SHREDS: Final = Table("shred", ShredRow, b"sd")
@@ -193,7 +193,7 @@ def leads_on(body: Any) -> bool:
 
 
 def _check_shred(act: Act[RecordShred], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     body, patient = act.body, act.entry.envelope.subject
     if body.fault:
@@ -251,7 +251,7 @@ def _apply_shred(act: Act[RecordShred], view: View) -> None:
 
 
 def _check_receipt(act: Act[ShredReceipt], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     row = SHREDS.get(view, act.entry.envelope.subject, act.body.shred)
     if row is None:
@@ -265,7 +265,7 @@ def _check_receipt(act: Act[ShredReceipt], view: View) -> Rejection | None:
     ShredReceipt,
     _check_receipt,
     ordered=False,
-    traits=(Trait.AUTOMATIC, InViews.SKIPPED),
+    traits=(TransactionTrait.AUTOMATIC, InViews.SKIPPED),
 )
 def _receipt(act: Act[ShredReceipt], view: View) -> None:
     """Refused unless it names an erasure of the patient.

@@ -15,15 +15,15 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.concerns import INVOLVED, Concerns
 from p2pmed.kinds.declarations import Family
-from p2pmed.kinds.fields import twice_fault
+from p2pmed.kinds.fields import duplicate_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member
 from p2pmed.kinds.roles import CARE_ROLES
-from p2pmed.kinds.tables import Newest, Table, put_newest
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keys.keyring import Category, WrappedKeys
 from p2pmed.medical.record.patients import readers_fault, wraps_fault
@@ -36,7 +36,7 @@ from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic, pharmacies_beside_
 from p2pmed.mesh.successors import is_or_succeeds
 from p2pmed.sentences import say
 from p2pmed.values import replace
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Text, Wire
 from p2pmed.wire.hashing import digest
 
 MEMBERS_MAX: Final = 32
@@ -69,7 +69,7 @@ class FacilityPolicy(Wire):
     @property
     def fault(self) -> str:
         """See ``Wire.fault``."""
-        return twice_fault("rows", (category for category, _ in self.rows))
+        return duplicate_fault("rows", (category for category, _ in self.rows))
 
 
 class FacilityWraps(Wire):
@@ -86,7 +86,7 @@ class _WrapsRow(Wire):
 class FacilityKeyRow(Wire):
     """State of one epoch of a facility's key."""
 
-    epoch: Count
+    epoch: NonNegativeInt
     public: Bytes32
     entry: Bytes32
     author: Bytes32
@@ -98,7 +98,7 @@ class FacilityBoxRow(Wire):
     place: Text
 
 
-class FacilityPolicyRow(Newest):
+class FacilityPolicyRow(NewestWinsRow):
     """State of a facility's policy."""
 
     rows: tuple[tuple[Category, tuple[Audience, ...]], ...]
@@ -120,7 +120,7 @@ HOLDERS: Final = Table("facility_holders", HoldersRow, b"fH")
 """Key: the transaction that made the key (32). Keys of earlier versions have no row."""
 _WRAPS: Final = Table("facility_wraps", _WrapsRow, b"fW")
 """Key: digest of the place (32) + the transaction (32)."""
-_transaction: Final = Family(ordered=False, roles=CARE_ROLES, traits=(Trait.AUTOMATIC,))
+_transaction: Final = Family(ordered=False, roles=CARE_ROLES, traits=(TransactionTrait.AUTOMATIC,))
 
 
 def facility_keys(view: Readable, place: str) -> list[FacilityKeyRow]:
@@ -141,7 +141,7 @@ def current_facility_key(view: Readable, place: str) -> bytes | None:
 
 
 def facility_of_key(view: Readable, grantee: bytes) -> str | None:
-    """The place whose key (of any epoch) has the ``box_id`` ``grantee``, or ``None``."""
+    """The place whose key (of any epoch) has the ``public_key_id`` ``grantee``, or ``None``."""
     row = BOXES.get(view, grantee)
     return None if row is None else row.place
 
@@ -152,14 +152,14 @@ def holds_key(view: Readable, who: Member) -> bool:
     It or its predecessor was given the newest key; or there is none whose holders are known; or
     all of them are revoked, so that nobody is left to agree. A rival's keys take nothing from it.
     """
-    if box_id(who.box_key) in dropped_keys(view, who.place) or is_put_out(view, who):
+    if public_key_id(who.box_key) in dropped_keys(view, who.place) or is_put_out(view, who):
         return False
     rows = facility_keys(view, who.place)
     if rivals_of(view, who) or _has_outlasted(view, who, rows):
         return True
     given = [HOLDERS.get(view, row.entry) for row in rows if row.epoch == rows[-1].epoch]
     holders = {holder for row in given if row for holder in row.holders}
-    if not holders or box_id(who.box_key) in holders:
+    if not holders or public_key_id(who.box_key) in holders:
         return True
     return _stands_in(view, who, sorted(holders))
 
@@ -173,7 +173,9 @@ def _stands_in(view: Readable, who: Member, holders: Sequence[bytes]) -> bool:
     if any(is_or_succeeds(view, who, each) for each in holders):
         return True
     working = set(holders) - dropped_keys(view, who.place)
-    return all(row.revoked for _, row in MEMBERS.scan(view) if box_id(row.box_key) in working)
+    return all(
+        row.revoked for _, row in MEMBERS.scan(view) if public_key_id(row.box_key) in working
+    )
 
 
 def hide_keys_without(view: View, who: Member) -> None:
@@ -187,7 +189,7 @@ def hide_keys_without(view: View, who: Member) -> None:
 def dropped_keys(view: Readable, place: str) -> set[bytes]:
     """The key ids of the devices whose admission to a facility ended with a theft."""
     rows = (member(view, device) for device, at in dropped_devices(view) if at == place)
-    return {box_id(row.box_key) for row in rows if row}
+    return {public_key_id(row.box_key) for row in rows if row}
 
 
 def shared_wrap_entries(view: Readable, place: str) -> list[bytes]:
@@ -211,7 +213,9 @@ def keys_of_left_out_pharmacies(view: Readable, place: str) -> frozenset[bytes]:
     for who in (each for each in there if is_left_out_pharmacy(view, each)):
         for at, row in enumerate(rows):
             if _is_among(view, who, HOLDERS.get(view, row.entry)):
-                found.update(box_id(each.public) for each in rows[: at + 1])  # they came with it
+                found.update(
+                    public_key_id(each.public) for each in rows[: at + 1]
+                )  # they came with it
     return frozenset(found)
 
 
@@ -252,7 +256,7 @@ def _place_fault(act: Act[Any]) -> Rejection | None:
 def _check_key(act: Act[FacilityKey], view: View) -> Rejection | None:
     if fault := _place_fault(act) or wraps_fault(act.body.wraps):
         return fault
-    known = facility_of_key(view, box_id(act.body.public))
+    known = facility_of_key(view, public_key_id(act.body.public))
     return Rejection.NOT_THE_PARTY if known not in (None, act.member.place) else None
 
 
@@ -268,7 +272,7 @@ def base_key(act: Act[FacilityKey], view: View) -> None:
     body, entry, place = act.body, act.entry, act.member.place
     row = FacilityKeyRow(epoch=body.epoch, public=body.public, entry=entry.id, author=entry.author)
     KEYS.put(view, row, _name(place), body.epoch.to_bytes(4, "big"), entry.id)
-    BOXES.put(view, FacilityBoxRow(place=place), box_id(body.public))
+    BOXES.put(view, FacilityBoxRow(place=place), public_key_id(body.public))
 
 
 def _check_policy(act: Act[FacilityPolicy], view: View) -> Rejection | None:
@@ -298,7 +302,7 @@ def _key_with_holders(act: Act[FacilityKey], view: View) -> None:
     earlier = facility_keys(view, act.member.place)
     base_key.apply(act, view)
     if act.entry.envelope.refs or any(HOLDERS.get(view, row.entry) for row in earlier):
-        holders = {box_id(act.member.box_key), *(each.grantee for each in act.body.wraps)}
+        holders = {public_key_id(act.member.box_key), *(each.grantee for each in act.body.wraps)}
         HOLDERS.put(view, HoldersRow(tuple(sorted(holders))), act.entry.id)
 
 

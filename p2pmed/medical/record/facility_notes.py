@@ -17,18 +17,18 @@ from p2pmed.errors import DecodeError
 from p2pmed.identity.sealing import KEY_BYTES
 from p2pmed.kinds.concerns import LOCAL
 from p2pmed.kinds.declarations import transaction
-from p2pmed.kinds.fields import Code
+from p2pmed.kinds.fields import CodeText
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import LogKey
-from p2pmed.medical.record.envelope import Envelope, Secret
+from p2pmed.medical.record.envelope import ReaderEnvelope, Secret
 from p2pmed.medical.record.named_things import READERS_MAX, PlaceKeys
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 
 NOTE: Final = "facility.note"
 SEALED_BYTES_MAX: Final = 32 * 1024
@@ -47,7 +47,7 @@ class FacilityNote(Wire):
 class NoteText(Wire):
     """One text of a note. A reader passes over the topics of others."""
 
-    topic: Code
+    topic: CodeText
     text: _Bytes
 
 
@@ -56,17 +56,19 @@ class _Contents(Wire):
 
 
 class _Span(Wire):
-    start: Count
-    stop: Count
+    start: NonNegativeInt
+    stop: NonNegativeInt
 
 
 _SPANS: Final = Table("facility_notes", _Span, b"kF")
 """Key: place 00 author (32) incarnation. One row for a log, however many notes it has."""
 
 
-def _envelopes(network: bytes, author: bytes, padding: int = 1) -> tuple[Envelope, Envelope]:
+def _envelopes(
+    network: bytes, author: bytes, padding: int = 1
+) -> tuple[ReaderEnvelope, ReaderEnvelope]:
     """For the key and for the text. Another device cannot pass a copy off as its own."""
-    return Envelope("facility note", (network, author)), Envelope(padding=padding)
+    return ReaderEnvelope("facility note", (network, author)), ReaderEnvelope(padding=padding)
 
 
 def sealed_note(
@@ -114,7 +116,7 @@ def _check(act: Act[FacilityNote], view: View) -> Checked:
     prunable=True,
     since=11,
     concerns=LOCAL,
-    traits=(SealedFor.NAMED, Trait.AUTOMATIC),
+    traits=(SealedFor.NAMED, TransactionTrait.AUTOMATIC),
 )
 def _note(act: Act[FacilityNote], view: View) -> None:
     """Refused `malformed` if it names a subject. It speaks to its author's place."""

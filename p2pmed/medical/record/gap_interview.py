@@ -20,7 +20,7 @@ from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.record.patients import about_patient
+from p2pmed.medical.record.patients import check_about_patient
 from p2pmed.medical.record.records import record_row
 from p2pmed.wire.codec import Text, TimeMs, Wire
 
@@ -71,7 +71,9 @@ def gaps_asked_about(
     return [gap for gap, about in question.items() if wanted <= about]
 
 
-@transaction(INTERVIEW, PatientAsked, about_patient, ordered=False, roles=CARE_ROLES, since=10)
+@transaction(
+    INTERVIEW, PatientAsked, check_about_patient, ordered=False, roles=CARE_ROLES, since=10
+)
 def _record_interview(act: Act[PatientAsked], view: View) -> None:
     """Refused unless the patient is registered."""
     _INTERVIEWS.put(view, act.body, act.entry.envelope.subject, act.entry.id)

@@ -16,7 +16,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from p2pmed.kinds.registry import Act, Member
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.delegation import DELEGATION_PURPOSE, delegation_holds
 from p2pmed.medical.record.facilities import facility_of_key, holds_key
@@ -27,8 +27,8 @@ from p2pmed.medical.record.patients import (
     GrantRow,
     patient_keys,
 )
-from p2pmed.mesh.colleagues import is_at, is_pooled
-from p2pmed.mesh.successors import acts_as, is_or_succeeds
+from p2pmed.mesh.colleagues import is_at_facility, is_pooled
+from p2pmed.mesh.successors import acts_as_device, is_or_succeeds
 
 MANAGING: Final = frozenset({REGISTRATION_PURPOSE, DELEGATION_PURPOSE})
 """Purposes of grants that come with the right to make new keys."""
@@ -46,7 +46,7 @@ def is_key_of(view: Readable, who: Member, key: bytes) -> bool:
     """
     if is_or_succeeds(view, who, key):
         return True
-    is_shared = is_at(view, who.place, facility_of_key(view, key)) or is_pooled(
+    is_shared = is_at_facility(view, who.place, facility_of_key(view, key)) or is_pooled(
         view, who.place, key
     )
     return is_shared and holds_key(view, who)
@@ -66,7 +66,7 @@ def own_grants(view: Readable, patient: bytes, who: Member) -> list[GrantRow]:
 
 def has_made_key(view: Readable, patient: bytes, device: bytes) -> bool:
     """Whether a device, or one that it succeeds, has made a key of the patient's own."""
-    return any(acts_as(view, device, row.author) for row in patient_keys(view, patient))
+    return any(acts_as_device(view, device, row.author) for row in patient_keys(view, patient))
 
 
 def is_reader(act: Act[Any], view: Readable) -> bool:
@@ -84,8 +84,8 @@ def may_close(act: Act[Any], view: Readable, place: str) -> bool:
     could shut a record while somebody lies unconscious.
     """
     who = act.member
-    at_home = is_at(view, who.place, place)
-    return at_home or not OVERSEERS.isdisjoint(who.roles) or is_manager(act, view)
+    at_home = is_at_facility(view, who.place, place)
+    return at_home or not OVERSEER_ROLES.isdisjoint(who.roles) or is_manager(act, view)
 
 
 def _stands(act: Act[Any], view: Readable, *, managing: bool) -> bool:

@@ -10,11 +10,11 @@ from collections.abc import Callable, Mapping
 from operator import attrgetter
 from typing import Any, Final
 
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.registry import Act, Kind, LeaverRule
 from p2pmed.ledger.state import Layer, Readable, View
 from p2pmed.medical.record.cards import cards_of
-from p2pmed.medical.record.consent import EPOCH_KEYS, EPOCHS, begin_epoch, grant_row, grants
+from p2pmed.medical.record.consent import EPOCH_KEYS, EPOCHS, begin_epoch, grant_row, patient_grants
 from p2pmed.medical.record.facilities import (
     HOLDERS,
     facility_keys,
@@ -24,7 +24,7 @@ from p2pmed.medical.record.facilities import (
 from p2pmed.medical.record.key_authority import own_grants
 from p2pmed.medical.record.leaver_titles import TITLES
 from p2pmed.medical.record.patients import patient_row
-from p2pmed.mesh.colleagues import is_at
+from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.mesh.expulsions import EXPULSIONS
 from p2pmed.values import replace
 
@@ -39,12 +39,12 @@ def _is_clinics(act: Act[Any], view: Readable) -> bool:
     row = patient_row(view, patient) if patient else None
     if row is None or row.author != act.entry.author:
         return True
-    return any(_is_facilitys(act, view, each.row.grantee) for each in grants(view, patient))
+    return any(_is_facilitys(act, view, each.row.grantee) for each in patient_grants(view, patient))
 
 
 def _before_leaving(act: Act[Any], view: Readable) -> Readable:
     """Hide the author's put-out, and the keys that its clinic has made without it since."""
-    layer, own = Layer(view), box_id(act.member.box_key)
+    layer, own = Layer(view), public_key_id(act.member.box_key)
     for by, _ in EXPULSIONS.scan(view, own):
         EXPULSIONS.delete(layer, own, by)
     hide_keys_without(layer, act.member)
@@ -52,12 +52,12 @@ def _before_leaving(act: Act[Any], view: Readable) -> Readable:
 
 
 def _is_facilitys(act: Act[Any], view: Readable, key: bytes) -> bool:
-    return is_at(view, act.member.place, facility_of_key(view, key))
+    return is_at_facility(view, act.member.place, facility_of_key(view, key))
 
 
 def _opens_to_others(act: Act[Any], view: Readable) -> bool:
     """A grant to the clinic lets new facts arrive, and one by a valid card is the patient's own."""
-    if _is_facilitys(act, view, box_id(act.body.grantee_key)) or not _is_clinics(act, view):
+    if _is_facilitys(act, view, public_key_id(act.body.grantee_key)) or not _is_clinics(act, view):
         return False
     envelope = act.entry.envelope
     cards = (e.entry for e in cards_of(view, envelope.subject).values() if not e.revoked)
@@ -67,20 +67,22 @@ def _opens_to_others(act: Act[Any], view: Readable) -> bool:
 def _ends_anothers(act: Act[Any], view: Readable) -> bool:
     """A laptop may give up what was granted to itself; its new keys are exposed all the same."""
     row = grant_row(view, act.entry.envelope.subject, act.body.grant)
-    is_own = row is not None and row.grantee == box_id(act.member.box_key) and not act.body.wraps
+    is_own = (
+        row is not None and row.grantee == public_key_id(act.member.box_key) and not act.body.wraps
+    )
     return not is_own and _is_clinics(act, view)
 
 
 def _keep_keys(act: Act[Any], view: View) -> None:
     """Its later facts are sealed under these keys. It counts as a holder, so the clinic rotates."""
     if act.body.wraps and _had_grant(act, view):
-        holders = (*(each.grantee for each in act.body.wraps), box_id(act.member.box_key))
+        holders = (*(each.grantee for each in act.body.wraps), public_key_id(act.member.box_key))
         begin_epoch(view, act.entry, act.body.epoch, holders)
 
 
 def _had_grant(act: Act[Any], view: Readable) -> bool:
     patient = act.entry.envelope.subject
-    shared = (_is_facilitys(act, view, each.row.grantee) for each in grants(view, patient))
+    shared = (_is_facilitys(act, view, each.row.grantee) for each in patient_grants(view, patient))
     return any(shared) or bool(own_grants(view, patient, act.member))
 
 

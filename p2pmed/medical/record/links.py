@@ -22,7 +22,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.record.patients import about_patient, patient_row
+from p2pmed.medical.record.patients import check_about_patient, patient_row
 from p2pmed.medical.record.traits import PublicReason, ReadersChange
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Wire
@@ -124,7 +124,7 @@ def linked_pseudonyms(view: Readable, patient: bytes) -> tuple[bytes, ...]:
 
 
 def _check_link(act: Act[PatientLink], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     row = patient_row(view, act.body.other)
     if row is None:
@@ -159,7 +159,7 @@ def _link(act: Act[PatientLink], view: View) -> None:
 
 
 def _check_unlink(act: Act[PatientUnlink], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     row = LINKS.get(view, act.body.link)
     if row is None or act.body.link not in act.entry.envelope.refs:

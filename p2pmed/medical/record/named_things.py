@@ -14,7 +14,7 @@ from typing import Annotated, Final, TypeAlias
 import msgspec
 
 from p2pmed.identity import sealing
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.wire import cbor
@@ -75,7 +75,9 @@ def name_of(secret: bytes) -> bytes:
     return digest("name", secret)[:16]
 
 
-def names_for(use: NameUse, key: CategoryKey, patient: bytes, first: int) -> list[bytes]:
+def next_unlinkable_names(
+    use: NameUse, key: CategoryKey, patient: bytes, first: int
+) -> list[bytes]:
     """The next ``NAMES_AT_ONCE`` names (16 bytes) of a patient's things of one ``use``."""
     return [name_of(secret) for secret in secrets_for(use, key, patient, first)]
 
@@ -89,7 +91,7 @@ def wrap_for_readers(
     key: bytes, readers: Iterable[bytes], *, domain: str, network: bytes, name: bytes
 ) -> tuple[WrappedKeys, ...]:
     """The ``key`` of the thing ``name`` for the holders of these X25519 keys."""
-    return Envelope(domain, (network, name)).wrap_for(readers, key)
+    return ReaderEnvelope(domain, (network, name)).wrap_for(readers, key)
 
 
 def unwrapped_key(
@@ -101,5 +103,5 @@ def unwrapped_key(
     name: bytes,
 ) -> bytes | None:
     """The key of the thing ``name``, for whoever has one of the X25519 ``secrets``."""
-    keys = Envelope(domain, (network, name)).all_for(reader_keys, secrets)
+    keys = ReaderEnvelope(domain, (network, name)).all_for(reader_keys, secrets)
     return next((key for key in keys if len(key) == sealing.KEY_BYTES), None)

@@ -29,7 +29,7 @@ VISIT_ID: Final = re.compile(r"[0-9a-f]{32}")
 _RECORD_ID: Final = re.compile(r"[0-9a-f]{64}")
 
 
-class Origin(Redacted, kw_only=True):
+class EntryOrigin(Redacted, kw_only=True):
     """What one entry follows from; a field is empty if it does not apply."""
 
     event: str = ""
@@ -53,14 +53,14 @@ class Origin(Redacted, kw_only=True):
     """How sure that facility was: a ``Certainty``."""
 
 
-NO_ORIGIN: Final = Origin()
+NO_ORIGIN: Final = EntryOrigin()
 
 
-def origin_in(members: Mapping[str, Any]) -> Origin:
+def origin_in(members: Mapping[str, Any]) -> EntryOrigin:
     """Read the origin that a FHIR resource states."""
     stored = _stored(members)
-    return Origin(
-        event=event_in(members),
+    return EntryOrigin(
+        event=origin_event_in(members),
         follows=stored.get("follows", ""),
         order=_record(stored.get("order", "")),
         corrects=_record(stored.get("corrects", "")),
@@ -72,8 +72,8 @@ def origin_in(members: Mapping[str, Any]) -> Origin:
     )
 
 
-def event_in(members: Mapping[str, Any]) -> str:
-    """``Origin.event`` alone, for callers that read every record. An Encounter names itself."""
+def origin_event_in(members: Mapping[str, Any]) -> str:
+    """``EntryOrigin.event`` alone, for readers of every record. An Encounter names itself."""
     if members.get("resourceType") == "Encounter":
         return text_or_empty(members.get("id"))
     named = members.get("encounter") or members.get("context")
@@ -101,7 +101,7 @@ def first_record(record: bytes, members: Mapping[str, Any]) -> bytes:
     return origin_in(members).corrects or record
 
 
-def with_origin(raw: bytes, origin: Origin) -> bytes:
+def with_origin(raw: bytes, origin: EntryOrigin) -> bytes:
     """The FHIR resource ``raw`` with ``origin`` in place of the extension that it has, if any."""
     said = {"event": origin.event, "follows": origin.follows}
     said |= {"order": origin.order.hex(), "referral": origin.referral.hex()}

@@ -16,11 +16,11 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId
-from p2pmed.kinds.fields import twice_fault
+from p2pmed.kinds.fields import duplicate_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Opening, Refusal
 from p2pmed.kinds.tables import Table
@@ -32,7 +32,7 @@ from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.scopes import Told
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import MedicalTrait, SealedFor
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
 WRAPS_MAX: Final = 32
@@ -84,7 +84,7 @@ class GrantRow(Wire):
     grantee_key: OptionalId
     """X25519 public key; empty for a reader named in the registration only."""
     purpose: Text
-    epoch: Count
+    epoch: NonNegativeInt
     """The newest epoch whose keys were handed over."""
     since: TimeMs
     until: TimeMs
@@ -180,7 +180,7 @@ def registration_grant(registration: bytes, grantee: bytes) -> bytes:
     return digest("p2pmed reader", registration + grantee)
 
 
-def about_patient(act: Act[Any], view: Readable) -> Rejection | None:
+def check_about_patient(act: Act[Any], view: Readable) -> Rejection | None:
     """The rule of everything written about a patient: a registered one, whose registration
     comes first in every order.
     """
@@ -197,7 +197,7 @@ def about_patient(act: Act[Any], view: Readable) -> Rejection | None:
 
 def readers_fault(wraps: tuple[WrappedKeys, ...]) -> str:
     """``Wire.fault`` of ``wraps`` that name a reader twice."""
-    return twice_fault("wraps", (wrapped.grantee for wrapped in wraps))
+    return duplicate_fault("wraps", (wrapped.grantee for wrapped in wraps))
 
 
 def wraps_fault(wraps: tuple[WrappedKeys, ...]) -> Rejection | None:
@@ -272,7 +272,7 @@ def _register(act: Act[PatientRegister], view: View) -> None:
         released=False,
     )
     PATIENT_KEYS.put(view, key, patient, bytes([0]), entry.id)
-    own = box_id(body.patient_key)
+    own = public_key_id(body.patient_key)
     for wrapped in body.wraps:
         if wrapped.grantee == own:
             continue  # the patient's own keys are nobody's to revoke

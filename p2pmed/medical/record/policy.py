@@ -30,7 +30,7 @@ class Audience(StrEnum):
     """Two of the qualified staff together, in an emergency."""
 
 
-SENSITIVE: Final = frozenset(
+RESTRICTED_CATEGORIES: Final = frozenset(
     {
         Category.REPRODUCTIVE,
         Category.MENTAL_HEALTH,
@@ -39,7 +39,7 @@ SENSITIVE: Final = frozenset(
     }
 )
 """HL7's labels of what is hidden most: never handed out unasked beyond the facility."""
-ORDINARY: Final = tuple(each for each in EVERY_CATEGORY if each not in SENSITIVE)
+ORDINARY: Final = tuple(each for each in EVERY_CATEGORY if each not in RESTRICTED_CATEGORIES)
 """The other categories of a record, with which every form for a grant begins."""
 
 _OPEN: Final = (Audience.DEVICE, Audience.FACILITY, Audience.READERS, Audience.EMERGENCY)
@@ -48,7 +48,7 @@ _CLOSED: Final = (Audience.DEVICE, Audience.FACILITY, Audience.EMERGENCY)
 DEFAULT_POLICY: Final[Mapping[Category, tuple[Audience, ...]]] = {
     category: (
         _CLOSED
-        if category in SENSITIVE
+        if category in RESTRICTED_CATEGORIES
         else (Audience.DEVICE, Audience.FACILITY)
         if category is Category.CONSENT
         else _OPEN

@@ -29,11 +29,11 @@ from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.traits import EffectOnReads, Trait
+from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import View
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.patients import about_patient
+from p2pmed.medical.record.patients import check_about_patient
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.sentences import say
 from p2pmed.wire import codec
@@ -205,7 +205,7 @@ class Gate:
 
 
 def _check_read(act: Act[AuditRead], view: View) -> Rejection | None:
-    return about_patient(act, view)
+    return check_about_patient(act, view)
 
 
 @transaction(
@@ -214,7 +214,7 @@ def _check_read(act: Act[AuditRead], view: View) -> Rejection | None:
     _check_read,
     prunable=True,
     ordered=False,
-    traits=(SealedFor.NAMED, Trait.AUTOMATIC, EffectOnReads.NONE),
+    traits=(SealedFor.NAMED, TransactionTrait.AUTOMATIC, EffectOnReads.NONE),
 )
 def _read(act: Act[AuditRead], view: View) -> None:
     """Refused unless the patient is registered.

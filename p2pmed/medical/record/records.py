@@ -24,7 +24,7 @@ from p2pmed.kinds.entry_ids import EntryId, UndoneEntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import EffectOnReads, Trait
+from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.record import patients
@@ -32,7 +32,7 @@ from p2pmed.medical.record.dispute_rows import answer_disputes
 from p2pmed.medical.record.key_authority import is_reader
 from p2pmed.medical.record.keys.keyring import CategoryKey, KeyRing
 from p2pmed.medical.record.operations import SURGERIES
-from p2pmed.medical.record.patients import about_patient, patient_row
+from p2pmed.medical.record.patients import check_about_patient, patient_row
 from p2pmed.medical.record.sealed_body import (
     OpenedBody,
     Part,
@@ -49,7 +49,7 @@ from p2pmed.medical.record.traits import (
     ReadersChange,
     SealedFor,
 )
-from p2pmed.mesh.colleagues import is_at
+from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.mesh.membership import member
 from p2pmed.values import Redacted, replace
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, Wire
@@ -253,7 +253,7 @@ def reseals(view: Readable, record_id: bytes) -> list[bytes]:
 
 def _check_reseal(act: Act[RecordReseal], view: View) -> Rejection | None:
     """Anybody who could open it: what it holds is checked against the first commitment."""
-    if fault := about_patient(act, view) or _sealed_fault(act.body.sealed):
+    if fault := check_about_patient(act, view) or _sealed_fault(act.body.sealed):
         return fault
     row = record_row(view, act.body.record)
     if row is None:
@@ -267,7 +267,10 @@ def _check_reseal(act: Act[RecordReseal], view: View) -> Rejection | None:
 
 
 @_transaction(
-    "record.reseal", RecordReseal, _check_reseal, traits=(SealedFor.RECORD, Trait.AUTOMATIC)
+    "record.reseal",
+    RecordReseal,
+    _check_reseal,
+    traits=(SealedFor.RECORD, TransactionTrait.AUTOMATIC),
 )
 def _reseal(act: Act[RecordReseal], view: View) -> None:
     """Refused unless it names a record of the same patient, and its author has leave."""
@@ -275,7 +278,7 @@ def _reseal(act: Act[RecordReseal], view: View) -> None:
 
 
 def _check_add(act: Act[RecordAdd], view: View) -> Rejection | None:
-    return about_patient(act, view) or _sealed_fault(act.body.sealed)
+    return check_about_patient(act, view) or _sealed_fault(act.body.sealed)
 
 
 def _check_part(act: Act[Part], view: View) -> Rejection | None:
@@ -286,7 +289,7 @@ def _check_part(act: Act[Part], view: View) -> Rejection | None:
 
 def _check_amend(act: Act[RecordAmend], view: View) -> Rejection | None:
     return (
-        about_patient(act, view)
+        check_about_patient(act, view)
         or _sealed_fault(act.body.sealed)
         or _target_fault(act, act.body.supersedes, view)
     )
@@ -298,7 +301,7 @@ def _check_amend_or_correct(act: Act[RecordAmend], view: View) -> Rejection | No
     registered = patient_row(view, envelope.subject)
     if registered is None or first_version(view, target) != registered.entry:
         return _check_amend(act, view)
-    if fault := about_patient(act, view) or _sealed_fault(act.body.sealed):
+    if fault := check_about_patient(act, view) or _sealed_fault(act.body.sealed):
         return fault
     if target not in envelope.refs:
         return Rejection.REFERENCE_MISSING
@@ -306,7 +309,7 @@ def _check_amend_or_correct(act: Act[RecordAmend], view: View) -> Rejection | No
 
 
 def _check_retract(act: Act[RecordRetract], view: View) -> Rejection | None:
-    return about_patient(act, view) or _target_fault(act, act.body.record, view)
+    return check_about_patient(act, view) or _target_fault(act, act.body.record, view)
 
 
 def _sealed_fault(sealed: SealedContent) -> Rejection | None:
@@ -332,7 +335,7 @@ def _row_fault(
         return Rejection.REFERENCE_MISSING
     if row.subject != act.entry.envelope.subject:
         return Rejection.REFERENCE_MISMATCH
-    at_home = is_at(view, act.member.place, row.place)
+    at_home = is_at_facility(view, act.member.place, row.place)
     return None if at_home or row.author == act.entry.author else Rejection.NOT_THE_AUTHOR
 
 
@@ -393,7 +396,7 @@ def _record_or_operation(view: View, name: bytes) -> RecordRow | None:
 
 def _check_retract_any(act: Act[RecordRetract], view: View) -> Rejection | None:
     target = act.body.record
-    return about_patient(act, view) or _row_fault(
+    return check_about_patient(act, view) or _row_fault(
         act, view, target, _record_or_operation(view, target)
     )
 
@@ -403,7 +406,7 @@ def _check_retract_any(act: Act[RecordRetract], view: View) -> Rejection | None:
     Part,
     _check_part,
     prunable=True,
-    traits=(SealedFor.RECORD, EffectOnReads.ADDS, InViews.SKIPPED, Trait.UPKEEP),
+    traits=(SealedFor.RECORD, EffectOnReads.ADDS, InViews.SKIPPED, TransactionTrait.UPKEEP),
 )
 def _part(act: Act[Part], view: View) -> None:
     """Refused unless it names a patient and its index is below the total.

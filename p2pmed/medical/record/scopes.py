@@ -19,7 +19,7 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError, Denied
 from p2pmed.identity import sealing
 from p2pmed.medical.record.keys.category_keys import Category
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes32, Text, Wire
 
@@ -68,7 +68,7 @@ def reader_note_key(held: KeyRing, given: KeyRing) -> CategoryKey | None:
     with suppress(Denied):
         return held.current(Category.CONSENT)
     usable = (each for each in given if each.key and each.lock is None)
-    return max(usable, key=lambda each: each.category in SENSITIVE, default=None)
+    return max(usable, key=lambda each: each.category in RESTRICTED_CATEGORIES, default=None)
 
 
 def key_of_reader_note(reported: bytes) -> bytes | None:

@@ -22,10 +22,10 @@ from p2pmed.kinds.concerns import LOCAL
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.traits import EffectOnReads, NotSealed, Trait
+from p2pmed.kinds.traits import EffectOnReads, NotSealed, TransactionTrait
 from p2pmed.ledger.state import View
 from p2pmed.wire import cbor
-from p2pmed.wire.codec import Bytes16, Count, Wire
+from p2pmed.wire.codec import Bytes16, NonNegativeInt, Wire
 from p2pmed.wire.hashing import digest
 
 SEARCHED_MAX: Final = 1_024
@@ -58,7 +58,7 @@ class AuditSearch(Wire):
     """``audit.search``: the author is about to open records of several patients at once."""
 
     purpose: Annotated[str, msgspec.Meta(pattern=r"\A[A-Z]{2,16}\Z")]
-    day: Count
+    day: NonNegativeInt
     """Since 1970, by the author's clock: whose keys are asked once for a day."""
     nonce: Bytes16
     tags: Annotated[
@@ -171,7 +171,12 @@ def _check(act: Act[AuditSearch], view: View) -> Rejection | None:
     _check,
     ordered=False,
     concerns=LOCAL,
-    traits=(Trait.AUTOMATIC, EffectOnReads.NONE, Trait.READ_TO_LOOK_BACK, NotSealed.PUBLIC),
+    traits=(
+        TransactionTrait.AUTOMATIC,
+        EffectOnReads.NONE,
+        TransactionTrait.READ_TO_LOOK_BACK,
+        NotSealed.PUBLIC,
+    ),
 )
 def _search(act: Act[AuditSearch], view: View) -> None:
     """Refused unless its subject is that of all searches.

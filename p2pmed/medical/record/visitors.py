@@ -17,7 +17,7 @@ from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.execution import is_vouched, vouch
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.cards import cards_of
@@ -90,7 +90,9 @@ def _check(act: Act[PatientVisitor], view: View) -> Checked:
     return None if act.entry.envelope.subject else Rejection.MALFORMED
 
 
-@transaction(VISITOR, PatientVisitor, _check, ordered=False, since=8, traits=(Trait.UPKEEP,))
+@transaction(
+    VISITOR, PatientVisitor, _check, ordered=False, since=8, traits=(TransactionTrait.UPKEEP,)
+)
 def _visitor(act: Act[PatientVisitor], view: View) -> None:
     """Refused unless it names a patient. It changes no patient whose registration is here."""
     patient, body = act.entry.envelope.subject, act.body

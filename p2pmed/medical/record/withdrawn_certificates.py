@@ -13,7 +13,7 @@ import msgspec
 
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.roles import Role, roles
+from p2pmed.kinds.roles import Role, role_texts
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.records import RecordRetract
@@ -55,7 +55,7 @@ def certificate_notices(view: Readable, number: bytes) -> list[CertificateNotice
     CertificateNotice,
     lambda act, view: None,
     ordered=False,
-    roles=roles(Role.AUTHORITY),
+    roles=role_texts(Role.AUTHORITY),
     since=6,
 )
 def _notice(act: Act[CertificateNotice], view: View) -> None:

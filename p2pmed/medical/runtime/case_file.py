@@ -16,7 +16,7 @@ from p2pmed.medical.oversight.cases.file import CASE_BYTES_MAX, open_sealed_case
 from p2pmed.medical.runtime.proofs.evidence_page import as_named, read_evidence
 from p2pmed.medical.runtime.proofs.service import CLOCKS
 from p2pmed.node.home.setup import read_retirements
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 
 
 def check_file(
@@ -38,7 +38,7 @@ def check_file(
         raw = open_sealed_case(raw, reviewer.box_secret)
     checked = check_case(raw, network=network, retired=read_retirements(retired))
     if save is not None:
-        write_new(save, as_named(save, raw))
+        write_new_file(save, as_named(save, raw))
     return {"bytes": len(raw), **_described(checked)}
 
 

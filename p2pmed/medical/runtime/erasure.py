@@ -44,7 +44,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.search.index_table import CURSOR
 from p2pmed.medical.record.access.wanted_names import patient_with, wanted_for
 from p2pmed.medical.record.cards import PATIENT_CARDS, card_row
-from p2pmed.medical.record.consent import grants, rotation_due
+from p2pmed.medical.record.consent import patient_grants, rotation_due
 from p2pmed.medical.record.erasure_rules import (
     SHREDS,
     ShredReceipt,
@@ -75,7 +75,7 @@ from p2pmed.replica.logs.erasure_hooks import (
 )
 from p2pmed.replica.logs.subject_index import AT_ONCE
 from p2pmed.replica.maintenance.damage import open_notes
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import hash_bytes
@@ -133,7 +133,9 @@ def _visited(state: Readable, patient: bytes) -> set[str]:
 def _lost_readers(state: Readable, patient: bytes) -> set[bytes]:
     if not (lost := lost_keys(state)) or not rotation_due(state, patient, lost):
         return set()
-    return {each.row.grantee for each in grants(state, patient)} & (lost.dead | lost.exposed)
+    return {each.row.grantee for each in patient_grants(state, patient)} & (
+        lost.dead | lost.exposed
+    )
 
 
 def _withdrawn(state: Readable, first: bytes) -> Iterator[bytes]:
@@ -143,7 +145,7 @@ def _withdrawn(state: Readable, first: bytes) -> Iterator[bytes]:
             yield key[:16]
 
 
-class _Sweep(Mutable):
+class _Sweep(MutableStruct):
     """A pass over the parts of one patient's long records."""
 
     ids: set[bytes] | None

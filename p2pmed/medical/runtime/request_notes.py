@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from p2pmed.functions.answers import notes_of
 from p2pmed.functions.as_of import AsOf
 from p2pmed.functions.notes import has_field
-from p2pmed.functions.roles import ANYBODY
+from p2pmed.functions.roles import ALL_STAFF
 from p2pmed.request import OperationCall, running_call, way_in
 from p2pmed.values import replace
 
@@ -101,7 +101,7 @@ def _note_completeness(
         and county_queries.has_county
         and operation
         and operation.reads_to == "list"
-        and operation.roles == ANYBODY
+        and operation.roles == ALL_STAFF
     ):
         awaited, as_of = [], _as_of_list(node, awaited)
     if as_of is None and (dated := patients[:1] if is_one else awaited):

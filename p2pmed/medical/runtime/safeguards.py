@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from p2pmed.errors import REQUEST_ERRORS
 from p2pmed.functions.desk import Desk
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.identity.staff import StaffFile
 from p2pmed.medical.record.patients import GRANTS
 from p2pmed.mesh.qualifications import qualifications
@@ -68,7 +68,7 @@ def _emergency(
     names = {file.person: file.name for file in node.sessions._staff()}
     for body in reversed(published):
         others = [each.person for each in body.holders if each.person != leaving.person]
-        opens = patients.get(box_id(body.public), 0)
+        opens = patients.get(public_key_id(body.public), 0)
         whose = say_count(opens, "patient")
         if len(others) == len(body.holders) or (body is not published[-1] and not opens):
             continue
@@ -112,7 +112,7 @@ def _qualifications(desk: Desk, leaving: StaffFile) -> Iterator[Safeguard]:
 
 
 def _leave(leaving: StaffFile, patients: Mapping[bytes, int]) -> Iterator[Safeguard]:
-    if count := patients.get(box_id(leaving.box_key), 0):
+    if count := patients.get(public_key_id(leaving.box_key), 0):
         yield Safeguard(
             what="reader",
             text=say("patients who let {0} read their record in person: {1}", leaving.name, count),

@@ -9,7 +9,7 @@ from p2pmed.functions.hooks import load
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.record.access.lent_records import LATE_DAYS
 from p2pmed.medical.record.cards import NUMBERS, cards_of, fallback_number
-from p2pmed.medical.record.consent import Purpose, grants
+from p2pmed.medical.record.consent import Purpose, patient_grants
 from p2pmed.medical.record.delegation import DELEGATIONS
 from p2pmed.medical.record.gap_interview import INTERVIEW, gaps_asked_about
 from p2pmed.medical.record.links import linked_pseudonyms, links_of
@@ -57,7 +57,7 @@ def look_up_patient(lookup: Lookup, arguments: Sequence[bytes]) -> None:
         for author in [row.author] if row else sorted(lookup.revoked_authors(name)):
             lookup.concerns(place := lookup.place_of(author))
             lookup.could_write(place, name, _written(lookup, row.entry) if row else 0)
-        for grant in grants(state, name):
+        for grant in patient_grants(state, name):
             if not grant.row.revoked and grant.row.purpose in _CARE:
                 lookup.concerns(lookup.place_with(grant.row.grantee), grant.row.until)
         if lookup.has_gaps:
@@ -76,7 +76,7 @@ def look_up_wards(lookup: Lookup, arguments: Sequence[bytes]) -> None:
 
 def _note_writers(lookup: Lookup, patient: bytes) -> None:
     """Note when each place could write by a grant or a referral, also by one that has ended."""
-    for grant in grants(lookup.unrecorded, patient):
+    for grant in patient_grants(lookup.unrecorded, patient):
         if (row := grant.row).purpose in (*_CARE, Purpose.EMERGENCY):
             revoked = _revoked(lookup, patient, grant.id) if row.revoked else 0
             since, until = max(row.since, _written(lookup, row.entry)), _first(row.until, revoked)

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import Conflict
 from p2pmed.kinds.concerns import INVOLVED
-from p2pmed.kinds.declarations import no_patient, transaction
+from p2pmed.kinds.declarations import refuse_named_patient, transaction
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.roles import Role, roles
-from p2pmed.kinds.tables import Newest, Table
+from p2pmed.kinds.roles import Role, role_texts
+from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
@@ -39,7 +39,7 @@ class StockShop(Wire):
     is_shop: bool
 
 
-class _Answer(Newest):
+class _Answer(NewestWinsRow):
     is_shop: bool
 
 
@@ -50,9 +50,9 @@ _ANSWERS: Final = Table("stock_shop", _Answer, b"kH")
 @transaction(
     SHOP,
     StockShop,
-    no_patient,
+    refuse_named_patient,
     ordered=False,
-    roles=roles(Role.PHARMACY),
+    roles=role_texts(Role.PHARMACY),
     since=SINCE,
     title="answer whether a pharmacy is a shop",
     concerns=INVOLVED,

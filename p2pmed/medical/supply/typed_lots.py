@@ -10,7 +10,7 @@ from p2pmed.sentences import say
 from p2pmed.wire.keyboards import ascii_form
 
 
-def typed_code(text: str) -> str:
+def typed_lot_or_serial(text: str) -> str:
     """A lot or serial as it was typed, without the spaces around it and in ASCII's own digits.
 
     Raises ``Invalid`` if no code can be so; packs are printed with spaces, which none has.

@@ -44,7 +44,7 @@ from p2pmed.mesh.machines.shadows import SETTLED_REPORTS
 from p2pmed.mesh.membership import is_revoked
 from p2pmed.mesh.nested_imports import has_gap
 from p2pmed.values import Redacted, Value, replace
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.wire.hashing import digest
 
 SINCE: Final = 9
@@ -60,7 +60,7 @@ _CONTESTED: Final = b"K/"
 """Key prefix of contested rows. It is below a shadow's prefix, so they are deleted with it."""
 
 
-StatedWrite = tuple[Count, Annotated[bytes, msgspec.Meta(max_length=KEY_BYTES_MAX)], bytes]
+StatedWrite = tuple[NonNegativeInt, Annotated[bytes, msgspec.Meta(max_length=KEY_BYTES_MAX)], bytes]
 """A call's position, a key, and the row that the call wrote; empty for a deletion."""
 Trace = tuple[tuple[int, ...], int, tuple[StatedWrite, ...]]
 """The last three fields of a ``FirstRun``."""
@@ -75,9 +75,9 @@ class FirstRun(Wire):
     group: Bytes32
     outcomes: answers.Outcomes | None
     """The calls' outcomes; ``None`` if the caller crashed before it had stored them."""
-    checksums: Annotated[tuple[Count, ...], msgspec.Meta(max_length=1_024)]
+    checksums: Annotated[tuple[NonNegativeInt, ...], msgspec.Meta(max_length=1_024)]
     """A checksum of the rows that each call found; empty if they are not known."""
-    revision: Count
+    revision: NonNegativeInt
     """The machine's revision after the group, which orders the lost groups; 0 if not known."""
     writes: Annotated[tuple[StatedWrite, ...], msgspec.Meta(max_length=1_024)]
     """The calls' writes: for each call, either all or none."""

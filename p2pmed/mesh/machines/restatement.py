@@ -24,7 +24,7 @@ from p2pmed.mesh.machines.rows import KEY_BYTES_MAX, Writes, unstamped
 from p2pmed.mesh.machines.schema import read_schema
 from p2pmed.mesh.merged_calls import imports_into
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes32, Count, OptionalId, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, OptionalId, Wire
 
 PIECE_BYTES: Final = 40 * 1024
 DEVICES_MAX: Final = 1_536
@@ -41,10 +41,10 @@ class Missed(Wire):
     """Whether a county is out of step with a ledger. The highest ``number`` counts."""
 
     ledger: Bytes32
-    number: Count
+    number: NonNegativeInt
     cause: OptionalId
     """The transaction at which it fell out of step, or stayed so; empty once it is in step."""
-    height: Count
+    height: NonNegativeInt
     """Up to which it had anchored the ledger."""
     schema: Annotated[bytes, msgspec.Meta(max_length=groups.GROUP_BYTES_MAX)]
     """By which it runs calls; empty if its class is missing or does not fit."""
@@ -53,7 +53,7 @@ class Missed(Wire):
 class Piece(Wire):
     """Rows of a village's machine, by their keys below its prefix; ``None`` deletes one."""
 
-    number: Count
+    number: NonNegativeInt
     """0 begins again."""
     rows: tuple[tuple[_Key, bytes | None], ...]
     after: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=DEVICES_MAX)] | None

@@ -14,7 +14,7 @@ from p2pmed.ledger.state import Layer, Readable, View, scan_from
 from p2pmed.mesh.machines.schema import Type, narrow
 from p2pmed.mesh.machines.values import ENCODER, Json, TooLarge, without_defaults
 from p2pmed.sentences import say
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 KEY_BYTES_MAX: Final = 128
 WRITES_MAX: Final = 256
@@ -266,7 +266,7 @@ class CommandRows(MutableMapping[str, Any]):
         return self._count
 
 
-class _Copy(Mutable):
+class _Copy(MutableStruct):
     """A row's value that a command holds."""
 
     value: Any

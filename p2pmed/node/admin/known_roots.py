@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import REQUEST_ERRORS, Unavailable
-from p2pmed.identity.roots import RetirementSigned
+from p2pmed.identity.roots import SignedRootStatement
 from p2pmed.ledger.author_log import AuthorLog, rows_of
 from p2pmed.ledger.copies import COPIES
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.mesh.retirements import RootsRetire
 from p2pmed.mesh.root_tables import RETIRED, VOTERS, is_retired
@@ -38,12 +38,12 @@ PAUSE_S: Final = 2.0
 """At least this long between two looks for retired keys."""
 
 
-async def known_retirements(node: DeskPort) -> tuple[RetirementSigned, ...]:
+async def known_retirements(node: DeskPort) -> tuple[SignedRootStatement, ...]:
     """Every retirement that the node's state executed, the first one first.
 
     Their transactions are kept permanently; logs are looked through only if there is one.
     """
-    state, found = node.state(), dict[int, RetirementSigned]()
+    state, found = node.state(), dict[int, SignedRootStatement]()
     now = VOTERS.get(state)
     if now is None:
         return ()
@@ -99,11 +99,11 @@ def valid_chain(node: DeskPort, device: bytes, chain: Sequence[bytes]) -> tuple[
     return shown
 
 
-def valid_founding(node: DeskPort, founding: Founding) -> Founding:
+def valid_founding(node: DeskPort, founding: FoundingProof) -> FoundingProof:
     """The founding with credentials that count, as far as there are any."""
     founders = [validator.node for validator in founding.genesis.validators]
     rows = zip(founders, founding.chains, strict=True)
-    return Founding(
+    return FoundingProof(
         genesis=founding.genesis,
         signatures=founding.signatures,
         chains=tuple(valid_chain(node, device, chain) for device, chain in rows),

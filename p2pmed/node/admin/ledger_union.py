@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.mesh.county import open_ledger
 from p2pmed.mesh.ledger_merge import MeshClose, admissions
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.node.admin import merges
 from p2pmed.node.joining.mesh_settlement import ANYBODY, mesh_place, own_village
 
@@ -38,7 +38,7 @@ class Uniting:
     def _is_alone_in(self, ledger: bytes, device: bytes) -> bool:
         """A ledger with other validators is a village's, whose merge its people decide."""
         epoch = self._node.inner.core.chains.epoch(ledger)
-        return epoch is not None and nodes_of(epoch) == [device]
+        return epoch is not None and validator_keys(epoch) == [device]
 
     def _are_one_village(self, *ledgers: bytes) -> bool:
         """Such ledgers merge by themselves, in a direction of their own choosing."""
@@ -50,7 +50,7 @@ class Uniting:
     async def _merge(self, source: bytes, target: bytes) -> bool:
         node, core = self._node, self._node.inner.core
         home = core.home
-        if home is None or node.key not in nodes_of(home.epoch) or source in self._requested:
+        if home is None or node.key not in validator_keys(home.epoch) or source in self._requested:
             return True
         if home.ledger == source:
             if not merges.is_admitted(core, home, target, closes=True):

@@ -7,10 +7,10 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import ConfigError, Conflict
-from p2pmed.mesh.county import closed_into, open_ledger
+from p2pmed.mesh.county import absorbing_ledger, open_ledger
 from p2pmed.mesh.ledger_merge import ADMIT, MeshAdmit, MeshClose, Predecessor, admissions, awaited
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.seats import nodes_of, supervises
+from p2pmed.mesh.seats import supervises, validator_keys
 from p2pmed.replica.membership.migration import Migration
 from p2pmed.sentences import say
 
@@ -54,7 +54,7 @@ def other_meshes(core: Core) -> list[bytes]:
         if name not in core.watches
         and name not in ended
         and own.isdisjoint({name, *line})
-        and not closed_into(core.chains.epoch(name))
+        and not absorbing_ledger(core.chains.epoch(name))
     ]
 
 
@@ -94,7 +94,7 @@ def is_admitted(core: Core, home: LocalLedger, target: bytes, *, closes: bool) -
     said: list[tuple[int, int, bool, bytes, bool]] = []
     for log in core.logs:
         known = member(state, log.key.author)
-        if known is None or not (supervises(known) or log.key.author in nodes_of(epoch)):
+        if known is None or not (supervises(known) or log.key.author in validator_keys(epoch)):
             continue
         for entry, height in core.village_blocks.written(target, log.key, ADMIT):
             body = core.registry.body(entry)
@@ -139,7 +139,7 @@ def must_see_if_mutual(core: Core, home: LocalLedger, target: bytes) -> None:
 
 def _is_in_sight(core: Core, ledger: bytes) -> bool:
     epoch = core.chains.epoch(ledger)
-    return epoch is not None and not core.links.keys().isdisjoint(nodes_of(epoch))
+    return epoch is not None and not core.links.keys().isdisjoint(validator_keys(epoch))
 
 
 def _asked_into(core: Core, home: LocalLedger) -> bytes:
@@ -161,7 +161,7 @@ def describe_merges(core: Core, home: LocalLedger) -> dict[str, Any]:
         return {"ledger": ledger.hex(), "name": name_of(core, ledger)}
 
     expected, move = awaited(home.chain.state), core.component(Migration).move
-    target = closed_into(home.epoch) or (move.target if move else _asked_into(core, home))
+    target = absorbing_ledger(home.epoch) or (move.target if move else _asked_into(core, home))
     target = open_ledger(core.chains, target)
     near = [name for name in other_meshes(core) if _is_in_sight(core, name)]
     return {
@@ -171,7 +171,7 @@ def describe_merges(core: Core, home: LocalLedger) -> dict[str, Any]:
             told(name) for name in expected if is_admitted(core, home, name, closes=True)
         ],
         "moves_to": told(target) if target else None,
-        "closed": bool(closed_into(home.epoch)),
+        "closed": bool(absorbing_ledger(home.epoch)),
     }
 
 
@@ -206,7 +206,7 @@ def _group_names(node: NodePort, ledgers: Iterable[bytes]) -> dict[bytes, str]:
 
     def with_computers(ledger: bytes) -> str:
         epoch = core.chains.epoch(ledger)
-        rows = (member(state, device) for device in (nodes_of(epoch) if epoch else ()))
+        rows = (member(state, device) for device in (validator_keys(epoch) if epoch else ()))
         computers = ", ".join(sorted(row.name for row in rows if row))
         return f"{given[ledger]} ({computers or '?'})".strip()
 

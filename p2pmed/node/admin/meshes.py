@@ -16,12 +16,12 @@ from p2pmed.functions.columns import moment_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import load
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.keys import short_id
 from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.mesh.agreements import agreeing
-from p2pmed.mesh.county import closed_into
+from p2pmed.mesh.county import absorbing_ledger
 from p2pmed.mesh.elections import VALIDATORS_DEFAULT, MeshBallot, MeshElect
 from p2pmed.mesh.ledger_merge import MeshAdmit, MeshClose
 from p2pmed.mesh.membership import member
@@ -29,7 +29,7 @@ from p2pmed.mesh.motions import motions, voices_missing
 from p2pmed.mesh.places import PlaceAsk
 from p2pmed.mesh.rule_changes import MeshRules, ready_for
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave
-from p2pmed.mesh.seats import nodes_of, supervises
+from p2pmed.mesh.seats import supervises, validator_keys
 from p2pmed.node.admin import merges
 from p2pmed.node.admin import mesh_formatters as words
 from p2pmed.node.admin.earlier.lost_rules import announce_rules, found_successor
@@ -236,7 +236,7 @@ class Meshes:
             )
         return found[0]
 
-    @act(ANYBODY, words=words.offers)
+    @act(ALL_STAFF, words=words.offers)
     def offers(self) -> Offers:
         """List invitations to create a ledger."""
         return Offers(
@@ -311,7 +311,7 @@ class Meshes:
             )
         return known[0]
 
-    @act(ANYBODY, words=words.villages)
+    @act(ALL_STAFF, words=words.villages)
     def villages(self) -> Villages:
         """List each village's ledger, with the county's progress in executing its blocks."""
         core = self._node.inner.core
@@ -356,7 +356,7 @@ class Meshes:
         """The county's running nodes in the villages that it adopted, by name."""
         return dict(self._node.inner.adoptions.nodes)
 
-    @act(ANYBODY, name="show", command="status", words=words.status)
+    @act(ALL_STAFF, name="show", command="status", words=words.status)
     def status(self) -> MeshStatus:
         """Show the mesh's epoch, validators, learners and height."""
         return mesh_status(self._node)
@@ -547,7 +547,7 @@ class Meshes:
         """
         core = self._node.inner.core
         home, ledger = self._home(), merges.find_mesh(core, mesh, closed_too=True)
-        if not devices_only and not closed_into(core.chains.epoch(ledger)):
+        if not devices_only and not absorbing_ledger(core.chains.epoch(ledger)):
             merges.must_not_have_admitted(core, home, ledger)
         return await self._agreed(merges.admission(core, ledger, closes=not devices_only))
 
@@ -625,7 +625,7 @@ async def recover(
     old = home.ledger
     if not node.inner.core.component(RuleOutlines).may_leave:
         node.inner.refuse_if_halted()
-    if closed_into(home.epoch):
+    if absorbing_ledger(home.epoch):
         raise Conflict(
             "this mesh has merged into another one", hint="recover that one, near this device"
         )
@@ -702,7 +702,7 @@ def _successor(node: OperatorPort, home: LocalLedger, *, rewind: bool) -> bytes:
 
 def _staying(node: OperatorPort, old: LocalLedger) -> tuple[str, ...]:
     """The connected devices that do not believe this founder (``Succession._replaces``)."""
-    state, validators, links = node.state(), nodes_of(old.epoch), node.inner.core.links
+    state, validators, links = node.state(), validator_keys(old.epoch), node.inner.core.links
     own, is_validator = member(state, node.key), node.key in validators
     if (own is not None and supervises(own)) or (is_validator and not old.epoch.liars):
         return ()

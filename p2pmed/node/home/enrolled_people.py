@@ -10,12 +10,12 @@ import msgspec
 from p2pmed.errors import StorageError
 from p2pmed.sentences import say
 from p2pmed.storage.files import read_file, replace_file
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 FILE: Final = "people.json"
 
 
-class Enrolled(Mutable):
+class Enrolled(MutableStruct):
     """Each person's key is in hex."""
 
     key_files: dict[str, str] = msgspec.field(default_factory=dict)

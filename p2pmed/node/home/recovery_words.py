@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from p2pmed.errors import ConfigError, Locked, NotFound
-from p2pmed.identity.sealing import box_id, box_public
+from p2pmed.identity.sealing import box_public, public_key_id
 from p2pmed.identity.staff import BOXES_MAX, OpenedStaff, open_staff, with_boxes
 from p2pmed.node.home.setup import device_of
 from p2pmed.storage import staff_files as files
@@ -104,7 +104,7 @@ def take_over(home: Path, words: str, passphrase: str, *, name: str = "") -> byt
             for _, raw in list(files.every_staff(home)):
                 files.keep_staff(home, with_boxes(raw, boxes, device))
             (home / SHOWN_MARK).unlink(missing_ok=True)  # a paper of this device lacks them
-            replace_file(home / TAKEN_OVER, b"".join(box_id(box_public(e)) for e in secrets))
+            replace_file(home / TAKEN_OVER, b"".join(public_key_id(box_public(e)) for e in secrets))
     return box_public(secrets[0])
 
 

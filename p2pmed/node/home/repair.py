@@ -52,7 +52,7 @@ from typing import Final
 
 from p2pmed.errors import CorruptRow
 from p2pmed.ledger.epochs import EPOCH_ROW, Epochs
-from p2pmed.ledger.genesis import Founding, Genesis
+from p2pmed.ledger.genesis import FoundingProof, Genesis
 from p2pmed.ledger.stored_blocks import (
     STATE_SUM,
     STORED_BYTES_MAX,
@@ -201,7 +201,7 @@ def _index_blocks(disk: Disk, ledger: bytes, *, always: bool) -> Iterator[None]:
                 disk.stage(Space.META, STATE_SUM + ledger, None)  # it may have been inherited
     raw = disk.get(Space.LEDGER, ledger)
     assert raw is not None  # it was read, and is not rotten
-    epochs = Epochs(disk, codec.decode(raw, Founding).genesis.epoch())
+    epochs = Epochs(disk, codec.decode(raw, FoundingProof).genesis.epoch())
     for number, (key, _) in enumerate(keys_in(disk, Space.BLOCK, ledger), start=1):
         stored = codec.decode(
             disk.get(Space.BLOCK, key) or b"", StoredBlock, limit=STORED_BYTES_MAX
@@ -277,7 +277,7 @@ def _torn(disk: Disk, line: dict[bytes, int], *, is_suspect: bool) -> list[bytes
 
 def _genesis(disk: Disk, ledger: bytes) -> Genesis | None:
     raw = sound_row(disk, Space.LEDGER, ledger)
-    return codec.decode(raw, Founding).genesis if raw else None
+    return codec.decode(raw, FoundingProof).genesis if raw else None
 
 
 def _is_lone(disk: Disk, ledger: bytes) -> bool:

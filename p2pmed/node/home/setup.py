@@ -14,7 +14,7 @@ from typing import Final
 from p2pmed.aio.clock import SystemClock, SystemEntropy
 from p2pmed.errors import ConfigError, CredentialError, DecodeError, NotFound
 from p2pmed.identity import chosen_secrets
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Credential, Role, Validity, open_credential
 from p2pmed.identity.enrolment import (
     Answer,
@@ -32,7 +32,7 @@ from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.keystore import open_keystore, salt_of, seal_keystore
 from p2pmed.identity.manifest import PRACTICE, open_manifest
 from p2pmed.identity.retired_roots import Roots, unwrap, wrap
-from p2pmed.identity.roots import RetirementSigned, with_statement
+from p2pmed.identity.roots import SignedRootStatement, with_statement
 from p2pmed.node.home.config import Config, write_config
 from p2pmed.node.home.device_secret import is_device_secret, read_device_secret
 from p2pmed.node.home.enrolled_people import begin_enrolled
@@ -85,13 +85,13 @@ def create_network(
     return issuer.network_id
 
 
-def new_network(name: str, *, roots: int = 1) -> Issuer:
+def new_network(name: str, *, roots: int = 1) -> CredentialIssuer:
     """The root keys of a new network, in memory only. Raises ``ConfigError``."""
     if name.startswith(PRACTICE):
         raise ConfigError(
             say("a name that begins with {0} is for practice", repr(PRACTICE)), hint="use another"
         )
-    return Issuer.create_network(
+    return CredentialIssuer.create_network(
         name, created_ms=SystemClock().wall_ms(), entropy=SystemEntropy(), roots=roots
     )
 
@@ -188,7 +188,7 @@ def answer_request(
 
 
 def issue_answer(
-    issuer: Issuer,
+    issuer: CredentialIssuer,
     authority: Path,
     request: Request,
     *,
@@ -216,8 +216,8 @@ def issue_answer(
 
 
 def must_still_issue(
-    issuer: Issuer, authority: Path, reported: Iterable[RetirementSigned] = ()
-) -> tuple[RetirementSigned, ...]:
+    issuer: CredentialIssuer, authority: Path, reported: Iterable[SignedRootStatement] = ()
+) -> tuple[SignedRootStatement, ...]:
     """The known retirements of root keys. Raises ``CredentialError`` if one ends ``issuer``."""
     known, roots = _retirements(authority, issuer.manifest_raw, reported)
     if issuer.key in roots.retired or (issuer.chain and roots.ends(issuer.chain)):
@@ -241,7 +241,7 @@ def create_successor(folder: Path, new: Path, passphrase: str, *, cheap: bool = 
         entropy=entropy,
         delegate=Role,
     )
-    heir = Issuer.delegated(keys, answer)
+    heir = CredentialIssuer.delegated(keys, answer)
     make_folder(new)
     replace_file(new / AUTHORITY_FILE, seal_secret(heir.to_secret_bytes(), passphrase, cheap))
     replace_file(new / MANIFEST_FILE, heir.manifest_raw)
@@ -256,7 +256,7 @@ def sign_retirement(folder: Path, statement: bytes, passphrase: str) -> tuple[by
     """
     issuer = load_issuer(folder, passphrase)
     try:
-        known = codec.decode(statement, RetirementSigned)
+        known = codec.decode(statement, SignedRootStatement)
     except DecodeError:
         raise ConfigError("not a statement of the roots", hint="copy the file again") from None
     if known.says.network != issuer.network_id:
@@ -265,24 +265,24 @@ def sign_retirement(folder: Path, statement: bytes, passphrase: str) -> tuple[by
     return codec.encode(signed), len(signed.words)
 
 
-def read_retirements(files: Iterable[Path]) -> list[RetirementSigned]:
+def read_retirements(files: Iterable[Path]) -> list[SignedRootStatement]:
     """The roots' statements in ``files``, each as ``network sign`` left it. ``ConfigError``."""
     found = []
     for file in files:
         try:
-            found.append(codec.decode(read_file(file) or b"", RetirementSigned))
+            found.append(codec.decode(read_file(file) or b"", SignedRootStatement))
         except DecodeError:
             raise ConfigError(say("{0} is no statement of a network's roots", file)) from None
     return found
 
 
-def retired_in(folder: Path) -> tuple[RetirementSigned, ...]:
+def retired_in(folder: Path) -> tuple[SignedRootStatement, ...]:
     """The retirements that a home or an authority's folder was told of."""
     return unwrap(read_file(folder / RETIRED_FILE) or b"", limit=FILE_BYTES_MAX)[0]
 
 
 def remember_retirements(
-    folder: Path, manifest: bytes, reported: Iterable[RetirementSigned]
+    folder: Path, manifest: bytes, reported: Iterable[SignedRootStatement]
 ) -> None:
     """Let answers that are given from this home tell of what its node heard of.
 
@@ -291,27 +291,27 @@ def remember_retirements(
     _write_retirements(folder, _retirements(folder, manifest, reported)[0])
 
 
-def _write_retirements(folder: Path, known: Sequence[RetirementSigned]) -> None:
+def _write_retirements(folder: Path, known: Sequence[SignedRootStatement]) -> None:
     replace_file(folder / RETIRED_FILE, wrap(b"", known))
 
 
 def _retirements(
-    folder: Path, manifest: bytes, reported: Iterable[RetirementSigned]
-) -> tuple[tuple[RetirementSigned, ...], Roots]:
+    folder: Path, manifest: bytes, reported: Iterable[SignedRootStatement]
+) -> tuple[tuple[SignedRootStatement, ...], Roots]:
     """What is known in ``folder`` with what it was ``reported`` now. ``CredentialError``."""
     by_number = {each.says.number: each for each in (*reported, *retired_in(folder))}
     known = tuple(by_number[number] for number in sorted(by_number))
     return known, Roots(*open_manifest(manifest), told=known)
 
 
-def load_issuer(folder: Path, passphrase: str) -> Issuer:
+def load_issuer(folder: Path, passphrase: str) -> CredentialIssuer:
     """Who may issue: an authority's folder, or a home whose credential allows it."""
     raw = read_file(folder / AUTHORITY_FILE)
     if raw is not None:
-        return Issuer.from_secret_bytes(open_keystore(raw, passphrase))
+        return CredentialIssuer.from_secret_bytes(open_keystore(raw, passphrase))
     keys = load_keys(folder, passphrase)
     manifest, chain = read_home(folder, HomeFile.MANIFEST), read_chain(folder)
-    return Issuer.delegated(keys, Answer(version=1, manifest=manifest, chain=chain))
+    return CredentialIssuer.delegated(keys, Answer(version=1, manifest=manifest, chain=chain))
 
 
 def load_keys(folder: Path, passphrase: str) -> DeviceKeys:

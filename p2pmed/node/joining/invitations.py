@@ -17,7 +17,7 @@ from typing import Final
 
 from p2pmed.aio.clock import SystemClock, SystemEntropy
 from p2pmed.errors import INPUT_ERRORS, ConfigError, NotFound
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Credential, Role, Validity, place_covers, sort_roles
 from p2pmed.identity.enrolment import make_request, open_request, request_from_text
 from p2pmed.identity.keys import DeviceKeys
@@ -82,7 +82,7 @@ class Invitation(Redacted):
 
     founder: bytes
     """The device that founds the ledger of those who join, or ``ANYBODY``."""
-    issuer: Issuer
+    issuer: CredentialIssuer
 
     @property
     def credential(self) -> Credential:
@@ -117,7 +117,7 @@ def read_invitation(text: str) -> Invitation:
         raise ConfigError("this is not an invitation", hint=say("it begins with {0}:", LABEL[:-1]))
     try:
         raw = urlsafe_b64decode(line.removeprefix(LABEL) + "==")
-        found = Invitation(raw[:32], Issuer.from_secret_bytes(raw[32:-CHECK_BYTES]))
+        found = Invitation(raw[:32], CredentialIssuer.from_secret_bytes(raw[32:-CHECK_BYTES]))
     except (*INPUT_ERRORS, ValueError):
         found = None
     if found is None or found.text != line or found.issuer.credential is None:
@@ -189,13 +189,18 @@ def _is_followed(home: Path, wanted: Role) -> bool:
 
 
 def new_invitation(
-    by: Issuer, roles: Sequence[Role], place: str, validity: Validity, *, delegate: Sequence[Role]
-) -> Issuer:
+    by: CredentialIssuer,
+    roles: Sequence[Role],
+    place: str,
+    validity: Validity,
+    *,
+    delegate: Sequence[Role],
+) -> CredentialIssuer:
     """A new key that enrols devices in ``place``; every node sees that they were only invited."""
     keys = DeviceKeys.generate(SystemEntropy())
     request = open_request(make_request(keys, name=INVITATION, roles=roles, place=place))
     answer = by.issue(request, validity=validity, entropy=SystemEntropy(), delegate=delegate)
-    return Issuer.delegated(keys, answer)
+    return CredentialIssuer.delegated(keys, answer)
 
 
 def _terms(own: Credential | None, wanted: Role, place: str) -> tuple[tuple[Role, ...], str]:
@@ -227,7 +232,7 @@ def _founder(home: Path, own: Credential | None, wanted: Role, place: str) -> by
     return ANYBODY if has_own_ledger else village.founder if village else own.subject
 
 
-def _issuer(home: Path, own: Credential | None, text: str) -> Issuer:
+def _issuer(home: Path, own: Credential | None, text: str) -> CredentialIssuer:
     if (home / ROOT).is_dir():
         return load_issuer(home / ROOT, text)
     if own is None or (own.delegate and len(read_chain(home)) == 1):
@@ -354,7 +359,12 @@ def _first_home(home: Path, role: Role, place: str, passphrase: str | None) -> N
 
 
 def _enrolled(
-    new: Path, issuer: Issuer, name: str, roles: Sequence[Role], place: str, passphrase: str | None
+    new: Path,
+    issuer: CredentialIssuer,
+    name: str,
+    roles: Sequence[Role],
+    place: str,
+    passphrase: str | None,
 ) -> None:
     words = _invitation_passphrase(roles, passphrase)
     request = init_home(

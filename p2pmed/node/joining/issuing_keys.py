@@ -18,7 +18,7 @@ from typing import Final
 from p2pmed.aio.clock import SystemClock, SystemEntropy
 from p2pmed.errors import INPUT_ERRORS, ConfigError, Conflict, Locked, NotFound, P2pmedError
 from p2pmed.identity import chosen_secrets
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Credential, Role, Validity, open_credential
 from p2pmed.identity.enrolment import (
     answer_from_text,
@@ -181,12 +181,12 @@ def no_key() -> ConfigError:
     )
 
 
-def open_key(home: Path, clerk: str) -> Issuer:
+def open_key(home: Path, clerk: str) -> CredentialIssuer:
     """The issuing key. Raises ``Locked``, or ``ConfigError`` if there is none."""
     raw = read_file(home / FILE)
     if raw is None:
         raise no_key()
-    return Issuer.from_secret_bytes(open_keystore(raw[32:], clerk))
+    return CredentialIssuer.from_secret_bytes(open_keystore(raw[32:], clerk))
 
 
 def _check_clerk(home: Path, clerk: str) -> None:
@@ -198,7 +198,7 @@ def _check_clerk(home: Path, clerk: str) -> None:
     raise ConfigError("the passphrase for adding laptops must differ from this computer's")
 
 
-def _write_key(home: Path, root: Issuer, place: str, clerk: str, cheap: bool) -> bytes:
+def _write_key(home: Path, root: CredentialIssuer, place: str, clerk: str, cheap: bool) -> bytes:
     entropy, now = SystemEntropy(), SystemClock().wall_ms()
     keys = DeviceKeys.generate(entropy)
     answer = root.issue(
@@ -208,6 +208,6 @@ def _write_key(home: Path, root: Issuer, place: str, clerk: str, cheap: bool) ->
         entropy=entropy,
         delegate=ROLES,
     )
-    secret = Issuer.delegated(keys, answer).to_secret_bytes()
+    secret = CredentialIssuer.delegated(keys, answer).to_secret_bytes()
     replace_file(home / FILE, keys.node_id + setup.seal_secret(secret, clerk, cheap))
     return keys.node_id

@@ -22,7 +22,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.errors import INPUT_ERRORS, ConfigError, CredentialError, InUse
 from p2pmed.identity import key_stretching
 from p2pmed.identity.credentials import Credential, Role
-from p2pmed.kinds.roles import SUPERVISORS
+from p2pmed.kinds.roles import SUPERVISOR_ROLES
 from p2pmed.mesh.membership import member
 from p2pmed.node.home.config import DEFAULT_PORT, Config, read_config
 from p2pmed.node.home.options import KEEP_DAYS, MAX_MB, HostingOptions, Options
@@ -221,7 +221,7 @@ async def _catch_up(node: Node, seconds: float) -> None:
 
 def _village_of(own: Credential, invited: Invitation | None) -> Village:
     """Of a home that version 0.3.0 or ``p2pmed init`` made."""
-    if not SUPERVISORS.isdisjoint(own.roles):
+    if not SUPERVISOR_ROLES.isdisjoint(own.roles):
         return invitations.village_at(own.place, own.subject)
     if invited is None:
         raise ConfigError("this folder needs its invitation once more")

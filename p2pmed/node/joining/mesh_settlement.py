@@ -29,14 +29,14 @@ from p2pmed.errors import REQUEST_ERRORS, DiskFull
 from p2pmed.identity.credentials import issuers_in
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.epochs import next_epoch_of
-from p2pmed.ledger.genesis import Founding
-from p2pmed.mesh.county import closed_into, open_ledger
+from p2pmed.ledger.genesis import FoundingProof
+from p2pmed.mesh.county import absorbing_ledger, open_ledger
 from p2pmed.mesh.elections import is_crowded
 from p2pmed.mesh.ledger_merge import MeshAdmit, MeshClose, awaited
-from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.membership import INVITATION, member
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave
-from p2pmed.mesh.seats import STANDING, nodes_of, refused_validator
+from p2pmed.mesh.seats import STANDING, refused_validator, validator_keys
 from p2pmed.node.admin import merges
 from p2pmed.node.home.config import Config, read_config, write_config
 from p2pmed.node.machines.merge_types import OfferedTypes
@@ -53,7 +53,7 @@ from p2pmed.storage.home import HomeFile, read_home, write_home
 from p2pmed.transport.channel import NOT_ACCEPTED
 from p2pmed.values import replace
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
@@ -89,7 +89,7 @@ class Village(Wire):
     name: Annotated[str, msgspec.Meta(min_length=1, max_length=NAME_CHARS_MAX)]
     founder: Bytes32
     """The only device that founds it, or ``ANYBODY``."""
-    seats: Count = SEATS
+    seats: NonNegativeInt = SEATS
 
 
 def belong(home: Path, village: Village, *, peer: str = "") -> None:
@@ -194,7 +194,7 @@ class Settler:
     def _village_of(self, chain: Sequence[bytes]) -> tuple[str, bool]:
         return mesh_place(self._core, chain)
 
-    def _founding(self, ledger: bytes) -> Founding:
+    def _founding(self, ledger: bytes) -> FoundingProof:
         founding = self._core.chains.founding(ledger)
         assert founding is not None
         return founding
@@ -210,7 +210,7 @@ class Settler:
 
     def _validators_of(self, ledger: bytes) -> list[bytes]:
         epoch = self._core.chains.epoch(ledger)
-        return nodes_of(epoch) if epoch else []
+        return validator_keys(epoch) if epoch else []
 
     def _rank(self, ledger: bytes) -> tuple[bool, int, bytes]:
         """The lower one takes in the higher: one that tolerates a faulty seat, else the older."""
@@ -295,7 +295,7 @@ class Settler:
         home = self._core.home
         if home is None or home.halted or self._core.component(Migration).move is not None:
             return None
-        if closed_into(home.epoch) or next_epoch_of(home.chain.state) is not None:
+        if absorbing_ledger(home.epoch) or next_epoch_of(home.chain.state) is not None:
             return None
         request = self._merging(home) or self._validators(home)
         return (home.ledger, request) if request else None
@@ -311,7 +311,7 @@ class Settler:
             return None
         core, expected = self._core, awaited(home.chain.state)
         for ledger in expected:
-            if closed_into(core.chains.epoch(ledger)) not in (b"", home.ledger):
+            if absorbing_ledger(core.chains.epoch(ledger)) not in (b"", home.ledger):
                 return merges.admission(core, ledger, closes=False)
         near = [each for each in self._ledgers() if self._could_merge(home, each)]
         others = sorted(set(near and merges.other_meshes(core)) & set(near), key=self._rank)
@@ -345,7 +345,7 @@ class Settler:
 
     def _knows_rules_of(self, ledger: bytes) -> bool:
         """Whether the rules that ``ledger`` was founded with are known; if not, asks for them."""
-        theirs = registry_under(self._core.registry, self._founding(ledger).genesis.rules)
+        theirs = registry_for_rules(self._core.registry, self._founding(ledger).genesis.rules)
         if theirs is None and self._changes.is_past(self._request_again.get(ledger, 0)):
             self._request_again[ledger] = self._now() + AGAIN_S
             self._node.inner.shell.put(RequestRules(ledger))
@@ -404,7 +404,7 @@ class Settler:
 
     def _validators(self, home: LocalLedger) -> Request | None:
         """A follower offers itself for a free seat, and the seats take it in."""
-        me, validators = self._node.key, nodes_of(home.epoch)
+        me, validators = self._node.key, validator_keys(home.epoch)
         if me not in validators:
             return (
                 self._offer(home)
@@ -416,7 +416,7 @@ class Settler:
 
     def _addition(self, home: LocalLedger) -> Request | None:
         """A validator's request to seat the next willing follower."""
-        core, state, validators = self._core, home.chain.state, nodes_of(home.epoch)
+        core, state, validators = self._core, home.chain.state, validator_keys(home.epoch)
         # Raft adds one at a time, and the second must not be a laptop that is only passing: a lone
         # validator takes the longest connected. Several must all choose alike.
         linked = list(core.links) if len(validators) == 1 else sorted(core.links)

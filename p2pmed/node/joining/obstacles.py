@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from p2pmed.mesh.county import closed_into, open_ledger
-from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.county import absorbing_ledger, open_ledger
+from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.membership import device_names
 from p2pmed.mesh.rule_changes import rules_reported
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.node.admin.merges import name_of
 from p2pmed.replica.maintenance.findings import EARLIER_CLASS
 from p2pmed.replica.maintenance.snapshots import Snapshots
@@ -59,13 +59,14 @@ def validators_without(core: Core, kind: str, version: int = 1) -> list[bytes]:
 
     def has_it(validator: bytes) -> bool:
         known = (
-            registry_under(core.registry, e) for e in rules_reported(home.chain.state, validator)
+            registry_for_rules(core.registry, e)
+            for e in rules_reported(home.chain.state, validator)
         )
         return any(each and each.find(kind, version) for each in known)
 
     return [
         validator
-        for validator in nodes_of(home.epoch)
+        for validator in validator_keys(home.epoch)
         if validator != core.me and not has_it(validator)
     ]
 
@@ -79,7 +80,7 @@ def absent_validators(node: NodePort) -> tuple[list[bytes], bool]:
     """Return the unreachable validators, and whether the remaining ones fall short of a quorum."""
     core, near = node.inner.core, _answering(node)
     assert core.home is not None
-    validators = nodes_of(core.home.epoch)
+    validators = validator_keys(core.home.epoch)
     away = [validator for validator in validators if validator != core.me and validator not in near]
     return away, len(validators) - len(away) < core.home.epoch.quorum
 
@@ -95,7 +96,7 @@ def has_quorum(node: NodePort, peers: Iterable[bytes] | None = None) -> bool:
         *(() if home.halted else (core.me,)),
     }
     voters = present - {*halted, *core.ledgers.succession.rivals(home)}
-    return len(voters.intersection(nodes_of(home.epoch))) >= home.epoch.quorum
+    return len(voters.intersection(validator_keys(home.epoch))) >= home.epoch.quorum
 
 
 def is_reclaiming(node: OperatorPort) -> bool:
@@ -162,14 +163,14 @@ def ledger_obstacle(node: OperatorPort, unfit: str = "") -> str:
         return unfit or "this node is fetching a snapshot"
     if own := _own_obstacle(node, home):
         return own
-    if closed_into(home.epoch):
+    if absorbing_ledger(home.epoch):
         return (
             "this node's ledger has merged into another: keep it running near the mesh "
             f"{name_of(core, open_ledger(core.chains, home.ledger))}"
         )
     if core.ledgers.succession.rivals(home, believed=True):
         return leaving_obstacle(node)
-    validators, quorum = nodes_of(home.epoch), home.epoch.quorum
+    validators, quorum = validator_keys(home.epoch), home.epoch.quorum
     away, are_too_few = absent_validators(node)
     if are_too_few:
         if rivals := core.ledgers.succession.rivals(home):

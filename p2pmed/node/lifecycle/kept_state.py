@@ -31,7 +31,7 @@ from p2pmed.ledger.stored_blocks import DurableState
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.storage.sqlite import SqliteDisk
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, OptionalId, Text, Wire
 from p2pmed.wire.hashing import digest
 from p2pmed.world import Disk, Space
 
@@ -55,7 +55,7 @@ JUDGING: Final = ("functions", "identity", "kinds", "ledger", "medical", "mesh",
 class _Row(Wire):
     program: Bytes32
     """Which program worked it out."""
-    reached: tuple[tuple[Bytes32, Bytes16, Count], ...]
+    reached: tuple[tuple[Bytes32, Bytes16, NonNegativeInt], ...]
     """Author and incarnation of each log, and the first entry that is not in the state."""
     refused: Annotated[
         tuple[tuple[Bytes32, Text, OptionalId], ...], msgspec.Meta(max_length=REFUSED_MAX)

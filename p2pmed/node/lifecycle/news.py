@@ -17,14 +17,14 @@ from p2pmed.gossip.progress import CatchingUp
 from p2pmed.ledger.backlog import Backlog
 from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.transaction import Entry, LogKey
-from p2pmed.mesh.county import ANCHOR
+from p2pmed.mesh.county import ANCHOR_TYPE
 from p2pmed.node.status.progress import progress_text
 from p2pmed.replica import events as node_events
 from p2pmed.replica.interface import Core
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import OperatorPort
@@ -201,7 +201,9 @@ class News:
             self.file_grown()
 
     def _ordered(self, entries: Sequence[Entry]) -> None:
-        if any(entry.kind == ANCHOR for entry in entries):  # a following county's is final here
+        if any(
+            entry.kind == ANCHOR_TYPE for entry in entries
+        ):  # a following county's is final here
             self._waiters.moved_all()
         for log_key, seq in {entry.log_key: entry.envelope.seq for entry in entries}.items():
             self._waiters.moved(log_key, seq + 1)  # a block has each log in its order
@@ -251,7 +253,7 @@ def read_cursor(cursor: bytes) -> dict[LogKey, list[int]]:
     places: dict[LogKey, list[int]] = {}
     try:
         raw = cbor.decode(cursor, limit=CURSOR_BYTES_MAX)
-        for log_key, seq in codec.convert(raw, list[tuple[Bytes48, Count]]):
+        for log_key, seq in codec.convert(raw, list[tuple[Bytes48, NonNegativeInt]]):
             places.setdefault(LogKey.from_bytes(log_key), []).append(seq)
     except DecodeError:
         raise Invalid("not a cursor of this node's events") from None

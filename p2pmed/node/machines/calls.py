@@ -26,7 +26,7 @@ from p2pmed.mesh.machines.rows import ChangeDropped, FieldDropped
 from p2pmed.mesh.machines.schema import read_schema
 from p2pmed.mesh.own_machine import SLOTS, Rules, not_assigned
 from p2pmed.mesh.reclaims import RECLAIM, EntryReclaim
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.node.joining.obstacles import (
     is_reclaiming,
     leaving_obstacle,
@@ -42,7 +42,7 @@ from p2pmed.node.machines.type_check import Fit
 from p2pmed.node.topics.allowance import Allowance
 from p2pmed.replica.ordering.local_ledger import other_result
 from p2pmed.sentences import say
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
@@ -64,14 +64,14 @@ Answer = tuple[bytes, BaseException | None, Entry]
 """A call's outcome, the exception behind it if this node has seen that, and its transaction."""
 
 
-class _Call(Mutable, gc=False):
+class _Call(MutableStruct, gc=False):
     name: str
     arguments: bytes
     key: bytes
     answer: asyncio.Future[Answer]
 
 
-class _Ran(Mutable):
+class _Ran(MutableStruct):
     """A final group whose callers have not all been answered yet."""
 
     entry: Entry
@@ -82,7 +82,7 @@ class _Ran(Mutable):
     answered: int = 0
 
 
-class _Pause(Mutable):
+class _Pause(MutableStruct):
     """A call that BFT validators have left unrun; each try costs the ledger a round of views."""
 
     call: _Call
@@ -342,7 +342,9 @@ class CallQueue:
     def _validator_links(self) -> list[object]:
         """For each validator an object that is another one once it has reconnected."""
         core = self._node.inner.core
-        return [core.links.get(each) for each in (nodes_of(core.home.epoch) if core.home else ())]
+        return [
+            core.links.get(each) for each in (validator_keys(core.home.epoch) if core.home else ())
+        ]
 
     def _note_unrun(self, call: _Call, entry: Entry) -> None:
         home, before = self._node.inner.core.home, self._pause
@@ -445,11 +447,13 @@ class CallQueue:
         if not (self._is_stalled or self._paused()) or not self._sender:
             return ""
         home = self._node.inner.core.home
-        if home and home.chain.omitted_by in nodes_of(home.epoch):
+        if home and home.chain.omitted_by in validator_keys(home.epoch):
             return unfit_validator(self._node, home.chain.omitted_by, self._rules.machine.__name__)
         if home and self._pause and home.chain.disagreed >= self._pause.height:
             return other_result([self._rules.group.name])
-        others = (each for each in nodes_of(home.epoch) if each != self._node.key) if home else ()
+        others = (
+            (each for each in validator_keys(home.epoch) if each != self._node.key) if home else ()
+        )
         validators = names_of(self._node, others)
         return validators and (
             f"a validator's {self._rules.machine.__name__} class is missing or does not fit, so it "

@@ -17,7 +17,7 @@ from p2pmed.mesh.county import anchored_height
 from p2pmed.mesh.machines import groups, restatement, villages
 from p2pmed.mesh.machines.rows import Writes
 from p2pmed.mesh.machines.schema import can_follow
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica import events
 from p2pmed.replica.maintenance.findings import NodeFinding
 from p2pmed.sentences import say
@@ -84,7 +84,7 @@ class _Keeper:
             self._name,
         )
         self._show(text if reported and reported.cause else "")
-        if self._queue and self._is_own_round(nodes_of(home.epoch)):
+        if self._queue and self._is_own_round(validator_keys(home.epoch)):
             await self._send_rows(self._queue, home.ledger)
 
     def _show(self, text: str) -> None:

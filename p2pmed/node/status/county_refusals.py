@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.functions.columns import minute_text
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.membership import revocation_of
 from p2pmed.mesh.outcomes import entries_after_end
@@ -52,7 +52,7 @@ class CountyRefusal(Value):
 
 def _what_to_do(node: NodePort, kind: str, code: str) -> str:
     """About a transaction of this type that the county refused for this reason."""
-    is_told = kind in node.desk.types.having(Trait.TOLD_IF_REFUSED)
+    is_told = kind in node.desk.types.having(TransactionTrait.TOLD_IF_REFUSED)
     return HANDED_OVER if is_told and code.startswith("qualification") else WRITE_AGAIN
 
 

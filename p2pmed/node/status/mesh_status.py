@@ -8,14 +8,14 @@ from p2pmed.exports import running_version
 from p2pmed.kinds.editions import OLDEST_EDITION, release_of
 from p2pmed.ledger.checkpoints import mark_of
 from p2pmed.ledger.light import Checkpoint
-from p2pmed.mesh.county import closed_into
-from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.county import absorbing_ledger
+from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.mesh_waits import next_election, waits_of
 from p2pmed.mesh.motions import Motion, motions, voices_missing
 from p2pmed.mesh.programs import version_of
 from p2pmed.mesh.rule_changes import rules_reported
-from p2pmed.mesh.seats import keys_ahead, learners, nodes_of
+from p2pmed.mesh.seats import keys_ahead, learners, validator_keys
 from p2pmed.node.admin.merges import describe_merges
 from p2pmed.node.status import status_types as typed
 from p2pmed.replica.membership.validators import Validators
@@ -100,7 +100,7 @@ def programs(node: NodePort) -> list[dict[str, Any]]:
 
 def _present(node: NodePort, home: LocalLedger) -> list[bytes]:
     """This device, the validators that it reaches, and its other peers."""
-    core, clock, validators = node.inner.core, node.inner.world.clock, nodes_of(home.epoch)
+    core, clock, validators = node.inner.core, node.inner.world.clock, validator_keys(home.epoch)
     reached = core.component(ValidatorReach).validators(clock.now(), clock.wall_ms())
     return [node.key, *reached, *(peer for peer in core.links if peer not in validators)]
 
@@ -109,11 +109,11 @@ def describe_validators(node: NodePort, home: LocalLedger) -> dict[str, Any]:
     """Seats, learners and the change that is under way, for people."""
     state = home.chain.state
     newer = node.inner.core.component(RuleUpgrades).newer()
-    rules = registry_under(node.inner.core.registry, home.chain.rules)
+    rules = registry_for_rules(node.inner.core.registry, home.chain.rules)
     behind = node.inner.core.component(RuleUpgrades).behind()
     validators, here = [], _present(node, home)
     for validator_index, validator in enumerate(
-        () if closed_into(home.epoch) else home.epoch.validators
+        () if absorbing_ledger(home.epoch) else home.epoch.validators
     ):
         known = member(state, validator.node)
         ready = not newer or newer[0] in rules_reported(state, validator.node)
@@ -154,12 +154,12 @@ def describe_validators(node: NodePort, home: LocalLedger) -> dict[str, Any]:
 def _describe_waits(node: NodePort, home: LocalLedger) -> dict[str, Any]:
     """When the mesh elects next, and what it waits for."""
     state, epoch, time_ms = home.chain.state, home.epoch, home.chain.time_ms
-    rules = registry_under(node.inner.core.registry, home.chain.rules)
+    rules = registry_for_rules(node.inner.core.registry, home.chain.rules)
     waits = []
     here = _present(node, home)
-    lost = [*filter(node.inner.core.trust.is_revoked, nodes_of(epoch))]
+    lost = [*filter(node.inner.core.trust.is_revoked, validator_keys(epoch))]
     found = waits_of(state, epoch, here=here, time_ms=time_ms, lost=lost)
-    for wait in () if closed_into(epoch) else found:
+    for wait in () if absorbing_ledger(epoch) else found:
         known = member(state, wait.device)
         name = known.name if known else None
         device = wait.device.hex() or None

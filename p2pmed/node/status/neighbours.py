@@ -22,7 +22,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.mesh.renewals import valid_until
 from p2pmed.node.joining.mesh_settlement import invited_place
 from p2pmed.replica.events import Alarm
-from p2pmed.values import Mutable, Value
+from p2pmed.values import MutableStruct, Value
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import NodePort
@@ -106,7 +106,7 @@ class PeerEqual(Value):
 NeighbourEvent: TypeAlias = PeerUp | PeerDown | PeerBehind | PeerEqual | Alarm
 
 
-class _PeerNotice(Mutable):
+class _PeerNotice(MutableStruct):
     """What a listener knows of one peer."""
 
     neighbour: Neighbour

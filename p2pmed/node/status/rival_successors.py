@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.node.joining.obstacles import names_of
 from p2pmed.replica.maintenance.findings import NodeFinding
 from p2pmed.sentences import say
@@ -32,7 +32,9 @@ def rival_successors(core: Core) -> dict[bytes, list[bytes]]:
         founding, epoch = chains.founding(ledger), chains.epoch(ledger)
         theirs = dict(core.ledgers.succession.elders(founding)) if founding else {}
         if epoch and home.ledger not in theirs and not elders.keys().isdisjoint(theirs):
-            validators = [e for e in nodes_of(epoch) if e in core.links and not _has_come(core, e)]
+            validators = [
+                e for e in validator_keys(epoch) if e in core.links and not _has_come(core, e)
+            ]
             if validators and not chains.successors(ledger):
                 found[ledger] = validators
     return found

@@ -24,7 +24,7 @@ from p2pmed.mesh.successors import succession_refs
 from p2pmed.node.writing.receipt_source import NodeReceiptSource
 from p2pmed.node.writing.repeats import books, noting
 from p2pmed.replica import events
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.request import current_request, running_call
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -155,7 +155,7 @@ class Submissions:
             while True:
                 await yield_to_loop()
                 self._inner.refuse_if_stopped()
-                admission = self._inner.core.component(Admission)
+                admission = self._inner.core.component(LogAdmission)
                 if entries and not admission.is_next(entries[0]):
                     break
                 if len(entries) == len(drafts):

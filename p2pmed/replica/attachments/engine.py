@@ -27,7 +27,7 @@ from functools import partial
 from itertools import filterfalse, islice
 from typing import Any, Final
 
-from p2pmed.engine import DeadlineReached, Entropy, Instant, earliest
+from p2pmed.engine import DeadlineReached, Entropy, Instant, earliest_deadline
 from p2pmed.errors import REQUEST_ERRORS, Invalid, NotFound, Unavailable
 from p2pmed.replica.attachments import events
 from p2pmed.replica.attachments.copies import Copies
@@ -178,7 +178,7 @@ class AttachmentEngine:
     @property
     def deadline(self) -> Instant | None:
         """The earliest of all that is waited for."""
-        return earliest(
+        return earliest_deadline(
             self._look_at,
             self._announce_at,
             self._repeat_at,
@@ -315,7 +315,7 @@ class AttachmentEngine:
                 del self._awaiting_space[request]
                 step.effects.append(Answer(request))
         if self.pressed:
-            self._look_at = earliest(self._look_at, Instant(step.now + LOOK_MS))
+            self._look_at = earliest_deadline(self._look_at, Instant(step.now + LOOK_MS))
 
     def _freed(self, step: Step, result: Any) -> None:
         self._measured(step, result)
@@ -421,7 +421,7 @@ class AttachmentEngine:
         elif self.wanted:
             self._sweeps = 2 if self._swept else 1
         if self._look or self._sweeps or self._sheds:
-            self._look_at = earliest(self._look_at, Instant(step.now + LOOK_MS))
+            self._look_at = earliest_deadline(self._look_at, Instant(step.now + LOOK_MS))
 
     def _look_some(self, step: Step) -> None:
         """Look at some files; the others wait for the next time."""

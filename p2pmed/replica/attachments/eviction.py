@@ -26,7 +26,7 @@ from p2pmed.engine import Entropy, Instant
 from p2pmed.replica.attachments.messages import Keep, RequestKeep
 from p2pmed.replica.attachments.placement import rank
 from p2pmed.replica.attachments.step import Jobs, Step
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 from p2pmed.wire.chunks import chunk_count, span
 from p2pmed.wire.hashing import digest
 
@@ -45,7 +45,7 @@ def keep_proof(attempt: bytes, chunk: bytes) -> bytes:
     return digest("p2pmed keep", attempt + chunk)
 
 
-class _Attempt(Mutable):
+class _Attempt(MutableStruct):
     """One file that this node would like to drop."""
 
     nonce: bytes

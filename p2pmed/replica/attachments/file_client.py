@@ -19,7 +19,7 @@ from functools import partial
 from itertools import filterfalse
 from typing import Any, Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import Unavailable
 from p2pmed.limits import FAR_BULK_MS
 from p2pmed.replica.attachments.events import Answer, Blame, Grown
@@ -35,7 +35,7 @@ from p2pmed.replica.attachments.window import (
     Window,
 )
 from p2pmed.sentences import say
-from p2pmed.values import Mutable, Value, field
+from p2pmed.values import MutableStruct, Value, field
 from p2pmed.wire.chunks import (
     CHUNK_BYTES,
     chunk_count,
@@ -58,7 +58,7 @@ NOBODY: Final = say("nobody in reach can give this attachment whole")
 TAIL: Final = -1
 
 
-class _ChunkRequest(Mutable, eq=False):
+class _ChunkRequest(MutableStruct, eq=False):
     """A chunk, or the tail, that comes from one peer in pieces."""
 
     file: bytes
@@ -83,7 +83,7 @@ class _Piece(Value):
     """Bytes that were on request from the peer then, with these."""
 
 
-class _Source(Mutable):
+class _Source(MutableStruct):
     """What is under way from one peer."""
 
     active_at: Instant
@@ -109,7 +109,7 @@ class _Source(Mutable):
         return fits and not self.is_full and len(self.asks) < self.window.chunks
 
 
-class _Fetch(Mutable):
+class _Fetch(MutableStruct):
     """One file on its way."""
 
     file: bytes
@@ -176,7 +176,7 @@ class Fetching:
         overdue = self._overdue_at().values()
         rested = self._tired.values()
         alone = [Instant(fetch.since + NOBODY_MS) for fetch in self._fetches.values()]
-        return earliest(*overdue, *rested, *alone)
+        return earliest_deadline(*overdue, *rested, *alone)
 
     def progress(self, file: bytes) -> tuple[int, int] | None:
         """Chunks that are here, and all; ``None`` if the file is not on its way."""

@@ -10,7 +10,7 @@ from typing import Annotated, Final, TypeAlias
 import msgspec
 
 from p2pmed.wire.chunks import CHUNK_BYTES, FILE_BYTES_MAX, stored_bytes
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, OptionalId, Wire
 
 CHANGES_MAX: Final = 64
 """Changes told with a head; after more of them the list is asked for."""
@@ -24,10 +24,10 @@ Offset = Annotated[int, msgspec.Meta(ge=0, lt=stored_bytes(FILE_BYTES_MAX))]
 class ShelfHead(Wire, tag=80):
     """What the sender holds durably, in short, and what changed since it last said so."""
 
-    count: Count
+    count: NonNegativeInt
     sum: Bytes32
     """The names of all files that it holds, joined by exclusive or."""
-    room: Count
+    room: NonNegativeInt
     """Bytes that it can still take; 0 also from a device that stores nothing for others."""
     pressed: bool
     """It would like others to take over some of it."""

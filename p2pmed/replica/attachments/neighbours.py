@@ -20,7 +20,7 @@ from p2pmed.replica.attachments.messages import RequestShelf, ShelfHead, ShelfPa
 from p2pmed.replica.attachments.name_tables import ByName, names_in
 from p2pmed.replica.attachments.shares import Shares
 from p2pmed.replica.attachments.step import Step
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 from p2pmed.world import Disk, Space, rows_under
 
 HELD: Final = b"files.held"
@@ -43,7 +43,7 @@ COMPARED_MAX: Final = 2_048
 NEVER_REQUESTED: Final = Instant(0)
 
 
-class Neighbour(Mutable):
+class Neighbour(MutableStruct):
     """One other node."""
 
     files: ByName[None]

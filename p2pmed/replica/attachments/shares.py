@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from p2pmed.values import Mutable, Value, field
+from p2pmed.values import MutableStruct, Value, field
 from p2pmed.wire.chunks import stored_bytes
 
 SPARE: Final = 10
@@ -40,7 +40,7 @@ class Wish(Value):
         return cls(int.from_bytes(raw[:8], "big"), raw[8], raw[9:])
 
 
-class _Used(Mutable):
+class _Used(MutableStruct):
     """Bytes on one node."""
 
     all: int = 0

@@ -55,14 +55,14 @@ from p2pmed.mesh.news import (
 )
 from p2pmed.mesh.outcomes import log_end
 from p2pmed.mesh.restore_gaps import RESTORE_GAPS, LogGap
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component
 from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.whole_logs.filters import FilterServer
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.replica.logs.local_log import LocalLog
 from p2pmed.replica.membership.misdated_restore import (
     first_after,
@@ -167,12 +167,12 @@ class DeviceNews(Component):
         basics: NodeBasics,
         world: World,
         *,
-        admission: Admission,
+        admission: LogAdmission,
         anchoring: AnchorRounds,
         filter_server: FilterServer,
         gossip: GossipEngine,
         local_log: LocalLog,
-        scope: Scope,
+        scope: SyncScope,
         is_placing: Callable[[], bool],
     ) -> None:
         self._me, self._registry, self._logs = basics.me, basics.registry, basics.logs
@@ -213,7 +213,7 @@ class DeviceNews(Component):
         home = self._ledgers.home
         if home is None or home.halted:
             return False
-        validators = nodes_of(home.epoch)
+        validators = validator_keys(home.epoch)
         new = (each for each in validators if each in self._links and each not in self._caught_up)
         self._caught_up.update([each for each in new if self._has_caught_up_with(each)])
         return (
@@ -540,7 +540,11 @@ class DeviceNews(Component):
         if is_frozen or getattr(self._disk, "low", False) or self._trust.is_revoked(self._me):
             return False
         knows_type = kind_under(self._registry, home.chain.rules, NEWS, 1) is not None
-        if knows_type and not self.is_current() and self._links.keys() & {*nodes_of(home.epoch)}:
+        if (
+            knows_type
+            and not self.is_current()
+            and self._links.keys() & {*validator_keys(home.epoch)}
+        ):
             self.deadline = Instant(self._clock.now() + SOON_MS)  # it is catching up
         return knows_type and self.is_current()
 

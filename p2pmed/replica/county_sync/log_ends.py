@@ -23,7 +23,7 @@ from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.county_sync.device_news import LOOK_MS, SOON_MS, DeviceNews, last_entry_times
 from p2pmed.replica.county_sync.questions import signed_answers
 from p2pmed.replica.county_sync.questions.signed_answers import Question
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.effects import StepEffects
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import TimeMs, Wire
@@ -58,7 +58,7 @@ class LogEndsRelay:
         world: World,
         *,
         device_news: DeviceNews,
-        scope: Scope,
+        scope: SyncScope,
         is_placing: Callable[[], bool],
     ) -> None:
         self._me, self._network, self._logs = basics.me, basics.network, basics.logs

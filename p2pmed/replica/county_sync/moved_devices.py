@@ -17,7 +17,7 @@ from p2pmed.mesh.colleagues import ADMIT, JOIN, KEEP
 from p2pmed.mesh.membership import MEMBERS, MOVES, Move
 from p2pmed.replica.component import Component
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.network.authentication import Trust
+from p2pmed.replica.network.authentication import CredentialVerifier
 from p2pmed.replica.ordering.local_ledger import LocalLedger
 from p2pmed.values import replace
 from p2pmed.wire import codec
@@ -41,7 +41,7 @@ class MovedDevices(Component):
         disk: Disk,
         *,
         links: Mapping[bytes, tuple[bytes, ...]],
-        trust: Trust,
+        trust: CredentialVerifier,
         home: Callable[[], LocalLedger | None],
         on_moved: Callable[[StepEffects], None],
         state: Callable[[], Readable],

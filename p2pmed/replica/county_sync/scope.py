@@ -44,7 +44,7 @@ from p2pmed.replica.county_sync.moved_devices import MovedDevices
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.identity import NodeIdentity
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
-from p2pmed.replica.network.authentication import Trust
+from p2pmed.replica.network.authentication import CredentialVerifier
 from p2pmed.world import Disk, Space
 
 if TYPE_CHECKING:
@@ -71,7 +71,7 @@ def is_for_all(roles: Collection[str]) -> bool:
     return supplies or not HELD_BY_ALL.isdisjoint(roles)
 
 
-class Scope:
+class SyncScope:
     """The scope of one node."""
 
     def __init__(
@@ -86,7 +86,7 @@ class Scope:
         moved_devices: MovedDevices,
         policy: MeshPolicy,
         registry: Registry,
-        trust: Trust,
+        trust: CredentialVerifier,
         watches: Mapping[bytes, AnchorWatch],
         by_need: Callable[[], ByNeed],
         is_opened: Callable[[LogKey], bool],

@@ -29,7 +29,7 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.roles import Role
 from p2pmed.ledger.author_log import AuthorLog
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
@@ -43,13 +43,13 @@ from p2pmed.replica.county_sync.device_news import DeviceNews
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
 from p2pmed.replica.county_sync.questions.answer_server import Answering
 from p2pmed.replica.county_sync.questions.county_verdicts import CountyVerdicts
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.whole_logs.filters import FilterServer
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
-from p2pmed.values import Mutable, Value
+from p2pmed.values import MutableStruct, Value
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Count, TimeMs, Wire
+from p2pmed.wire.codec import NonNegativeInt, TimeMs, Wire
 from p2pmed.world import Disk, Space, World
 
 if TYPE_CHECKING:
@@ -91,7 +91,7 @@ class Missing(Wire, tag=90):
     asked: TimeMs
     wall: TimeMs
     """The sender's clock."""
-    age_ms: Count | None
+    age_ms: NonNegativeInt | None
     """``None``: the sender cannot tell, or more logs are missing than it may name."""
     county: Annotated[bytes, msgspec.Meta(max_length=LEDGER_BYTES)]
     """How the id of the ledger begins of which it speaks; empty if it has no time itself."""
@@ -116,7 +116,7 @@ class _Promise(Value):
     since: Instant
 
 
-class _Source(Mutable):
+class _Source(MutableStruct):
     """A connected peer that may know the time."""
 
     due: Instant
@@ -158,7 +158,7 @@ class SyncTimes(Component):
         filter_server: FilterServer,
         gossip: GossipEngine,
         moved_devices: MovedDevices,
-        scope: Scope,
+        scope: SyncScope,
         shared_logs: SharedLogs,
         is_placing: Callable[[], bool],
     ) -> None:
@@ -209,7 +209,9 @@ class SyncTimes(Component):
 
     def _speaks_for_county(self) -> bool:
         home = self._ledgers.home
-        is_validator = home and home.ledger in self.counties() and self._me in nodes_of(home.epoch)
+        is_validator = (
+            home and home.ledger in self.counties() and self._me in validator_keys(home.epoch)
+        )
         return bool(is_validator) and self._answering.can_answer
 
     def counties(self) -> list[bytes]:

@@ -46,8 +46,8 @@ from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.county_sync.routing import is_alert
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.events import LinkUp
-from p2pmed.replica.network.authentication import Linked, Trust
-from p2pmed.values import Mutable
+from p2pmed.replica.network.authentication import CredentialVerifier, Linked
+from p2pmed.values import MutableStruct
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Wire
 from p2pmed.world import Disk, Space
@@ -96,7 +96,7 @@ class UrgentEntry(Wire, tag=66):
 UrgentMessage: TypeAlias = UrgentNames | UrgentRequest | UrgentEntry
 
 
-class _Wish(Mutable):
+class _Wish(MutableStruct):
     """A name that peers told and that is not here."""
 
     peers: list[bytes]
@@ -121,7 +121,7 @@ class Urgent(Component):
         network: bytes,
         verify: VerifySignature,
         logs: AuthorLogs,
-        trust: Trust,
+        trust: CredentialVerifier,
         links: Linked,
         concerns: Callable[[bytes, bytes], bool],
     ) -> None:

@@ -42,14 +42,14 @@ from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.logs.erasure_hooks import Erasures
 from p2pmed.replica.logs.forks import BranchEntries, BranchRequest, Forks
 from p2pmed.replica.logs.local_log import LocalLog
-from p2pmed.replica.network.authentication import Linked, Trust
+from p2pmed.replica.network.authentication import CredentialVerifier, Linked
 from p2pmed.replica.network.reconciliation import Reconciliation
 from p2pmed.replica.ordering.block_time import REST_MS
 from p2pmed.replica.ordering.ledgers import Ledgers
 from p2pmed.world import Space, World
 
 
-class Admission(Component):
+class LogAdmission(Component):
     """The gate of the author logs. ``spread`` hands an event to gossip and carries it out.
 
     ``note`` is told of entries in the turn that stores them.
@@ -70,7 +70,7 @@ class Admission(Component):
         own: LocalLog,
         clock: HybridClock,
         intake: Intake,
-        trust: Trust,
+        trust: CredentialVerifier,
         anchoring: AnchorRounds,
         ledgers: Ledgers,
         links: Linked,

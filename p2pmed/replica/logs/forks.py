@@ -27,8 +27,8 @@ from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, ENTRY_BYTES_MAX
 from p2pmed.quorum.certificate import VerifySignature
-from p2pmed.values import Mutable
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Wire
+from p2pmed.values import MutableStruct
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Wire
 
 REQUEST_MS: Final = 2_000
 """Patience with one peer."""
@@ -45,7 +45,7 @@ class BranchRequest(Wire, tag=41):
 
     author: Bytes32
     incarnation: Bytes16
-    seq: Count
+    seq: NonNegativeInt
     id: Bytes32
 
 
@@ -58,7 +58,7 @@ class BranchEntries(Wire, tag=42):
     ]
 
 
-class _Search(Mutable):
+class _Search(MutableStruct):
     wish: Wish
     asked: int = 0
     """How many times somebody was asked."""

@@ -24,7 +24,7 @@ from p2pmed.replica.component import Component
 from p2pmed.replica.county_sync.device_news import DeviceNews
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 
 if TYPE_CHECKING:
     from p2pmed.replica.events import Final as FinalBlock
@@ -43,7 +43,7 @@ class Reviving(Component):
         self,
         basics: NodeBasics,
         *,
-        admission: Admission,
+        admission: LogAdmission,
         device_news: DeviceNews,
         shared_logs: SharedLogs,
     ) -> None:

@@ -10,23 +10,23 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import REQUEST_ERRORS, CorruptRow, OutOfReach
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import has_copies
 from p2pmed.mesh.lost_work import STEPS_MAX, LogWitness, Received
-from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.outcomes import log_end
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component
 from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
 from p2pmed.replica.county_sync.device_news import DeviceNews
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.world import Space, World, rows_under
 
 if TYPE_CHECKING:
@@ -50,10 +50,10 @@ class Witnessing(Component):
         basics: NodeBasics,
         world: World,
         *,
-        admission: Admission,
+        admission: LogAdmission,
         anchoring: AnchorRounds,
         device_news: DeviceNews,
-        scope: Scope,
+        scope: SyncScope,
         shared_logs: SharedLogs,
     ) -> None:
         self._me, self._registry, self._logs = basics.me, basics.registry, basics.logs
@@ -83,7 +83,7 @@ class Witnessing(Component):
         is_news = any(entry.kind == "credential.revoke" for entry, _ in final.judged)
         if home and (is_news or home.chain.rules != self._looked_under):
             self._looked_under = home.chain.rules
-            self.deadline = earliest(self.deadline, effects.now)
+            self.deadline = earliest_deadline(self.deadline, effects.now)
 
     def on_deadline(self, effects: StepEffects) -> None:
         """State each end that the revoker may not have."""
@@ -93,7 +93,7 @@ class Witnessing(Component):
         home = self._ledgers.home
         if home is None or home.ledger in self._watches or self._trust.is_revoked(self._me):
             return
-        if has_copies(registry_under(self._registry, home.chain.rules)):
+        if has_copies(registry_for_rules(self._registry, home.chain.rules)):
             with suppress(*REQUEST_ERRORS, OutOfReach, CorruptRow):  # the next start tries again
                 for log_key, end in list(self._unstated()):
                     self._state_end(effects, log_key, end)

@@ -50,7 +50,7 @@ from p2pmed.replica.ordering.ledgers import Ledgers
 from p2pmed.replica.ordering.local_ledger import LocalLedger
 from p2pmed.replica.transfer.snapshot_server import KeepRequest, Kept
 from p2pmed.sentences import say
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
 
@@ -91,7 +91,7 @@ class Expiry:
         return self.has_block_passed(home.chain.block_of(log_key, seq))
 
 
-class _Pass(Mutable):
+class _Pass(MutableStruct):
     command: events.Prune
     now_ms: int
     """The ledger's newest time; where entries expire, this node's if that is later."""

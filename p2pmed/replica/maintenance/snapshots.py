@@ -28,13 +28,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator
 from typing import Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.gossip.events import Grew
 from p2pmed.ledger import lthash
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.stored_blocks import STATE_SUM, StoredRows, carried_height
 from p2pmed.ledger.transaction import LogKey
-from p2pmed.mesh.county import closed_into
+from p2pmed.mesh.county import absorbing_ledger
 from p2pmed.replica import events
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component, MessageType
@@ -143,7 +143,7 @@ class Snapshots(Component):
         """
         for ledger in self._chains.ledgers if self._has_machines else ():
             founding, height = self._chains.founding(ledger), self._chains.height(ledger)
-            if founding and closed_into(self._chains.epoch(ledger)):
+            if founding and absorbing_ledger(self._chains.epoch(ledger)):
                 total = self._disk.get(Space.META, STATE_SUM + ledger) or b""
                 if int.from_bytes(total[-8:]) == height:
                     elders = dict(self._ledgers.succession.elders(founding))
@@ -154,7 +154,7 @@ class Snapshots(Component):
     def deadline(self) -> Instant | None:
         """The earliest of its cores'."""
         joining = self.joining.deadline if self.joining else None
-        return earliest(
+        return earliest_deadline(
             self.giving.deadline,
             self._look_due,
             joining,

@@ -21,10 +21,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from p2pmed.engine import DeadlineReached, Instant, earliest
+from p2pmed.engine import DeadlineReached, Instant, earliest_deadline
 from p2pmed.errors import Conflict, CredentialError, Unavailable
 from p2pmed.kinds.registry import Registry
-from p2pmed.ledger.genesis import Founding, Genesis, ledger_id, sign_genesis
+from p2pmed.ledger.genesis import FoundingProof, Genesis, ledger_id, sign_genesis
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.mesh.seats import keys_ahead
@@ -44,11 +44,11 @@ from p2pmed.replica.membership.mesh_founding import (
     MeshPolicy,
     Neighbour,
 )
-from p2pmed.replica.network.authentication import Trust
+from p2pmed.replica.network.authentication import CredentialVerifier
 from p2pmed.replica.ordering.ledgers import GENESIS, Ledgers
 from p2pmed.values import replace
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.world import Disk, Space, World
 
 SIGHT_MS: Final = 500
@@ -67,7 +67,7 @@ class _Proposed(Wire):
     """The row ``PROPOSED``."""
 
     ledger: Bytes32
-    patience_ms: Count
+    patience_ms: NonNegativeInt
 
 
 class _Offers(Wire):
@@ -116,7 +116,7 @@ class Bootstrap(Component):
         registry: Registry,
         logs: AuthorLogs,
         links: Mapping[bytes, tuple[bytes, ...]],
-        trust: Trust,
+        trust: CredentialVerifier,
         ledgers: Ledgers,
         common_wall: Callable[[], int],
     ) -> None:
@@ -159,7 +159,7 @@ class Bootstrap(Component):
         """When to look again, or to give a founding up; muted, it does neither."""
         if self._ledgers.identity.muted:
             return None
-        return earliest(self._sight_at, self.formation.deadline)
+        return earliest_deadline(self._sight_at, self.formation.deadline)
 
     def on_deadline(self, effects: StepEffects) -> None:
         """Look who is in sight, and let the founding core act on time."""
@@ -331,7 +331,7 @@ class Bootstrap(Component):
         )
         effects.when_durable(lambda later: self._form(later, signed))
 
-    def _complete(self, effects: StepEffects, founding: Founding, peer: bytes | None) -> None:
+    def _complete(self, effects: StepEffects, founding: FoundingProof, peer: bytes | None) -> None:
         """Take in a founding that ``peer`` says is complete."""
         try:
             self._ledgers.found(effects, founding)

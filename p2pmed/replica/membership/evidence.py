@@ -55,7 +55,7 @@ from p2pmed.quorum.certificate import Certificate, Epoch, VerifySignature
 from p2pmed.replica import events
 from p2pmed.replica.component import Component
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.transfer.chains import Chains
+from p2pmed.replica.transfer.chains import LedgerChains
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
 
@@ -76,7 +76,7 @@ class EvidencePool(Component):
         *,
         disk: Disk,
         network: bytes,
-        chains: Chains,
+        chains: LedgerChains,
         verify: VerifySignature,
         state: Callable[[], Readable],
         write: Callable[[StepEffects, tuple[Draft, ...]], Any],

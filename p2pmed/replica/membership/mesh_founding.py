@@ -22,12 +22,12 @@ from typing import Annotated, Final, Literal, TypeAlias
 
 import msgspec
 
-from p2pmed.engine import DeadlineReached, Entropy, Instant, earliest
+from p2pmed.engine import DeadlineReached, Entropy, Instant, earliest_deadline
 from p2pmed.errors import REQUEST_ERRORS, Conflict, CredentialError, NotFound, Unavailable
-from p2pmed.ledger.genesis import Founding, Genesis, check_signature, ledger_id
+from p2pmed.ledger.genesis import FoundingProof, Genesis, check_signature, ledger_id
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX, HLC_AHEAD_MS_MAX, VALIDATORS_MAX, VILLAGES_MAX
 from p2pmed.quorum.certificate import Validator
-from p2pmed.values import Mutable, Value, field
+from p2pmed.values import MutableStruct, Value, field
 from p2pmed.wire.codec import Bytes32, Wire
 
 OFFER_MS: Final = 10_000
@@ -63,7 +63,7 @@ class GenesisConsent(Wire, tag=31):
 class GenesisDone(Wire, tag=32):
     """All have signed: the ledger exists."""
 
-    founding: Founding
+    founding: FoundingProof
 
 
 class GenesisWithdraw(Wire, tag=33):
@@ -180,13 +180,13 @@ class SendFormation(Value):
 class Complete(Value):
     """Effect: a founding to check, keep and, being named in it, to take as the home ledger."""
 
-    founding: Founding
+    founding: FoundingProof
 
 
 FormationEffect: TypeAlias = Sign | Release | SendFormation | Complete
 
 
-class _Offer(Mutable):
+class _Offer(MutableStruct):
     genesis: Genesis
     proposer: bytes
     until: Instant
@@ -250,7 +250,7 @@ class Formation:
         offer = self._offer
         if self.founded:  # only a successor of its ledger may still be under way
             return offer.until if offer is not None and offer.genesis.predecessor else None
-        return earliest(offer.until if offer else None, self._propose_at())
+        return earliest_deadline(offer.until if offer else None, self._propose_at())
 
     @property
     def signed(self) -> tuple[int, int]:
@@ -431,7 +431,7 @@ class Formation:
         validators = [validator.node for validator in offer.genesis.validators]
         if any(node not in offer.consents for node in validators):
             return []
-        founding = Founding(
+        founding = FoundingProof(
             genesis=offer.genesis,
             signatures=tuple(offer.consents[node][0] for node in validators),
             chains=tuple(offer.consents[node][1] for node in validators),

@@ -20,14 +20,14 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import REQUEST_ERRORS, Conflict
 from p2pmed.gossip.scopes import NO_END
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.block_order import ordering_of
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import APPLIED, Verdict
 from p2pmed.ledger.stored_blocks import STATE_SUM, DurableState
@@ -35,8 +35,8 @@ from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, REFS_MAX
 from p2pmed.mesh.county import (
     BLOCKS_PER_ANCHOR_MAX,
+    absorbing_ledger,
     anchored_height,
-    closed_into,
     is_closed,
     open_ledger,
 )
@@ -44,13 +44,13 @@ from p2pmed.mesh.ledger_merge import MeshImport, admissions
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.outcomes import is_spend, missing_type, outcome_of
 from p2pmed.mesh.seat_changes import MeshJoin, MeshKeys
-from p2pmed.mesh.seats import KEYS_AHEAD, keys_ahead, nodes_of
+from p2pmed.mesh.seats import KEYS_AHEAD, keys_ahead, validator_keys
 from p2pmed.replica.component import Component
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.ordering.local_ledger import LocalLedger
 from p2pmed.values import replace
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import Bytes32, Count, OptionalId, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, OptionalId, Wire
 from p2pmed.world import Disk, Space
 
 if TYPE_CHECKING:
@@ -69,11 +69,11 @@ class Move(Wire):
 
     source: Bytes32
     target: Bytes32
-    height: Count
+    height: NonNegativeInt
     """Of the source, up to which it must be imported."""
     ledger: OptionalId = b""
     """The ledger of the last import written: the source, or one that the source continues."""
-    written: Count = 0
+    written: NonNegativeInt = 0
     last: OptionalId = b""
     """The id of that import, or of the new vote keys."""
     keyed: bool = False
@@ -165,14 +165,14 @@ class Migration(Component):
                 break
             if verdict := outcome_of(DurableState(self._disk, ledger), entry.id):
                 return ledger, self._anchoring.village_blocks.height_of(ledger, entry) or 0, verdict
-            ledger = closed_into(self._ledgers.chains.epoch(ledger))
+            ledger = absorbing_ledger(self._ledgers.chains.epoch(ledger))
         return None
 
     def _is_left_over(self, entry: Entry) -> bool:
         """Whether it is a spend for a former home that closed: the new home will execute it."""
         ledger = entry.envelope.ledger
         kind = self._anchoring.registry.find(entry.kind, entry.envelope.kind_version)
-        closed = is_spend(kind) and closed_into(self._ledgers.chains.epoch(ledger))
+        closed = is_spend(kind) and absorbing_ledger(self._ledgers.chains.epoch(ledger))
         return bool(closed) and self._disk.get(Space.META, STATE_SUM + ledger) is not None
 
     def soon(self, effects: StepEffects) -> None:
@@ -182,14 +182,14 @@ class Migration(Component):
             return
         for ledger in admissions(home.chain.state):
             self.fetch_logs(ledger)
-        if self.move is not None or closed_into(home.epoch):
-            self.deadline = earliest(self.deadline, Instant(effects.now + LOOK_MS))
+        if self.move is not None or absorbing_ledger(home.epoch):
+            self.deadline = earliest_deadline(self.deadline, Instant(effects.now + LOOK_MS))
 
     def fetch_logs(self, ledger: bytes) -> None:
         """Hold the logs of another mesh's seats, also on a device that holds only its own place."""
         epochs = self._ledgers.chains.epochs(ledger)
         height = self._ledgers.chains.height(ledger)
-        validators = nodes_of(epochs.at(max(1, height))) if epochs else []
+        validators = validator_keys(epochs.at(max(1, height))) if epochs else []
         self._logs.ordered |= {
             log.key: NO_END for log in self._logs if log.key.author in validators
         }
@@ -212,7 +212,7 @@ class Migration(Component):
     def _due_move(self, home: LocalLedger) -> Move | None:
         """The move as it stands, or a new one if the home or the target has ended meanwhile."""
         move, chains = self.move, self._ledgers.chains
-        if into := closed_into(home.epoch):
+        if into := absorbing_ledger(home.epoch):
             due = Move(home.ledger, open_ledger(chains, into), home.chain.height)
         elif move and move.source == home.ledger:
             due = Move(move.source, open_ledger(chains, move.target), move.height)
@@ -233,7 +233,7 @@ class Migration(Component):
     # --- in the old ledger ------------------------------------------------------------------
 
     def _leave(self, effects: StepEffects, home: LocalLedger, move: Move) -> None:
-        if not closed_into(home.epoch):
+        if not absorbing_ledger(home.epoch):
             height = self._last_spend(home, move.height)
             if height is None or home.seat is not None:
                 return
@@ -269,7 +269,7 @@ class Migration(Component):
         The target must get the source's blocks in that ledger's order, to replay its calls exactly.
         """
         chains = self._ledgers.chains
-        host = closed_into(chains.epoch(move.source))
+        host = absorbing_ledger(chains.epoch(move.source))
         return host if host and open_ledger(chains, host) == move.target else move.target
 
     def _import(self, effects: StepEffects, move: Move, into: bytes) -> bool:
@@ -289,7 +289,7 @@ class Migration(Component):
                 return True
         return False
 
-    def _line(self, founding: Founding, move: Move) -> list[tuple[bytes, int]]:
+    def _line(self, founding: FoundingProof, move: Move) -> list[tuple[bytes, int]]:
         """The ledgers to import, the oldest first, each with its last height."""
         elders = list(self._ledgers.succession.elders(founding))
         return [*reversed(elders), (move.source, move.height)]

@@ -29,16 +29,16 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import REQUEST_ERRORS
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.epochs import next_epoch_of
 from p2pmed.ledger.state import Readable
 from p2pmed.mesh.elections import MeshElect, ballot_due, election_due, period_of
-from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.seat_changes import MeshChange, dismissal
-from p2pmed.mesh.seats import STANDING, is_barred, nodes_of
+from p2pmed.mesh.seats import STANDING, is_barred, validator_keys
 from p2pmed.replica import events
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.ordering.local_ledger import LocalLedger
@@ -95,7 +95,7 @@ class Reconfiguration:
 
     def soon(self, effects: StepEffects) -> None:
         """A block was decided, or this node has just started: look before long."""
-        self.deadline = earliest(self.deadline, Instant(effects.now + LOOK_MS))
+        self.deadline = earliest_deadline(self.deadline, Instant(effects.now + LOOK_MS))
 
     def look(self, effects: StepEffects) -> None:
         """Say what has to be said, if it is this device's turn."""
@@ -107,7 +107,7 @@ class Reconfiguration:
         self._alarm(effects, state)
         if is_barred(state, self._me):
             return
-        elects = registry_under(self._registry, home.chain.rules) is not None
+        elects = registry_for_rules(self._registry, home.chain.rules) is not None
         if elects:
             self._vote(effects, home)
         if home.seat is not None:
@@ -164,6 +164,6 @@ class Reconfiguration:
 
     def _before_me(self, home: LocalLedger) -> int:
         """How many seats in sight speak before this one."""
-        state, validators = home.chain.state, nodes_of(home.epoch)
+        state, validators = home.chain.state, validator_keys(home.epoch)
         earlier = validators[: validators.index(self._me)]
         return sum(node in self._links and not is_barred(state, node) for node in earlier)

@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import REQUEST_ERRORS, CorruptRow
 from p2pmed.identity.credentials import Credential, credentials_in
 from p2pmed.kinds.fields import DAY_MS
@@ -88,7 +88,7 @@ class CredentialRenewal(Component):
 
     def soon(self, effects: StepEffects) -> None:
         """Look at everything: the node has started, or its time or its credential has changed."""
-        self.deadline = earliest(self.deadline, effects.now)
+        self.deadline = earliest_deadline(self.deadline, effects.now)
 
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Renew the credential of a new peer, if it is due."""

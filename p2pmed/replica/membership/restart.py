@@ -26,23 +26,23 @@ from heapq import merge
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.engine import Entropy, Instant, earliest
+from p2pmed.engine import Entropy, Instant, earliest_deadline
 from p2pmed.errors import REQUEST_ERRORS, CorruptRow
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.genesis import Founding, Genesis, ledger_id, sign_genesis
+from p2pmed.ledger.genesis import FoundingProof, Genesis, ledger_id, sign_genesis
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.stored_blocks import STATE_SUM
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import REFS_MAX
-from p2pmed.mesh.county import closed_into
+from p2pmed.mesh.county import absorbing_ledger
 from p2pmed.mesh.ledger_merge import admissions
-from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.membership import all_revocations
 from p2pmed.mesh.outcomes import outcome_of
 from p2pmed.mesh.reclaims import EntryReclaim, inherits, is_reclaimable, reclaims
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.quorum.certificate import Validator
 from p2pmed.replica.component import Component
 from p2pmed.replica.effects import StepEffects
@@ -118,7 +118,7 @@ class Restart(Component):
             or home.founding.genesis.predecessor
             or self._chains.successors(home.ledger)
         ):
-            self.deadline = earliest(self.deadline, Instant(effects.now + LOOK_MS))
+            self.deadline = earliest_deadline(self.deadline, Instant(effects.now + LOOK_MS))
 
     def on_fork(self, effects: StepEffects, ledger: bytes) -> None:
         """A ledger has forked. If this device's spends are in it, all are to be read again."""
@@ -202,14 +202,14 @@ class Restart(Component):
         line = filter(None, (home.founding, *foundings, *elders))
         return ledgers.migration.move is None and all(map(ledgers.succession.is_strangers, line))
 
-    def may_leave_for(self, founding: Founding) -> bool:
+    def may_leave_for(self, founding: FoundingProof) -> bool:
         """Whether a known ledger is this place's own, and the home another place's."""
         succession, home = self._ledgers.succession, self._ledgers.home
         is_successor = home is not None and home.ledger in dict(succession.elders(founding))
         is_own = not succession.is_strangers(founding) and not self._anchoring.is_county(founding)
         return is_own and not is_successor and self.is_in_strangers()
 
-    def leave_for(self, effects: StepEffects, founding: Founding) -> None:
+    def leave_for(self, effects: StepEffects, founding: FoundingProof) -> None:
         """Live in this place's ledger. It orders this device's log again from its start."""
         self._note_leaving()
         self._ledgers.change_home(effects, founding)
@@ -229,7 +229,9 @@ class Restart(Component):
         self._ledgers.recovered(effects)
         self._disk.stage(Space.LOCAL, CHOSEN, ledger_id(genesis))
         self._reclaim_by = Instant(effects.now + RECLAIM_MS)
-        self._ledgers.begin_successor(effects, Founding(genesis, (signature,), (identity.chain,)))
+        self._ledgers.begin_successor(
+            effects, FoundingProof(genesis, (signature,), (identity.chain,))
+        )
 
     def leave_alone(
         self, effects: StepEffects, home: LocalLedger, word: Propose, rules: bytes
@@ -247,12 +249,12 @@ class Restart(Component):
 
     # --- between restarts -------------------------------------------------------------------
 
-    def _living_relative(self, home: LocalLedger) -> Founding | None:
+    def _living_relative(self, home: LocalLedger) -> FoundingProof | None:
         """Another ledger of the same restarts in which this device's mesh goes on."""
         epoch = self._chains.epoch(home.ledger)
         if epoch is None or len(epoch.validators) > 1 or home.proven.end is not None:
             return None
-        is_validator = nodes_of(epoch) == [self._me]
+        is_validator = validator_keys(epoch) == [self._me]
         for ledger in reversed(self._chains.relatives(home.ledger)):
             founding = self._chains.founding(ledger)
             assert founding is not None
@@ -267,9 +269,9 @@ class Restart(Component):
 
     def _has_other_validators(self, ledger: bytes) -> bool:
         epoch = self._chains.epoch(ledger)
-        return epoch is not None and any(node in self._links for node in nodes_of(epoch))
+        return epoch is not None and any(node in self._links for node in validator_keys(epoch))
 
-    def _is_later(self, home: LocalLedger, founding: Founding) -> bool:
+    def _is_later(self, home: LocalLedger, founding: FoundingProof) -> bool:
         """Whether a ledger outlived the home: it follows it, or orders more of this device."""
         ledger, elders = ledger_id(founding.genesis), self._ledgers.succession.elders
         if home.ledger in dict(elders(founding)):
@@ -280,7 +282,7 @@ class Restart(Component):
         ) > home.chain.ordered_next(own)
         return is_ahead and ledger not in dict(elders(home.founding))
 
-    def rewind(self, effects: StepEffects, target: Founding, *, forget: bool = False) -> None:
+    def rewind(self, effects: StepEffects, target: FoundingProof, *, forget: bool = False) -> None:
         """Set out for ``target`` from the nearest ledger of its line whose state can lead there."""
         name = ledger_id(target.genesis)
         line = [(name, _ALL), *self._ledgers.succession.elders(target)]
@@ -320,7 +322,7 @@ class Restart(Component):
         if (last := self._last_reclaim) and last.seq >= home.chain.ordered_next(last.log_key):
             return True
         own = LogKey(self._me, self._ledgers.identity.incarnation)
-        rules = registry_under(self._anchoring.registry, home.chain.rules)
+        rules = registry_for_rules(self._anchoring.registry, home.chain.rules)
         return self._has_unread(home, own) and rules is not None and reclaims(rules)
 
     def _has_unread(self, home: LocalLedger, own: LogKey) -> bool:
@@ -338,7 +340,7 @@ class Restart(Component):
 
     def _reclaim(self, effects: StepEffects, home: LocalLedger) -> None:
         """Read on in the logs, in the order of writing; reclaim what counts nowhere yet."""
-        rules = registry_under(self._anchoring.registry, home.chain.rules)
+        rules = registry_for_rules(self._anchoring.registry, home.chain.rules)
         if rules is None or not reclaims(rules):
             return
         is_own = any((self._went_back, self._has_left, self._chains.is_restart(home.ledger)))
@@ -377,7 +379,7 @@ class Restart(Component):
     def _keeps_calls(self, home: LocalLedger) -> bool:
         """Whether it is a successor that runs the machines' calls which the recovery lost."""
         genesis = home.founding.genesis
-        first = genesis.predecessor and registry_under(self._anchoring.registry, genesis.rules)
+        first = genesis.predecessor and registry_for_rules(self._anchoring.registry, genesis.rules)
         if not first or not first.skippable:
             return False
         from p2pmed.mesh.machines import answers
@@ -406,7 +408,7 @@ class Restart(Component):
         ledger, state = entry.envelope.ledger, home.chain.state
         if self._chains.is_forked(ledger):
             return True  # the county may hold the other branch
-        if closed_into(self._chains.epoch(ledger)) or ledger in admissions(state):
+        if absorbing_ledger(self._chains.epoch(ledger)) or ledger in admissions(state):
             return False  # a merge takes it in
         first = self._anchoring.village_blocks.first_verdict(home.ledger, entry.id)
         return first == Rejection.CARRIED and outcome_of(state, entry.id) is None

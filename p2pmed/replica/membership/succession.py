@@ -16,20 +16,20 @@ from p2pmed.consensus.interface import header_digest
 from p2pmed.engine import Instant
 from p2pmed.errors import Conflict, Unavailable
 from p2pmed.identity.credentials import place_covers
-from p2pmed.kinds.roles import SUPERVISORS
-from p2pmed.ledger.genesis import Founding, Genesis, ledger_id
+from p2pmed.kinds.roles import SUPERVISOR_ROLES
+from p2pmed.ledger.genesis import FoundingProof, Genesis, ledger_id
 from p2pmed.ledger.inheritance import holds_estate
-from p2pmed.mesh.county import closed_into
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.county import absorbing_ledger
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 from p2pmed.replica.county_sync.anchors.dependent_ledgers import DependentLedgers
 from p2pmed.replica.identity import NodeIdentity
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.replica.membership.vote_keys import WENT_BACK
-from p2pmed.replica.network.authentication import Linked, Trust
+from p2pmed.replica.network.authentication import CredentialVerifier, Linked
 from p2pmed.replica.ordering.local_ledger import PLACING, LocalLedger
-from p2pmed.replica.transfer.chains import Chains
+from p2pmed.replica.transfer.chains import LedgerChains
 from p2pmed.sentences import say
 from p2pmed.world import Disk, Space
 
@@ -41,7 +41,7 @@ FOLLOW_LATE_MS: Final = 600_000
 """Founders who are in sight take seconds, and those who still come in the morning some minutes."""
 
 
-def check_predecessor(founding: Founding, home: bytes) -> None:
+def check_predecessor(founding: FoundingProof, home: bytes) -> None:
     """Raises ``Conflict`` or ``Unavailable`` unless one may go from ledger ``home``, or none, to
     this.
     """
@@ -64,9 +64,9 @@ class Succession:
         identity: NodeIdentity,
         disk: Disk,
         policy: MeshPolicy,
-        chains: Chains,
+        chains: LedgerChains,
         links: Linked,
-        trust: Trust,
+        trust: CredentialVerifier,
         customers: DependentLedgers,
         lacks_rules: Callable[[bytes], bool],
     ) -> None:
@@ -92,7 +92,7 @@ class Succession:
         self._is_missing_rules = lacks_rules
         """Whether a device is halted at the home's rules, as this one is, and so casts no vote."""
 
-    def is_first(self, founding: Founding, *, county: bool) -> bool:
+    def is_first(self, founding: FoundingProof, *, county: bool) -> bool:
         """Whether a ledger becomes the first home without a word: a founder has given it.
 
         It is for life: so no other county's, not one of a device known to be revoked, and, where
@@ -112,7 +112,7 @@ class Succession:
         far = far or self.is_strangers(founding)
         return self._policy.follow and not (small or county or revoked or far or self._is_county)
 
-    def is_strangers(self, founding: Founding) -> bool:
+    def is_strangers(self, founding: FoundingProof) -> bool:
         """Whether a ledger is another place's, which only an operator's word makes the home."""
         is_own = any(place_covers(each, self._place) for each in self.places_of(founding))
         return bool(self._place) and not (is_own or self._is_insurer)
@@ -122,7 +122,7 @@ class Succession:
         """Whether this node takes a first ledger by its setting ``mesh.follow``."""
         return self._policy.follow
 
-    def places_of(self, founding: Founding) -> list[str]:
+    def places_of(self, founding: FoundingProof) -> list[str]:
         """The places of a ledger's founders."""
         signers = zip(founding.chains, founding.genesis.validators, strict=False)
         members = (self._opener(tuple(chain), validator.node) for chain, validator in signers)
@@ -136,7 +136,7 @@ class Succession:
             if (
                 founding
                 and epoch
-                and not closed_into(epoch)
+                and not absorbing_ledger(epoch)
                 and not self._chains.successors(ledger)
             ):
                 is_alive, created = not self.is_orphaned(ledger), founding.genesis.created
@@ -146,14 +146,14 @@ class Succession:
     def is_orphaned(self, ledger: bytes) -> bool:
         """Whether all validators of a ledger are revoked."""
         epoch = self._chains.epoch(ledger)
-        return epoch is not None and all(map(self._is_revoked, nodes_of(epoch)))
+        return epoch is not None and all(map(self._is_revoked, validator_keys(epoch)))
 
     def _has_county(self) -> bool:
         """Whether a device of a county or hospital is connected."""
         peers = (self._opener(chain, peer) for peer, chain in self._links.items())
         return any(each and not COUNTY_ROLES.isdisjoint(each.roles) for each in peers)
 
-    def _lost_home(self) -> Founding | None:
+    def _lost_home(self) -> FoundingProof | None:
         """Where a node whose home was damaged sets out again: it chose or founded that line."""
         chosen = self._disk.get(Space.LOCAL, CHOSEN) or b""
         for ledger in (chosen, *dict(self._chosen()), *self._chains.founded_by(self._me)):
@@ -162,7 +162,7 @@ class Succession:
                 return founding if self._disk.get(Space.LOCAL, WENT_BACK) else None
         return None
 
-    def _met(self, counties: Container[bytes]) -> Founding | None:
+    def _met(self, counties: Container[bytes]) -> FoundingProof | None:
         """For an insurer: a ledger that it heard of before it met a founder, or got a claim."""
         if not self._is_insurer:
             return None
@@ -174,7 +174,7 @@ class Succession:
                 return founding
         return None
 
-    def _late(self, counties: Container[bytes], now: Instant) -> Founding | None:
+    def _late(self, counties: Container[bytes], now: Instant) -> FoundingProof | None:
         """A small ledger, after this node has waited in vain for a mesh that it would found."""
         ledgers = [ledger for ledger, _ in self._chains.heads()]
         if not self._founds or not ledgers:
@@ -196,7 +196,7 @@ class Succession:
 
     def heir(
         self, home: LocalLedger | None, counties: Container[bytes], now: Instant
-    ) -> Founding | None:
+    ) -> FoundingProof | None:
         """The known ledger in which this node lives from now on, if there is one.
 
         A successor of ``home``; without a home a smaller one than this node waited for.
@@ -238,7 +238,7 @@ class Succession:
         founding = None if chosen is None else self._chains.founding(chosen)
         return iter(()) if founding is None else self.elders(founding)
 
-    def elders(self, founding: Founding) -> Iterator[tuple[bytes, int]]:
+    def elders(self, founding: FoundingProof) -> Iterator[tuple[bytes, int]]:
         """The ledgers that one follows, the nearest first, each with its last height."""
         genesis = founding.genesis
         while genesis.predecessor:
@@ -248,7 +248,7 @@ class Succession:
                 return
             genesis = predecessor.genesis
 
-    def _followed(self, predecessor: bytes) -> Iterator[Founding]:
+    def _followed(self, predecessor: bytes) -> Iterator[FoundingProof]:
         """The successors of ``predecessor`` in which this node is to live.
 
         It founded one, its operator chose one, or the old ledger has been replaced by one.
@@ -271,7 +271,7 @@ class Succession:
         epoch = self._chains.epoch(predecessor)
         return epoch is not None and len(epoch.validators) > 1 and self._chains.is_restart(heir)
 
-    def holds_line(self, founding: Founding) -> bool:
+    def holds_line(self, founding: FoundingProof) -> bool:
         """Whether all blocks are here with which a ledger and its predecessors begin."""
         genesis = founding.genesis
         while genesis.predecessor:
@@ -281,16 +281,16 @@ class Succession:
             genesis = predecessor.genesis
         return True
 
-    def _replaces(self, founding: Founding, last: Epoch) -> bool:
+    def _replaces(self, founding: FoundingProof, last: Epoch) -> bool:
         """Whether to follow a successor unasked; ``last`` is the old ledger's last epoch.
 
         The old quorum must be out of sight. Then the founders are believed like any change of
         seats: one seat more than may be faulty, or a supervisor. A node without a seat also
         believes fewer seats, and any member if no seat is left and none was taken to be faulty.
         """
-        founders, old = set(nodes_of(founding.genesis.epoch())), set(nodes_of(last))
+        founders, old = set(validator_keys(founding.genesis.epoch())), set(validator_keys(last))
         now = self._chains.epoch(ledger_id(founding.genesis))
-        moved = founders.union(nodes_of(now) if now else ())
+        moved = founders.union(validator_keys(now) if now else ())
         left = (old - moved) & {self._me, *self._links}
         voters = [each for each in sorted(left) if not self._is_missing_rules(each)]
         if len(voters) >= last.quorum or any(map(self._is_revoked, sorted(founders))):
@@ -299,10 +299,12 @@ class Succession:
             return True
         return self._me not in old and (founders <= old or not (left or last.liars))
 
-    def _is_believed(self, founding: Founding, last: Epoch) -> bool:
-        validators = set(nodes_of(founding.genesis.epoch())).intersection(nodes_of(last))
+    def _is_believed(self, founding: FoundingProof, last: Epoch) -> bool:
+        validators = set(validator_keys(founding.genesis.epoch())).intersection(
+            validator_keys(last)
+        )
         roles = {role for chain in founding.chains for role in self._roles_of(chain)}
-        return len(validators) > last.liars or not SUPERVISORS.isdisjoint(roles)
+        return len(validators) > last.liars or not SUPERVISOR_ROLES.isdisjoint(roles)
 
     def rivals(self, home: LocalLedger, *, believed: bool = False) -> list[bytes]:
         """The connected seats of successors that this node has not followed.
@@ -314,7 +316,7 @@ class Succession:
             epoch = self._chains.epoch(ledger)
             counts = not believed or self._is_believed(founding, home.epoch)
             if epoch and counts and not self._chains.is_restart(ledger):
-                found.update(nodes_of(epoch))
+                found.update(validator_keys(epoch))
         return sorted(found.intersection(self._links))
 
     def _last_epoch(self, genesis: Genesis) -> Epoch | None:

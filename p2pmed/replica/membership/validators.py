@@ -16,7 +16,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.consensus.interface import Receive, ValidatorAlive
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import REQUEST_ERRORS
 from p2pmed.gossip.messages import Ping, Pong
 from p2pmed.kinds.reasons import Rejection
@@ -27,7 +27,7 @@ from p2pmed.ledger.execution import clock_in
 from p2pmed.limits import HLC_AHEAD_MS_MAX, PEERS_MAX
 from p2pmed.mesh.rule_changes import MeshReady
 from p2pmed.mesh.seat_changes import KEYS_REPORTED_MAX, MeshChange, MeshKeys
-from p2pmed.mesh.seats import STANDING, keys_ahead, keys_wanted, lost_validators, nodes_of
+from p2pmed.mesh.seats import STANDING, keys_ahead, keys_wanted, lost_validators, validator_keys
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.replica import events
 from p2pmed.replica.component import Component, MessageType
@@ -95,7 +95,7 @@ class Validators(Component):
     @property
     def deadline(self) -> Instant | None:
         """When to look whether something has to be said of the seats."""
-        return earliest(self._clock_at, self._tending.deadline)
+        return earliest_deadline(self._clock_at, self._tending.deadline)
 
     def on_deadline(self, effects: StepEffects) -> None:
         """Say what is due, if anything is."""
@@ -235,7 +235,9 @@ class Validators(Component):
             for entry, verdict in final.judged
         )
         state = home.chain.state
-        if self._awaits_keys and all(keys_ahead(state, node) for node in nodes_of(home.epoch)):
+        if self._awaits_keys and all(
+            keys_ahead(state, node) for node in validator_keys(home.epoch)
+        ):
             self._awaits_keys = False
             if self.is_keyless():
                 self.publish_keys(effects)

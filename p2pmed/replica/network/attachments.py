@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Final
 
-from p2pmed.engine import DeadlineReached, Instant, earliest
+from p2pmed.engine import DeadlineReached, Instant, earliest_deadline
 from p2pmed.gossip import events as gossip
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.state import Readable
@@ -39,7 +39,7 @@ from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.events import LinkUp
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 from p2pmed.world import Disk, Space, World, rows_under
 
 WANTED: Final = b"files.want"
@@ -64,8 +64,8 @@ def is_told(disk: Disk, file: bytes) -> bool:
 
 
 class _Wanted(Wire):
-    size: Count
-    copies: Count
+    size: NonNegativeInt
+    copies: NonNegativeInt
 
 
 class AttachmentDriver(Component):
@@ -135,7 +135,7 @@ class AttachmentDriver(Component):
     @property
     def deadline(self) -> Instant | None:
         """The engine's, or the next step of the walk."""
-        return earliest(self.engine.deadline, self._walk_at) if self.engine else None
+        return earliest_deadline(self.engine.deadline, self._walk_at) if self.engine else None
 
     def receive(self, effects: StepEffects, peer: bytes, message: AttachmentMessage) -> None:
         """Give the engine a peer's message."""

@@ -52,7 +52,7 @@ Linked = Mapping[bytes, tuple[bytes, ...]]
 """Connected peers, with their credential chains."""
 
 
-class Trust:
+class CredentialVerifier:
     """Judges chains, openings of logs, and devices; ``overlay`` is what is provisional now."""
 
     def __init__(

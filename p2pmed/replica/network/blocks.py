@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.engine import DeadlineReached, Instant, earliest
+from p2pmed.engine import DeadlineReached, Instant, earliest_deadline
 from p2pmed.replica import events
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component, MessageType
@@ -45,7 +45,9 @@ class BlockExchange(Component):
     @property
     def deadline(self) -> Instant | None:
         """When a request for blocks times out, or an announcement is due."""
-        return earliest(self._chains.deadline, self._announce_at if self._has_news else None)
+        return earliest_deadline(
+            self._chains.deadline, self._announce_at if self._has_news else None
+        )
 
     def on_deadline(self, effects: StepEffects) -> None:
         """Repeat a timed-out request for blocks at another peer, and announce new blocks."""

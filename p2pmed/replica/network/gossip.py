@@ -42,14 +42,14 @@ from p2pmed.ledger.author_log import logs_beside
 from p2pmed.ledger.hlc import HybridClock
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import HLC_AHEAD_MS_MAX
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica import events
 from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
 from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, FilterServer
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.replica.network.reconciliation import Reconciliation
 from p2pmed.replica.ordering.ledgers import Ledgers
 from p2pmed.replica.transfer import chains as chain_events
@@ -78,7 +78,7 @@ class GossipDriver(Component):
         gossip: GossipEngine,
         wall: Clock,
         clock: HybridClock,
-        admission: Admission,
+        admission: LogAdmission,
         reconciliation: Reconciliation,
         anchoring: AnchorRounds,
         ledgers: Ledgers,
@@ -118,7 +118,7 @@ class GossipDriver(Component):
         now, wall = self._wall.now(), self._wall.wall_ms()
         self._gossip.set_status(self._clock.last, wall, self.heads(), now)
         home = self._ledgers.home
-        self._gossip.overlay.pin(() if home is None else nodes_of(home.epoch))
+        self._gossip.overlay.pin(() if home is None else validator_keys(home.epoch))
         self._gossip.scopes.stir()
 
     def heads(self) -> list[tuple[bytes, int]]:

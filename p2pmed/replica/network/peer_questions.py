@@ -12,7 +12,7 @@ import msgspec
 from p2pmed.replica import events
 from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.effects import StepEffects
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 
 SINCE: Final = 7
 """The channel version from which on these messages may travel."""
@@ -27,18 +27,18 @@ Data = Annotated[bytes, msgspec.Meta(max_length=DATA_BYTES_MAX)]
 class PeerRequest(Wire, tag=97):
     """Answer this within so many milliseconds and bytes, please."""
 
-    number: Count
+    number: NonNegativeInt
     name: Annotated[str, msgspec.Meta(min_length=1, max_length=NAME_CHARS_MAX)]
     data: Data
-    timeout_ms: Count
-    max_bytes: Count
+    timeout_ms: NonNegativeInt
+    max_bytes: NonNegativeInt
 
 
 class PeerAnswer(Wire, tag=98):
     """The outcome of the question of this number; ``data`` is empty unless it was answered."""
 
-    number: Count
-    outcome: Count
+    number: NonNegativeInt
+    outcome: NonNegativeInt
     data: Data = b""
 
 

@@ -24,7 +24,7 @@ from typing import Annotated, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import REQUEST_ERRORS, RemoteProtocolError
 from p2pmed.gossip.messages import Push
 from p2pmed.ledger.logs import AuthorLogs
@@ -34,8 +34,8 @@ from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.reconciliation.items import ItemSet, item_key
 from p2pmed.replica.reconciliation.ranges import Reconciler
-from p2pmed.values import Mutable, field
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.values import MutableStruct, field
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.world import Disk, Space
 
 DAY_MS: Final = 24 * 3_600_000
@@ -58,14 +58,14 @@ Ranges = Annotated[bytes, msgspec.Meta(max_length=FRAME_BYTES + 1_024)]
 class Compare(Wire, tag=67):
     """A message of the asking side."""
 
-    session: Count
+    session: NonNegativeInt
     ranges: Ranges
 
 
 class Compared(Wire, tag=68):
     """The answer; empty: not here, not now."""
 
-    session: Count
+    session: NonNegativeInt
     ranges: Ranges
 
 
@@ -78,7 +78,7 @@ class CompareGive(Wire, tag=69):
 CompareMessage: TypeAlias = Compare | Compared | CompareGive
 
 
-class _Session(Mutable):
+class _Session(MutableStruct):
     """Our question to one peer."""
 
     peer: bytes
@@ -130,7 +130,7 @@ class Reconciliation(Component):
         """The next slice, or the end of patience."""
         until = self._session.until if self._session else None
         kept = self._used_until if self._items is not None and self._row is None else None
-        return earliest(self._read_at, until, kept)
+        return earliest_deadline(self._read_at, until, kept)
 
     def imported(self, now: Instant) -> None:
         """Entries came from a file: compare with the next who seems equal."""

@@ -13,7 +13,7 @@ from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import REQUEST_ERRORS, CorruptRow
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.drafts import Draft
@@ -25,11 +25,11 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.colleagues import JOIN
 from p2pmed.mesh.copies import copy_verdict, named_by
-from p2pmed.mesh.county import ANCHOR, anchored_height, closed_ledgers, is_closed
+from p2pmed.mesh.county import ANCHOR_TYPE, anchored_height, closed_ledgers, is_closed
 from p2pmed.mesh.late_joins import AS_A_STRANGER, follows_late_join
 from p2pmed.mesh.late_machine import EntryResume
 from p2pmed.mesh.ledger_merge import IMPORT, admissions
-from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.outcomes import (
     RESUME,
     is_spend,
@@ -41,7 +41,7 @@ from p2pmed.mesh.outcomes import (
 )
 from p2pmed.mesh.postponed_steps import all_postponed, is_step_due, released_by
 from p2pmed.mesh.reclaims import RECLAIM
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica import events
 from p2pmed.replica.component import Component
 from p2pmed.replica.effects import StepEffects
@@ -81,8 +81,10 @@ def resumed_by(
     """The entries that a decided block has executed late, with their second verdicts."""
     state = home.chain.state
     ids = [ref for each in entries if each.kind in (RESUME, RECLAIM) for ref in each.envelope.refs]
-    ids += witnessed_by(state, {each.id for each in entries if each.kind in (ANCHOR, IMPORT)})
-    ids += (ref for each in entries if each.kind == ANCHOR for ref in released_by(state, each.id))
+    ids += witnessed_by(state, {each.id for each in entries if each.kind in (ANCHOR_TYPE, IMPORT)})
+    ids += (
+        ref for each in entries if each.kind == ANCHOR_TYPE for ref in released_by(state, each.id)
+    )
     pairs = ((logs.find(ref), outcome_of(state, ref)) for ref in dict.fromkeys(ids))
     late = tuple((entry, verdict) for entry, verdict in pairs if entry and verdict)
     return late + tuple(_copies_in(entries, logs, home))
@@ -130,7 +132,7 @@ class DeferredEntries(Component):
     def count(self) -> Counter[str]:
         """How many entries wait for newer rules, by type."""
         home = self._home()
-        rules = registry_under(self._anchoring.registry, home.chain.rules) if home else None
+        rules = registry_for_rules(self._anchoring.registry, home.chain.rules) if home else None
         if home is None or rules is None:
             return Counter()
         self._seek(home)
@@ -144,7 +146,7 @@ class DeferredEntries(Component):
     def types_waiting(self, village: bytes) -> list[str] | None:
         """The types of which a village's entries may wait; ``None`` if that is not known."""
         home = self._home()
-        rules = registry_under(self._anchoring.registry, home.chain.rules) if home else None
+        rules = registry_for_rules(self._anchoring.registry, home.chain.rules) if home else None
         if home is None or rules is None:
             return None
         self._seek(home)
@@ -157,7 +159,7 @@ class DeferredEntries(Component):
         """Note what a durable block leaves waiting."""
         self._seek(home)
         for entry, verdict in zip(final.entries, final.verdicts, strict=True):
-            if entry.kind in (RESUME, ANCHOR) and entry.author == self._me and verdict.applied:
+            if entry.kind in (RESUME, ANCHOR_TYPE) and entry.author == self._me and verdict.applied:
                 self._named.clear()
             if entry.is_tombstone:
                 self._note_lost(home)
@@ -168,7 +170,7 @@ class DeferredEntries(Component):
         self._note_resumed(home, final)
         if (
             self._waiting
-            or any(each.kind in (IMPORT, ANCHOR) for each in final.entries)
+            or any(each.kind in (IMPORT, ANCHOR_TYPE) for each in final.entries)
             or any(all_postponed(home.chain.state))
         ):
             self.soon(effects)
@@ -196,18 +198,22 @@ class DeferredEntries(Component):
         """Look before long, after the seats that come first."""
         home = self._home()
         if home is not None and home.seat is not None:
-            self.deadline = earliest(self.deadline, Instant(effects.now + self.pause_ms(home)))
+            self.deadline = earliest_deadline(
+                self.deadline, Instant(effects.now + self.pause_ms(home))
+            )
 
     def pause_ms(self, home: LocalLedger) -> int:
         """How long this validator leaves an ``entry.resume`` to those in sight that come first."""
-        return LOOK_MS + SLICE_MS * sum(e in self._links for e in nodes_of(home.epoch)[: home.seat])
+        return LOOK_MS + SLICE_MS * sum(
+            e in self._links for e in validator_keys(home.epoch)[: home.seat]
+        )
 
     def on_deadline(self, effects: StepEffects) -> None:
         """Name the entries that are due, the oldest first."""
         if not effects.due(self.deadline):
             return
         self.deadline, home = None, self._home()
-        rules = registry_under(self._anchoring.registry, home.chain.rules) if home else None
+        rules = registry_for_rules(self._anchoring.registry, home.chain.rules) if home else None
         if home is None or home.halted or rules is None or not keeps_outcomes(rules):
             return
         self._seek(home)

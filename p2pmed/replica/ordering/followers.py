@@ -14,7 +14,7 @@ from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.rule_changes import READY
-from p2pmed.mesh.seats import is_barred, nodes_of
+from p2pmed.mesh.seats import is_barred, validator_keys
 from p2pmed.replica.ordering.local_ledger import LocalLedger
 from p2pmed.world import Space, World
 
@@ -77,7 +77,7 @@ class Followers:
                 known = newest.setdefault(entry.author, entry)
                 newest[entry.author] = max(known, entry, key=lambda each: each.envelope.hlc)
         state, since, found = home.chain.state, self._clock.wall_ms() - LATELY_MS, {}
-        for device in sorted(newest.keys() - {*nodes_of(home.epoch)}):
+        for device in sorted(newest.keys() - {*validator_keys(home.epoch)}):
             last, row = newest[device].envelope, member(state, device)
             if row is None or row.revoked or is_barred(state, device):
                 continue

@@ -27,18 +27,18 @@ from p2pmed.errors import Conflict, InvariantError, NotFound
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.chain import Decided
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.genesis import Founding, ledger_id
+from p2pmed.ledger.genesis import FoundingProof, ledger_id
 from p2pmed.ledger.inheritance import inherit
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.overlay import Kept, Overlay
 from p2pmed.ledger.state import EmptyState, StateMachine, Verdict
 from p2pmed.ledger.stored_blocks import StoredBlock
 from p2pmed.ledger.transaction import Entry, LogKey
-from p2pmed.mesh.county import ANCHOR
+from p2pmed.mesh.county import ANCHOR_TYPE
 from p2pmed.mesh.departures import verdict_now
-from p2pmed.mesh.machine import MedicalMachine, registry_under
+from p2pmed.mesh.machine import MedicalMachine, registry_for_rules
 from p2pmed.mesh.outcomes import RESUME, outcome_of, refused_spends
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.quorum.certificate import VerifySignature
 from p2pmed.replica import events
 from p2pmed.replica.component import Component
@@ -55,7 +55,7 @@ from p2pmed.replica.membership.restart import Restart
 from p2pmed.replica.membership.succession import CHOSEN, Succession, check_predecessor
 from p2pmed.replica.membership.validators import Validators
 from p2pmed.replica.membership.vote_keys import WENT_BACK, VoteKeys, forget_votes
-from p2pmed.replica.network.authentication import Linked, Trust
+from p2pmed.replica.network.authentication import CredentialVerifier, Linked
 from p2pmed.replica.ordering.block_time import TrustedTime
 from p2pmed.replica.ordering.conflict_alarms import contradictions_in
 from p2pmed.replica.ordering.deferred_entries import DeferredEntries, resumed_by
@@ -63,7 +63,7 @@ from p2pmed.replica.ordering.local_ledger import LEDGER_FORKED, PLACING, LocalLe
 from p2pmed.replica.ordering.provisional_state import make_overlay
 from p2pmed.replica.ordering.rule_upgrades import RuleUpgrades
 from p2pmed.replica.transfer import chains as chain_events
-from p2pmed.replica.transfer.chains import FORKED, Chains
+from p2pmed.replica.transfer.chains import FORKED, LedgerChains
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire import codec
@@ -101,8 +101,8 @@ class Ledgers(Component):
         verify: VerifySignature,
         engines: dict[str, Any] | None,
         logs: AuthorLogs,
-        chains: Chains,
-        trust: Trust,
+        chains: LedgerChains,
+        trust: CredentialVerifier,
         anchoring: AnchorRounds,
         links: Linked,
         holds: Callable[[bytes, LogKey], int],
@@ -259,7 +259,7 @@ class Ledgers(Component):
                 case chain_events.Refused(ledger, reason):
                     step_effects.notify(events.Alarm(VILLAGES, (ledger,), reason))
 
-    def found(self, effects: StepEffects, founding: Founding) -> None:
+    def found(self, effects: StepEffects, founding: FoundingProof) -> None:
         """Take in a founding said to be complete. Raises ``CredentialError`` if it is wrong."""
         try:
             if self.chains.found(founding):
@@ -279,7 +279,7 @@ class Ledgers(Component):
         """A founding and blocks from a file; answered with how many blocks were new."""
         before = self.chains.height(command.ledger)
         if command.founding:
-            self.found(effects, codec.decode(command.founding, Founding))
+            self.found(effects, codec.decode(command.founding, FoundingProof))
         if (taken := self.chains.take(command.ledger, command.blocks)) is not None:
             self._carry_out(effects, [taken])
         effects.staged = True
@@ -287,7 +287,7 @@ class Ledgers(Component):
         reply = events.Reply(command.request, count=count, ledger=command.ledger)
         effects.when_durable(lambda later: later.effects.append(reply))
 
-    def _on_founding(self, effects: StepEffects, founding: Founding) -> None:
+    def _on_founding(self, effects: StepEffects, founding: FoundingProof) -> None:
         """A ledger became known: ours if we are named in it, else perhaps one to follow."""
         effects.staged = True
         ledger = ledger_id(founding.genesis)
@@ -343,7 +343,7 @@ class Ledgers(Component):
     def _on_fork_reported(self, effects: StepEffects, ledger: bytes) -> None:
         """Others proved a fork. Its only seat acts on that: it may never see the other branch."""
         epoch = self.chains.epoch(ledger)
-        if epoch and nodes_of(epoch) == [self._me] and not self.chains.is_forked(ledger):
+        if epoch and validator_keys(epoch) == [self._me] and not self.chains.is_forked(ledger):
             self._world.disk.stage(Space.LOCAL, FORKED + ledger, b"reported")
             effects.staged = True
             self._halt_forked(effects, ledger)
@@ -372,7 +372,7 @@ class Ledgers(Component):
         reply = events.Reply(request, ledger=ledger)
         effects.when_durable(lambda later: later.effects.append(reply))
 
-    def _follow(self, effects: StepEffects, founding: Founding, *, rewind: bool) -> None:
+    def _follow(self, effects: StepEffects, founding: FoundingProof, *, rewind: bool) -> None:
         home, genesis = self.home, founding.genesis
         if not rewind:
             check_predecessor(founding, b"" if home is None else home.ledger)
@@ -394,7 +394,7 @@ class Ledgers(Component):
             self._world.disk.stage(Space.LOCAL, CHOSEN, ledger)
             self.succeed(effects)
 
-    def change_home(self, effects: StepEffects, founding: Founding) -> None:
+    def change_home(self, effects: StepEffects, founding: FoundingProof) -> None:
         """Live in a ledger that takes the home in; first in those that it continues, if any."""
         line = [name for name, _ in self.succession.elders(founding)]
         first = self.chains.founding(line[-1]) if line else founding
@@ -404,13 +404,13 @@ class Ledgers(Component):
             self._world.disk.stage(Space.LOCAL, CHOSEN, ledger_id(founding.genesis))
         self._take_home(effects, first)
 
-    def begin_successor(self, effects: StepEffects, founding: Founding) -> None:
+    def begin_successor(self, effects: StepEffects, founding: FoundingProof) -> None:
         """Live in a ledger that this device has just founded alone, in place of its home."""
         self.chains.found(founding)
         self._anchoring.watch(ledger_id(founding.genesis))
         self._take_home(effects, founding)
 
-    def go_back(self, effects: StepEffects, founding: Founding, *, forget: bool) -> None:
+    def go_back(self, effects: StepEffects, founding: FoundingProof, *, forget: bool) -> None:
         """Live in a ledger again from its state on the disk; ``forget``: as a restored seat."""
         if forget:
             self._mute()
@@ -421,7 +421,7 @@ class Ledgers(Component):
         self.identity = replace(self.identity, muted=True)
 
     def _take_home(
-        self, effects: StepEffects, founding: Founding, *, inherits: bool = True
+        self, effects: StepEffects, founding: FoundingProof, *, inherits: bool = True
     ) -> None:
         ledger, disk = ledger_id(founding.genesis), self._world.disk
         if self.home is not None:
@@ -430,7 +430,7 @@ class Ledgers(Component):
             self.home.retire()
         elif (
             disk.get(Space.LOCAL, WENT_BACK) is not None
-            and self._me in nodes_of(founding.genesis.epoch())
+            and self._me in validator_keys(founding.genesis.epoch())
             and disk.get(Space.LOCAL, GENESIS) != codec.encode(founding.genesis)
         ):
             self._mute()  # it founded this ledger after its backup, and has voted there
@@ -454,7 +454,7 @@ class Ledgers(Component):
 
         effects.when_durable(then)
 
-    def live_in(self, founding: Founding, *, resumed: bool = False) -> None:
+    def live_in(self, founding: FoundingProof, *, resumed: bool = False) -> None:
         """Execute this ledger from where its state on the disk stands."""
         self.home = LocalLedger(
             world=self._world,
@@ -497,7 +497,7 @@ class Ledgers(Component):
         offset = self.clock_offsets.get(peer)
         return None if offset is None else offset + self._world.clock.now()
 
-    def _machine_of(self, founding: Founding) -> StateMachine:
+    def _machine_of(self, founding: FoundingProof) -> StateMachine:
         return self._anchoring.begin(founding)
 
     def resume_voting(self, effects: StepEffects, request: int) -> None:
@@ -568,7 +568,7 @@ class Ledgers(Component):
             home.runner.release_readers(later)
             later.notify(final)
             self._finalized(later, final)
-            if any(entry.kind in (ANCHOR, RESUME) for entry in final.entries):
+            if any(entry.kind in (ANCHOR_TYPE, RESUME) for entry in final.entries):
                 later.notify(events.AnchorsMoved(final.ledger, final.height))
             self._anchoring.announce_proven(later, final.ledger, final.height)
             for alarm in alarms:
@@ -603,7 +603,7 @@ class Ledgers(Component):
     def knows_extracts(self) -> bool:
         """Whether the rules of the home have extracts."""
         home = self.home
-        rules = registry_under(self._anchoring.registry, home.chain.rules) if home else None
+        rules = registry_for_rules(self._anchoring.registry, home.chain.rules) if home else None
         return rules is not None and rules.has_extracts
 
     def final_verdict(self, entry: Entry) -> Verdict | None:

@@ -32,20 +32,20 @@ from p2pmed.consensus.interface import (
 from p2pmed.consensus.raft.rows import lost_key
 from p2pmed.consensus.reads import READERS_MAX, ReadResult
 from p2pmed.consensus.runner import ENGINES, EngineNotice, EngineRunner, Engines
-from p2pmed.engine import DeadlineReached, Instant, earliest
+from p2pmed.engine import DeadlineReached, Instant, earliest_deadline
 from p2pmed.errors import InvariantError, Unavailable
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.ledger.chain import Chain, Decided
-from p2pmed.ledger.genesis import Founding, ledger_id
+from p2pmed.ledger.genesis import FoundingProof, ledger_id
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import StateMachine
 from p2pmed.ledger.stored_blocks import StoredBlock, block_time_ms, carried_height, next_epoch
 from p2pmed.ledger.transaction import Entry, LogKey
-from p2pmed.mesh.county import ANCHOR
+from p2pmed.mesh.county import ANCHOR_TYPE
 from p2pmed.mesh.ledger_merge import IMPORT
 from p2pmed.mesh.outcomes import RESUME
 from p2pmed.mesh.reclaims import RECLAIM
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.quorum.certificate import Certificate, Epoch, VerifySignature
 from p2pmed.replica import events
 from p2pmed.replica.effects import StepEffects
@@ -58,7 +58,7 @@ from p2pmed.replica.transfer.chains import FORKED
 from p2pmed.replica.transfer.state_installer import is_placing
 from p2pmed.sentences import say
 from p2pmed.wire import cose
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.world import Space, World
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ PLACING: Final = "a snapshot of the ledger is being put in place"
 GIVE_WAY_MS: Final = 2_000
 """Between attempts to hand over, so that validators none of which can work do not race."""
 OTHER_RULES: Final = "this program does not know the ledger's rules: update it"
-_RUN_AGAIN: Final = frozenset({ANCHOR, IMPORT, RECLAIM, RESUME})
+_RUN_AGAIN: Final = frozenset({ANCHOR_TYPE, IMPORT, RECLAIM, RESUME})
 """Types that execute entries which another ledger, or an earlier block, has ordered."""
 
 
@@ -86,7 +86,7 @@ class ConsensusFrame(Wire, tag=40):
     """A message of an engine, opaque here; engines of two epochs never hear each other."""
 
     ledger: Bytes32
-    epoch: Count
+    epoch: NonNegativeInt
     message: bytes
 
 
@@ -99,7 +99,7 @@ class LocalLedger:
         world: World,
         logs: AuthorLogs,
         keys: DeviceKeys,
-        founding: Founding,
+        founding: FoundingProof,
         machine: StateMachine,
         links: Collection[bytes],
         holds: Callable[[bytes, LogKey], int],
@@ -289,7 +289,7 @@ class LocalLedger:
         if self.runner.engine is None or self.halted:
             return None
         waits = self.chain.patience.deadline, self.chain.gathering.deadline
-        return earliest(self.runner.deadline.get(), *waits)
+        return earliest_deadline(self.runner.deadline.get(), *waits)
 
     def on_deadline(self, effects: StepEffects) -> None:
         """Let the engine act, also on what need not wait any longer."""
@@ -446,7 +446,7 @@ class LocalLedger:
         It has lost state, and needs the code that first executed those blocks.
         That code is an earlier version of a state machine's class.
         """
-        return self.is_astray and self.muted and nodes_of(self.epoch) == [self._me]
+        return self.is_astray and self.muted and validator_keys(self.epoch) == [self._me]
 
     @property
     def rests(self) -> bool:

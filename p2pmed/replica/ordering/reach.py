@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.gossip.engine import GossipEngine
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component
 from p2pmed.replica.logs.local_log import LocalLog
@@ -46,7 +46,7 @@ class ValidatorReach(Component):
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Mark a validator as unreachable when its connection closes."""
-        validators = nodes_of(home.epoch) if (home := self._ledgers.home) else []
+        validators = validator_keys(home.epoch) if (home := self._ledgers.home) else []
         self._lost = [
             validator for validator in validators if validator == peer or validator in self._lost
         ]
@@ -58,7 +58,7 @@ class ValidatorReach(Component):
         """
         if (home := self._ledgers.home) is None:
             return []
-        voters = [validator for validator in nodes_of(home.epoch) if validator != self._me]
+        voters = [validator for validator in validator_keys(home.epoch) if validator != self._me]
         if _has_lost_its_leader(home) and self._gossip.are_quiet(voters, now):
             return []
         near = [

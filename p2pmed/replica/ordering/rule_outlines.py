@@ -22,21 +22,21 @@ from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.epochs import rules_of
 from p2pmed.ledger.stored_blocks import carried_height
 from p2pmed.mesh import outlines
-from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.membership import device_names
 from p2pmed.mesh.outlines import Outline
 from p2pmed.mesh.rule_changes import rules_reported
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica import events
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component, MessageType
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.events import LinkUp
 from p2pmed.replica.ordering.local_ledger import OTHER_RULES, LocalLedger
 from p2pmed.replica.ordering.stored_outlines import store_outline, stored_outline
 from p2pmed.sentences import say
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.world import Space
 
 OUTLINES: Final = 4
@@ -71,7 +71,7 @@ class RulesOutline(Wire, tag=88):
 
     rules: Bytes32
     commands: Outline
-    height: Count | None = None
+    height: NonNegativeInt | None = None
     """If the sender neither knows nor assumes these rules: the height at which it stopped."""
 
 
@@ -83,7 +83,7 @@ class RuleOutlines(Component):
         MessageType(RulesOutline, "take", price=0, since=OUTLINES),
     )
 
-    def __init__(self, basics: NodeBasics, *, scope: Scope) -> None:
+    def __init__(self, basics: NodeBasics, *, scope: SyncScope) -> None:
         self._me, self._registry, self._logs = basics.me, basics.registry, basics.logs
         self._chains, self._links, self._ledgers = basics.chains, basics.links, basics.ledgers
         self._scope = scope
@@ -122,7 +122,7 @@ class RuleOutlines(Component):
         return True
 
     def _others_decide(self, home: LocalLedger, halted: list[bytes]) -> bool:
-        return len({*nodes_of(home.epoch)} - {self._me, *halted}) >= home.epoch.quorum
+        return len({*validator_keys(home.epoch)} - {self._me, *halted}) >= home.epoch.quorum
 
     def _halt_without_quorum(self, effects: StepEffects) -> None:
         """Stop assuming rules when no quorum is left that knows them, so that heights stand."""
@@ -172,7 +172,7 @@ class RuleOutlines(Component):
 
     def _awaited_laptops(self, home: LocalLedger) -> list[bytes]:
         """The validators, and followers heard lately, that have not said they lack the rules."""
-        laptops = (*nodes_of(home.epoch), *self._ledgers.rule_upgrades.followers_seen())
+        laptops = (*validator_keys(home.epoch), *self._ledgers.rule_upgrades.followers_seen())
         return [each for each in laptops if each != self._me and each not in self._halted_peers]
 
     @property
@@ -210,7 +210,7 @@ class RuleOutlines(Component):
         Where a validator may be faulty, the others do not follow one alone: a person must choose.
         """
         validators, heights = (
-            nodes_of(home.epoch),
+            validator_keys(home.epoch),
             {**self._halted_peers, self._me: home.chain.height},
         )
         if home.epoch.liars or self._awaited_laptops(home):
@@ -290,7 +290,7 @@ class RuleOutlines(Component):
         founding, epoch = self._chains.founding(ledger), self._chains.epoch(ledger)
         if founding is None or epoch is None:
             return
-        for peer in nodes_of(epoch):
+        for peer in validator_keys(epoch):
             self._send_request(effects, peer, founding.genesis.rules)
 
     def _send_request(
@@ -306,7 +306,7 @@ class RuleOutlines(Component):
         if request.is_halted:
             self._halted[peer] = rules, Instant(effects.now + RETRY_MS + 5 * AGAIN_MS)
             self._halt_without_quorum(effects)
-        if rules not in own.assumed and (known := registry_under(own, rules)) is not None:
+        if rules not in own.assumed and (known := registry_for_rules(own, rules)) is not None:
             answer = RulesOutline(rules, outlines.outline_of(known)[: outlines.COMMANDS_MAX])
         else:
             commands = stored_outline(self._disk, rules).commands
@@ -347,7 +347,9 @@ class RuleOutlines(Component):
             return []
         requested = {peer: rules for peer, (rules, until) in self._halted.items() if now < until}
         requested[self._me] = home.chain.rules if home.lacks_rules else b""
-        return [each for each in nodes_of(home.epoch) if requested.get(each) == home.chain.rules]
+        return [
+            each for each in validator_keys(home.epoch) if requested.get(each) == home.chain.rules
+        ]
 
     def _adopt(
         self, rules: bytes, tried: Iterable[Outline], editions: tuple[int, ...] = ()

@@ -21,7 +21,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.epochs import epoch_of, next_epoch_of
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.mesh.machine import registry_under, rules_name
+from p2pmed.mesh.machine import registry_for_rules, rules_name
 from p2pmed.mesh.outlines import (
     GROUPS_SINCE,
     SINCE,
@@ -38,7 +38,7 @@ from p2pmed.mesh.rule_changes import (
     ready_for,
     rules_reported,
 )
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.component import Component
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.events import Draft, Final, LinkUp
@@ -88,7 +88,7 @@ class RuleUpgrades(Component):
         """Rules that this program knows and that are newer than the home ledger's."""
         name = home.chain.rules if (home := self._ledgers.home) else b""
         if self._newer[0] != name:
-            rules = registry_under(self._registry, name)
+            rules = registry_for_rules(self._registry, name)
             if rules is None or name in self._registry.assumed:
                 return ()
             found = (rules_name(each.rules_hash) for each in self._newer_than(rules))
@@ -113,7 +113,7 @@ class RuleUpgrades(Component):
         They keep the ledger's machines and topics, which a command does not have.
         """
         home, own = self._ledgers.home, self._registry
-        rules = registry_under(own, home.chain.rules) if home else None
+        rules = registry_for_rules(own, home.chain.rules) if home else None
         if not (home and rules) or home.lacks_rules or additions(rules) <= additions(own):
             return self._ledgers.machine.rules_hash
         return next(iter(self.newer()), home.chain.rules)
@@ -126,16 +126,16 @@ class RuleUpgrades(Component):
 
     def is_fit_to_vote(self, home: LocalLedger) -> bool:
         """Whether this program has all machines and commands of the ledger that a validator has."""
-        rules = registry_under(self._registry, home.chain.rules)
+        rules = registry_for_rules(self._registry, home.chain.rules)
         announced = {
-            rules_reported(home.chain.state, validator) for validator in nodes_of(home.epoch)
+            rules_reported(home.chain.state, validator) for validator in validator_keys(home.epoch)
         }
         is_whole = rules is not None and not is_missing_commands(self._registry, rules)
         return not home.assumes_rules and (is_whole or announced == {self.announced()})
 
     def _only_adds(self, home: LocalLedger, rules: bytes) -> bool:
         """Whether ``rules`` change only machines and topics, which followers need not have."""
-        now, then = (registry_under(self._registry, each) for each in (home.chain.rules, rules))
+        now, then = (registry_for_rules(self._registry, each) for each in (home.chain.rules, rules))
         return bool(now and then and now.edition >= SINCE and foundation(now) == foundation(then))
 
     def behind(self) -> list[bytes]:
@@ -146,7 +146,9 @@ class RuleUpgrades(Component):
         ready = ready_for(home.chain.state, home.epoch, home.chain.rules)
         # One that has just been added followed the ledger, and says so in a moment.
         before = home.chain.epochs.numbered(home.epoch.number - 1) or home.epoch
-        return [e for e in nodes_of(home.epoch) if e not in ready and e in nodes_of(before)]
+        return [
+            e for e in validator_keys(home.epoch) if e not in ready and e in validator_keys(before)
+        ]
 
     def _has_changed(self) -> bool:
         """Whether the ledger has other rules than it was founded with."""
@@ -157,7 +159,7 @@ class RuleUpgrades(Component):
         """Take a block: an epoch's first, and each in which a device says what it knows."""
         judged = zip(final.entries, final.verdicts, strict=True)
         # A follower's is always refused. A seat's refused word must not call for the next one.
-        validators = nodes_of(self._ledgers.home.epoch) if self._ledgers.home else ()
+        validators = validator_keys(self._ledgers.home.epoch) if self._ledgers.home else ()
         ready = any(
             entry.kind == READY and (verdict.applied or entry.author not in validators)
             for entry, verdict in judged
@@ -245,5 +247,7 @@ class RuleUpgrades(Component):
         """Whether no seat before ours is in sight: one word is enough."""
         home = self._ledgers.home
         assert home is not None
-        present = (node for node in nodes_of(home.epoch) if node in self._links or node == self._me)
+        present = (
+            node for node in validator_keys(home.epoch) if node in self._links or node == self._me
+        )
         return next(present) == self._me

@@ -12,7 +12,7 @@ from p2pmed.mesh import outlines
 from p2pmed.mesh.machine import rules_name
 from p2pmed.mesh.outlines import Outline
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 from p2pmed.world import Disk, Space
 
 _ROWS: Final = b"outline."
@@ -22,7 +22,7 @@ _ROWS: Final = b"outline."
 class StoredOutline(Wire):
     """What an application has added to p2pmed's rules of one edition."""
 
-    edition: Count = 0
+    edition: NonNegativeInt = 0
     commands: Outline = ()
     types: tuple[str, ...] = ()
     """The names of its other transaction types."""

@@ -20,7 +20,7 @@ from typing import Final
 
 from p2pmed.errors import LocalProtocolError, RemoteProtocolError
 from p2pmed.replica.reconciliation.items import FINGERPRINT_BYTES, ItemSet, varint
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 
 VERSION: Final = 0x61
 SKIP, FINGERPRINT, ID_LIST = 0, 1, 2
@@ -37,7 +37,7 @@ Bound = tuple[int, bytes]
 _END: Final[Bound] = (INFINITY, b"")
 
 
-class Difference(Mutable):
+class Difference(MutableStruct):
     """What one answer told the asking side.
 
     Where a frame was too small for an answer, a later one may tell an id again.

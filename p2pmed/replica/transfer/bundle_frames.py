@@ -22,7 +22,7 @@ from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_ENTRIES_MAX, CREDENTIAL_CHAIN_MAX, ENTRY_BYTES_MAX, FRAME_BYTES_MAX
 from p2pmed.replica.transfer.snapshot_server import ORDERS_A_PAGE
 from p2pmed.wire.chunks import CHUNK_BYTES, FILE_BYTES_MAX
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
 MAGIC: Final = "p2pmed-bundle"
@@ -55,10 +55,10 @@ class FrameKind(IntEnum):
 class Counts(Wire):
     """What the writer meant to write: for progress bars; the manifest tells what it did."""
 
-    author_logs: Count = 0
-    entries: Count = 0
-    ledgers: Count = 0
-    blocks: Count = 0
+    author_logs: NonNegativeInt = 0
+    entries: NonNegativeInt = 0
+    ledgers: NonNegativeInt = 0
+    blocks: NonNegativeInt = 0
 
 
 class HeaderFrame(Wire):
@@ -86,7 +86,7 @@ class AuthorLogFrame(Wire):
 
     author: Bytes32
     incarnation: Bytes16
-    start: Count
+    start: NonNegativeInt
     entries: Annotated[
         tuple[Annotated[bytes, msgspec.Meta(min_length=1, max_length=ENTRY_BYTES_MAX)], ...],
         msgspec.Meta(min_length=1, max_length=BATCH_ENTRIES_MAX),
@@ -108,7 +108,7 @@ class BlockFrame(Wire):
     """One block and what makes it final, opaque here; heights of a ledger rise."""
 
     ledger: Bytes32
-    height: Count
+    height: NonNegativeInt
     block: Annotated[bytes, msgspec.Meta(min_length=1, max_length=FRAME_BYTES_MAX)]
     certificate: Annotated[bytes, msgspec.Meta(max_length=ENTRY_BYTES_MAX)]
     """Empty where a later block's certificate proves this one through the chain."""
@@ -120,7 +120,7 @@ class FileFrame(Wire):
     file: Bytes32
     size: Annotated[int, msgspec.Meta(ge=1, le=FILE_BYTES_MAX)]
     """Of its sealed bytes."""
-    offset: Count
+    offset: NonNegativeInt
     data: Annotated[bytes, msgspec.Meta(min_length=1, max_length=FILE_PIECE_BYTES)]
 
 
@@ -154,8 +154,8 @@ class Sealed(Wire):
     """What the manifest signs."""
 
     version: Annotated[int, msgspec.Meta(ge=VERSION, le=VERSION)]
-    frames: Count
-    size: Count
+    frames: NonNegativeInt
+    size: NonNegativeInt
     hash: Bytes32
     """BLAKE2b-256 of all frames before the manifest, as they stand in the file."""
 

@@ -26,7 +26,7 @@ from p2pmed.replica.transfer.bundle import (
     LedgerFrame,
     StateFrame,
 )
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 from p2pmed.wire import cose
 
 FILES_SHOWN_MAX: Final = 65_536
@@ -34,7 +34,7 @@ LEDGERS_SHOWN_MAX: Final = 1_024
 """Ledgers that a summary lists; lanes up to ``AUTHOR_LOGS_MAX``. Totals count the rest too."""
 
 
-class LogSpan(Mutable):
+class LogSpan(MutableStruct):
     """What a bundle holds of one author log: the lowest and the next seq, and how many."""
 
     start: int
@@ -42,7 +42,7 @@ class LogSpan(Mutable):
     entries: int
 
 
-class LedgerSpan(Mutable):
+class LedgerSpan(MutableStruct):
     """What a bundle holds of one ledger: heights and how many blocks."""
 
     lowest: int
@@ -50,7 +50,7 @@ class LedgerSpan(Mutable):
     blocks: int
 
 
-class StateSpan(Mutable):
+class StateSpan(MutableStruct):
     """What a bundle holds of one ledger's state."""
 
     height: int
@@ -59,7 +59,7 @@ class StateSpan(Mutable):
     whole: bool = False
 
 
-class BundleSummary(Mutable):
+class BundleSummary(MutableStruct):
     """What is in a bundle, for people; nothing inside has been verified but the seal."""
 
     status: BundleStatus = BundleStatus.READING

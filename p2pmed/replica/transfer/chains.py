@@ -37,19 +37,19 @@ from p2pmed.consensus.catch_up import (
 )
 from p2pmed.consensus.interface import Block, Header, header_digest
 from p2pmed.consensus.proofs import ChainWalk, check_block
-from p2pmed.engine import Deadline, DeadlineReached, Instant, earliest
+from p2pmed.engine import Deadline, DeadlineReached, Instant, earliest_deadline
 from p2pmed.errors import CredentialError, DecodeError, OutOfReach
 from p2pmed.ledger.block import Body, content_hash, decode_body, tips_root
 from p2pmed.ledger.epochs import Epochs
-from p2pmed.ledger.genesis import Founding, check_founding, ledger_id
+from p2pmed.ledger.genesis import FoundingProof, check_founding, ledger_id
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock, is_tail, next_epoch
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, FAR_BULK_MS, FRAME_BYTES_MAX, VILLAGES_MAX
-from p2pmed.mesh.county import closed_into
+from p2pmed.mesh.county import absorbing_ledger
 from p2pmed.quorum.certificate import Epoch, VerifySignature
 from p2pmed.sentences import say
-from p2pmed.values import Mutable, Value
+from p2pmed.values import MutableStruct, Value
 from p2pmed.wire import codec, cose
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.world import Disk, Space
 
 UNKNOWN_MAX: Final = 256
@@ -85,7 +85,7 @@ class ChainRequest(Wire, tag=20):
     """Blocks above ``height``, please."""
 
     ledger: Bytes32
-    height: Count
+    height: NonNegativeInt
 
 
 class ChainBlocks(Wire, tag=21):
@@ -132,7 +132,7 @@ class SendChain(Value):
 class Founded(Value):
     """A ledger became known here; its founding is checked and staged."""
 
-    founding: Founding
+    founding: FoundingProof
 
 
 class Verified(Value):
@@ -191,8 +191,8 @@ class _Timeouts(AnswerTimeouts[bytes]):
         return max(super().begin(peer, now), self.earliest(peer, now))
 
 
-class _Known(Mutable):
-    founding: Founding
+class _Known(MutableStruct):
+    founding: FoundingProof
     epochs: Epochs
     epoch: Epoch
     """Who decides above ``height``."""
@@ -204,7 +204,7 @@ class _Known(Mutable):
     handed_at: Instant = _LONG_AGO
 
 
-class Chains:
+class LedgerChains:
     """All ledgers of one node."""
 
     def __init__(
@@ -244,10 +244,10 @@ class Chains:
         start = b""
         while rows := disk.scan(Space.LEDGER, start, b"\xff" * 33, limit=UNKNOWN_MAX):
             for key, raw in rows:
-                self._add(codec.decode(raw, Founding), key)
+                self._add(codec.decode(raw, FoundingProof), key)
             start = rows[-1][0] + b"\x00"
 
-    def _add(self, founding: Founding, ledger: bytes) -> None:
+    def _add(self, founding: FoundingProof, ledger: bytes) -> None:
         height, digest = 0, ledger
         rows = self._disk.scan(Space.BLOCK, ledger, ledger + b"\xff" * 9, limit=1, reverse=True)
         if rows:
@@ -271,7 +271,7 @@ class Chains:
             self._taking_space.pop(predecessor, None)
 
     def _free_if_merged(self, ledger: bytes) -> None:
-        if closed_into(self._known[ledger].epoch):
+        if absorbing_ledger(self._known[ledger].epoch):
             self._taking_space.pop(ledger, None)
 
     # --- questions ------------------------------------------------------------------------
@@ -299,7 +299,7 @@ class Chains:
         """The ``count`` ledgers that grew last."""
         return list(islice(reversed(self._moved), count))
 
-    def successors(self, predecessor: bytes) -> dict[bytes, Founding]:
+    def successors(self, predecessor: bytes) -> dict[bytes, FoundingProof]:
         """The known ledgers that follow ``predecessor``, in order, with their foundings."""
         return {
             ledger: self._known[ledger].founding for ledger in self._successors.get(predecessor, ())
@@ -338,7 +338,7 @@ class Chains:
         """The known ledgers in whose first epoch ``device`` had a seat, in order."""
         return self._founded.get(device, ())
 
-    def founding(self, ledger: bytes) -> Founding | None:
+    def founding(self, ledger: bytes) -> FoundingProof | None:
         """The founding of a known ledger."""
         known = self._known.get(ledger)
         return known.founding if known else None
@@ -378,7 +378,7 @@ class Chains:
 
     # --- changes from within --------------------------------------------------------------
 
-    def found(self, founding: Founding) -> bool:
+    def found(self, founding: FoundingProof) -> bool:
         """Take in a founding made or received elsewhere; whether it was new.
 
         Raises ``CredentialError`` if it does not hold, and ``NoSpace``.
@@ -394,7 +394,7 @@ class Chains:
         self._unknown.pop(ledger, None)
         return True
 
-    def _free_up_space(self, ledger: bytes, founding: Founding) -> None:
+    def _free_up_space(self, ledger: bytes, founding: FoundingProof) -> None:
         """Raises ``NoSpace`` if this ledger is one too many to be carried."""
         founded = max(
             len(self.founded_by(validator.node)) for validator in founding.genesis.validators
@@ -551,7 +551,7 @@ class Chains:
 
     def _earliest(self) -> Instant | None:
         waiting = [known.fetcher.deadline for known in self._requesting.values()]
-        return earliest(*waiting, *(until for _, until in self._unknown.values()))
+        return earliest_deadline(*waiting, *(until for _, until in self._unknown.values()))
 
     def step(self, event: ChainEvent, now: Instant) -> list[ChainEffect]:
         """Take one event."""
@@ -627,7 +627,7 @@ class Chains:
             if answer.ledger not in self._known:
                 if answer.ledger not in self._unknown or not answer.founding:
                     return []
-                founding = codec.decode(answer.founding, Founding)
+                founding = codec.decode(answer.founding, FoundingProof)
                 if ledger_id(founding.genesis) != answer.ledger:
                     raise DecodeError("the founding of another ledger")
                 self.found(founding)

@@ -35,7 +35,7 @@ from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_ENTRIES_MAX, BLOCK_CONTENT_BYTES_MAX, FRAME_BYTES_MAX, PEERS_MAX
 from p2pmed.values import Value, field
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Wire
 from p2pmed.wire.hashing import hash_bytes
 from p2pmed.world import Disk, Space
 
@@ -56,7 +56,7 @@ class OutlineAsk(Wire, tag=70):
     """Which parts the state has from ``start`` on, please."""
 
     ledger: Bytes32
-    height: Count
+    height: NonNegativeInt
     """Of the state that is being read. To begin: 0, or a height that the state must be above."""
     start: StateKey
 
@@ -65,7 +65,7 @@ class Outline(Wire, tag=71):
     """A page of the parts of the state after ``height``."""
 
     ledger: Bytes32
-    height: Count
+    height: NonNegativeInt
     """0: no state of that ledger is here."""
     start: StateKey
     parts: Annotated[tuple[PartRef, ...], msgspec.Meta(max_length=PARTS_A_PAGE)]
@@ -91,7 +91,7 @@ class OrderRequest(Wire, tag=74):
     """What the blocks above ``height`` order, please."""
 
     ledger: Bytes32
-    height: Count
+    height: NonNegativeInt
 
 
 class Orders(Wire, tag=75):
@@ -106,8 +106,8 @@ class BodyRequest(Wire, tag=76):
 
     author: Bytes32
     incarnation: Bytes16
-    start: Count
-    end: Count
+    start: NonNegativeInt
+    end: NonNegativeInt
 
 
 class Bodies(Wire, tag=77):
@@ -115,7 +115,7 @@ class Bodies(Wire, tag=77):
 
     author: Bytes32
     incarnation: Bytes16
-    end: Count
+    end: NonNegativeInt
     entries: Annotated[tuple[bytes, ...], msgspec.Meta(max_length=BATCH_ENTRIES_MAX)]
 
 
@@ -124,7 +124,7 @@ class KeepRequest(Wire, tag=78):
 
     author: Bytes32
     incarnation: Bytes16
-    start: Count
+    start: NonNegativeInt
 
 
 class Kept(Wire, tag=79):
@@ -132,7 +132,7 @@ class Kept(Wire, tag=79):
 
     author: Bytes32
     incarnation: Bytes16
-    start: Count
+    start: NonNegativeInt
     held: Bytes32
 
 

@@ -22,7 +22,7 @@ from p2pmed.ledger.stored_blocks import STATE_SUM, StoredRows
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.transfer.state_parts import kept_rows
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.world import Disk, Space
 
 _PLACING: Final = b"placing"
@@ -35,7 +35,7 @@ PAGE: Final = 512
 
 class _Row(Wire):
     ledger: Bytes32
-    height: Count
+    height: NonNegativeInt
     total: bytes
     outline: tuple[PartRef, ...]
 

@@ -40,7 +40,7 @@ from p2pmed.engine import DeadlineReached, Instant, Persisted
 from p2pmed.quorum.certificate import Certificate
 from p2pmed.testing.core.counters import Counters, read_items
 from p2pmed.testing.core.keys import ValidatorSigner
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 
 if TYPE_CHECKING:
     from p2pmed.testing.core.world import CoreWorld
@@ -60,7 +60,7 @@ _received = lru_cache(EVENTS_KEPT)(ValidatorAlive)
 _WORK, _DEADLINE = Work(), DeadlineReached()
 
 
-class LocalClock(Mutable):
+class LocalClock(MutableStruct):
     """A monotonic clock with an error of its own."""
 
     offset: int = 0
@@ -411,7 +411,7 @@ REMEMBERS: Final = Record(b"remembers", None)
 """Staged when an engine has recovered: what marks the loss goes in that very commit."""
 
 
-class CoreDisk(Mutable):
+class CoreDisk(MutableStruct):
     """Rows of one engine, and the decided blocks."""
 
     rows: dict[bytes, bytes] = field(default_factory=dict)

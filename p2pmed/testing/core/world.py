@@ -21,7 +21,7 @@ from p2pmed.limits import PING_MS
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.testing.core.keys import SignatureBook
 from p2pmed.testing.core.member import Member
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 if TYPE_CHECKING:
     from p2pmed.testing.core.oracle import Oracle
@@ -224,7 +224,7 @@ class CoreWorld:
 # separate them.
 
 
-class Weather(Mutable, kw_only=True):
+class Weather(MutableStruct, kw_only=True):
     """How bad the wires and disks are; milliseconds, and chances from 0 to 1."""
 
     latency: tuple[int, int] = (1, 5)

@@ -18,7 +18,7 @@ from typing import Any, Final
 from p2pmed.testing.clock import seeded
 from p2pmed.testing.overlay.world import LightNode, World
 from p2pmed.testing.scenario import FAULTS_MIN, VIRTUAL_MS_MIN, SeedOptions, SeedReport, Step
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 
 CONNECTED_MS: Final = 5_000
 EQUAL_MS: Final = 10_000
@@ -165,7 +165,7 @@ SLICE_MS: Final = 1_000
 """How often is looked whose time has come."""
 
 
-class Tally(Mutable):
+class Tally(MutableStruct):
     """What became of the entries of one phase."""
 
     missed: int = 0

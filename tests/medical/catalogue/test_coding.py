@@ -10,14 +10,14 @@ import pytest
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.answers import plain
-from p2pmed.functions.typed_lookups import day_of
+from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.medical import AllergyIntolerance, Correction, Encounter
 from p2pmed.medical.care.monitoring.facts import facts_of
 from p2pmed.medical.care.terminology.catalogue_editor import SHEET, read_rows
 from p2pmed.medical.care.terminology.formatters import rows as row_lines
 from p2pmed.medical.care.visits import ChargedVisit, charges_of
 from p2pmed.medical.catalogue import Catalogue, shipped_catalogue
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.insurance.scheme.charge_items import in_product
 from p2pmed.medical.insurance.scheme.formatters import decided
@@ -146,7 +146,7 @@ async def test_an_outcome_counts_only_if_it_was_recorded(opened_at):
     bitten, unseen = await person(node), await person(node)
     await node.visits.record(bitten, diagnoses=("Diarrhoea",))
     for patient, cause in ((bitten, "Snake bite"), (unseen, "Measles")):
-        await node.patients._correct(patient, Correction(died=str(today(node))))
+        await node.patients._correct(patient, Correction(died=str(clinic_today(node))))
         await node.episodes.death(patient, cause)
     assert await signals(node) == {("measles", 1)}
     assert (await node.outbreaks.show()).not_counted.no_cause == 0
@@ -166,7 +166,7 @@ async def test_a_code_counts_in_whichever_field_it_was_typed(opened_at):
     """A sugar among the tests, and a fit or a suspicion among the reasons."""
     node = await opened_at("Mu")
     for said in ({"tests": ("Glucose: 2.0",)}, {"reasons": ("抽搐", "疑似麻疹")}):
-        child = await person(node, str(today(node).year - 2))
+        child = await person(node, str(clinic_today(node).year - 2))
         assert (await node.visits.record(child, **said)).danger.level == "first"
     assert await signals(node) == {("measles", 0)}
 
@@ -220,7 +220,7 @@ async def test_a_part_of_a_medicines_name_waits_and_is_not_counted(opened_at, me
     rows = "part,Part,given,mol 500 mg tab\nwhole,Whole,given,paracetamol 500 mg tablet"
     rows += "\nshort,Short,given,paracetamol 500\nweak,Weak,given,paracetamol 100"
     county = await opened_at("County", "county", "shan")
-    await county.reports.publish(f"row,label,count,codes\n{rows}", since=day_of(DAY))
+    await county.reports.publish(f"row,label,count,codes\n{rows}", since=day_number_of(DAY))
     await meet(node, county)
     await visit(node, await person(node), DAY, gives=("Paracetamol 500 mg tablet, 10 tablets",))
     report = await node.reports.show(MONTH)
@@ -270,7 +270,7 @@ def test_no_row_takes_a_test_from_the_medicine_checks(line):
 async def test_coming_to_give_birth_is_no_birth(opened_at):
     """She may be sent on, or home, and is then still pregnant."""
     node = await opened_at("Mu")
-    mei, month = await person(node), str(today(node))[:7]
+    mei, month = await person(node), str(clinic_today(node))[:7]
     for said, state, births in (
         ({"diagnoses": ("Pregnancy",)}, "known", 0),
         ({"reasons": ("Delivery",)}, "known", 0),
@@ -287,7 +287,7 @@ async def test_a_second_cause_of_death_replaces_the_first(opened_at):
     node = await opened_at("Mu")
     mei = await person(node)
     await node.visits.record(mei, diagnoses=("Measles, confirmed",))
-    await node.patients._correct(mei, Correction(died=str(today(node))))
+    await node.patients._correct(mei, Correction(died=str(clinic_today(node))))
     for cause, deaths in (("Measles", 1), ("Gout, ruled out", 1), ("Stroke", 0), ("Measles", 1)):
         await node.episodes.death(mei, cause)
         assert await signals(node) == {("measles", deaths)}
@@ -406,7 +406,7 @@ async def test_results_under_an_unknown_code_wait_together(opened_at):
             "resourceType": "Observation",
             "status": "final",
             "code": {"coding": [{"system": "http://loinc.org", "code": code, "display": name}]},
-            "effectiveDateTime": str(today(node)),
+            "effectiveDateTime": str(clinic_today(node)),
             "valueQuantity": {"value": value, "unit": unit},
         }
         await node.patients.add(json.dumps(result).encode(), patient=mei)

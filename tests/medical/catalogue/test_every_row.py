@@ -35,7 +35,7 @@ from p2pmed.medical.oversight.reports.facts import Person, facts_in
 from p2pmed.medical.oversight.reports.periods import period_on
 from p2pmed.medical.patient.chart import chart_of
 from p2pmed.medical.public_health.outbreaks import thresholds
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.supply.medicines.checks import CheckedOrder, check
 from p2pmed.medical.supply.medicines.patient_facts import known_of
 from p2pmed.medical.supply.medicines.starter import substances
@@ -98,7 +98,7 @@ def test_a_problem_is_the_same_to_every_reader(row):
     raw = condition_of(ABOUT, f"xyz (#{row.id})")
     assert diagnosis_in(ROWS, parse_json(raw, "")).row == row
     category = read_resource(raw).category
-    assert row.secret == (category if category in SENSITIVE else "")
+    assert row.secret == (category if category in RESTRICTED_CATEGORIES else "")
     assert [each.name for each in chart(raw, row.days).problems.items] == ["xyz"]
     assert bool(chart(raw, row.days + 1).problems.items) is not bool(row.days)
     assert ("not coded" in gate(raw)[1]) is (row.id == "other")
@@ -121,7 +121,7 @@ def test_a_test_is_the_same_to_every_reader(row):
     for said in [*(ROWS.rows[each].en for each in row.results), *numbers] or ["done"]:
         raw, is_positive = observation_of(ABOUT, f"xyz (#{row.id}): {said}"), said == "positive"
         assert result_in(ROWS, parse_json(raw, "")).counts_as().startswith(row.en)
-        assert bool(row.secret) is (read_resource(raw).category in SENSITIVE)
+        assert bool(row.secret) is (read_resource(raw).category in RESTRICTED_CATEGORIES)
         assert chart(raw).pregnancy.is_likely is (is_positive and row.id == "pregnancy-test")
         assert gate(raw, "Metformin")[0]["kidneys"] == "found" or row.id != "egfr"
         assert ("positive" in counted(raw, MONTH)) is (is_positive and "malaria" in row.id)

@@ -17,7 +17,7 @@ from p2pmed.medical.care.certificates import newborn_grams
 from p2pmed.medical.care.vaccines.doses import NotVaccinated
 from p2pmed.medical.care.visits.argument_types import Ended
 from p2pmed.medical.care.visits.measurements.number_checks import Before, read_numbers
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.oversight.reports.formatters import cautions
 from p2pmed.medical.pages.record_translation import ClinicLanguage
 from p2pmed.medical.supply.waste.ways import read_weight
@@ -42,7 +42,7 @@ async def cun(clinic):  # noqa: F811
 
 
 async def person(node, years, name="王"):
-    born = today(node) - timedelta(days=round(years * 365.25) + 2)
+    born = clinic_today(node) - timedelta(days=round(years * 365.25) + 2)
     return (await node.patients.receive(family=name, gender="male", birth_date=str(born))).patient
 
 
@@ -184,7 +184,7 @@ async def test_the_list_follows_diagnoses_forms_cures_and_deaths(cun):
     counts, listed = await due()
     assert (counts.people, counts.done, counts.due, counts.overdue) == (3, 2, 2, 1)
     assert [*listed] == ["孙", "钱"]
-    assert listed["钱"].until == str(today(node) + timedelta(days=14))
+    assert listed["钱"].until == str(clinic_today(node) + timedelta(days=14))
     await node.patients.retract(kept.receipt.id, reason="typing-error")
     assert {*(await due())[1]} == {*"赵钱孙"}
     await node.patients.receive(family="吴", birth_date="1940", died="2020")
@@ -414,7 +414,7 @@ async def test_a_complaint_waits_for_a_code_only_without_a_diagnosis(cun):
 
 @pytest.mark.parametrize(("days", "is_overdue"), [(286, False), (287, True)])
 async def test_a_pregnancy_shows_its_due_date_and_when_it_is_overdue(cun, days, is_overdue):
-    node, begun = cun.node, today(cun.node) - timedelta(days)
+    node, begun = cun.node, clinic_today(cun.node) - timedelta(days)
     who = await node.patients.receive(family="李", gender="female", birth_date="1998-02-03")
     await node.visits.record(who.patient, pregnant=True, last_period=begun)
     chart, at = await node.charts.show(who.patient), await cun.find("李")

@@ -10,7 +10,7 @@ import pytest
 
 from p2pmed.medical.fhir.categories import amended_category, category_of
 from p2pmed.medical.fhir.labels import (
-    NARROWEST,
+    NARROWEST_CATEGORY,
     as_written,
     confidentiality,
     kept_as,
@@ -151,8 +151,8 @@ def test_a_label_that_may_restrict_does(
 @pytest.mark.promise("privacy.md", "Topics are detected")
 def test_a_label_is_obeyed_wherever_it_stands(members: dict[str, Any]) -> None:
     """A document has elements of its own for it, and some senders write words alone."""
-    assert labelled_category(labels_in(members)) is NARROWEST
-    assert category_of(members["resourceType"], members, "") is NARROWEST
+    assert labelled_category(labels_in(members)) is NARROWEST_CATEGORY
+    assert category_of(members["resourceType"], members, "") is NARROWEST_CATEGORY
     assert confidentiality(members) in "RV"
 
 

@@ -16,7 +16,7 @@ from p2pmed.medical.fhir.json import (
     canonical_json,
     encode_json,
     gunzip_bounded,
-    members_of,
+    json_members_of,
     parse_json,
 )
 
@@ -142,10 +142,10 @@ def test_a_python_number_is_no_truth_value():
 )
 def test_a_stored_resource_that_is_not_strict_json_has_no_members(raw: bytes) -> None:
     """Two readers could else show different values of one record."""
-    assert members_of(raw) == {}
+    assert json_members_of(raw) == {}
 
 
 @pytest.mark.parametrize("text", [rb"x:y", rb"x\u003ay", rb"\ud800"])
 def test_a_stored_resource_keeps_its_numbers_as_written(text: bytes) -> None:
-    members = members_of(b'{"a" : [6.50, 7], "b":"%s"}' % text)
+    members = json_members_of(b'{"a" : [6.50, 7], "b":"%s"}' % text)
     assert [(type(each), each) for each in members["a"]] == [(Number, "6.50"), (Number, "7")]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from p2pmed.medical.fhir.subject import numbers_of, subjects_of
+from p2pmed.medical.fhir.subject import patient_identifiers, subjects_of
 
 CARD = {"system": "urn:cards", "value": "7"}
 KNOWN = {"resourceType": "Patient", "id": "h-1", "identifier": [CARD, {"value": "0001"}]}
@@ -26,11 +26,13 @@ def test_accounts_and_appointments_name_patients_too() -> None:
 
 def test_only_a_number_with_its_system_tells_people_apart() -> None:
     """Two hospitals both have a patient number 0001."""
-    assert numbers_of(KNOWN) == ["urn:cards|7"]
+    assert patient_identifiers(KNOWN) == ["urn:cards|7"]
 
 
 @pytest.mark.parametrize("value", ["0", "000-000-000", "999999999", "N/A", "Unknown", "不详", "--"])
 def test_what_a_clerk_types_where_a_number_is_missing_is_none(value: str) -> None:
     """Everybody without a card would be one person."""
     card = {"system": "urn:cards", "value": value}
-    assert numbers_of({"identifier": [card, {**card, "value": "111"}]}) == ["urn:cards|111"]
+    assert patient_identifiers({"identifier": [card, {**card, "value": "111"}]}) == [
+        "urn:cards|111"
+    ]

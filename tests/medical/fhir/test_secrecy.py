@@ -11,7 +11,7 @@ import pytest
 from p2pmed.medical.fhir.display.sections import CERTIFICATES
 from p2pmed.medical.fhir.secrecy import (
     WINDOW,
-    hints_at,
+    hinted_restriction,
     is_of_pregnancy,
     secret_in,
     secret_of,
@@ -57,7 +57,7 @@ def test_a_secret_is_found_by_code_or_words(text: str, category: Category) -> No
 )
 def test_what_only_looks_like_a_secret_stays_open(text: str) -> None:
     """So does a pregnancy that goes on: the next clinic needs it."""
-    assert hints_at(text) is None
+    assert hinted_restriction(text) is None
 
 
 def test_traditional_names_are_as_secret_as_the_others() -> None:
@@ -79,7 +79,7 @@ def test_traditional_characters_are_read_as_simplified_ones() -> None:
 def test_a_medicine_hints_at_a_secret_and_is_none() -> None:
     """Its writer is told; a note that names it is closed."""
     assert secret_of("Dolutegravir 50 mg") is None
-    assert hints_at("Dolutegravir 50 mg") is Category.HIV_STI
+    assert hinted_restriction("Dolutegravir 50 mg") is Category.HIV_STI
     assert is_of_pregnancy("怀孕")
 
 

@@ -12,7 +12,7 @@ import pytest
 from raw_copy import open_facility_secrets
 
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.identity.sealing import box_id, box_public
+from p2pmed.identity.sealing import box_public, public_key_id
 from p2pmed.kinds.registry import Registry
 from p2pmed.medical.record import cards, consent, custody, delegation, facilities, records
 from p2pmed.medical.record.cards import (
@@ -24,7 +24,7 @@ from p2pmed.medical.record.cards import (
     cards_of,
     fallback_number,
 )
-from p2pmed.medical.record.consent import AccessGrant, AccessRevoke, active_grants, grants
+from p2pmed.medical.record.consent import AccessGrant, AccessRevoke, active_grants, patient_grants
 from p2pmed.medical.record.custody import (
     RELEASE_PURPOSE,
     CardRelease,
@@ -296,7 +296,7 @@ def test_a_grant_under_a_delegation_is_signed_and_ends_with_it(desk: Desk) -> No
     assert not delegation_holds(view, PATIENT, link, 100)
     desk.ok(desk.clinic, AccessRevoke(grant=link, epoch=1, wraps=(), proof=b""), [link])
     assert active_grants(view, PATIENT, 10) == []
-    assert len(grants(view, PATIENT)) == 2
+    assert len(patient_grants(view, PATIENT)) == 2
 
 
 def test_a_lost_card_gives_no_more_leave(desk: Desk) -> None:
@@ -346,7 +346,7 @@ def test_a_facility_s_key_is_its_own(desk: Desk) -> None:
     second = body(1, "Mu", desk.clinic)
     desk.ok(desk.clinic, second, (), b"")
     assert current_facility_key(desk.ward.view, "Mu") == second.public
-    assert facilities.facility_of_key(desk.ward.view, box_id(first.public)) == "Mu"
+    assert facilities.facility_of_key(desk.ward.view, public_key_id(first.public)) == "Mu"
     where = {"network": desk.ward.network, "place": "Mu"}
     assert open_facility_secrets(second, desk.clinic.box_secret, **where) == secrets[::-1]
     assert open_facility_secrets(second, desk.other.box_secret, **where) == []

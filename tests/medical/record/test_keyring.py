@@ -48,7 +48,7 @@ def test_wrap_and_open(entropy: Any) -> None:
     ring = KeyRing.generate(PATIENT, entropy)
     handed = ring.only([Category.GENERAL, Category.MEDICATION])
     wrapped = handed.wrap(PUBLIC, **WHERE)
-    assert wrapped.grantee == sealing.box_id(PUBLIC)
+    assert wrapped.grantee == sealing.public_key_id(PUBLIC)
     opened = KeyRing.open(wrapped.wrapped, SECRET, patient=PATIENT, **WHERE)
     assert {key.key_id: key.key for key in opened} == {key.key_id: key.key for key in handed}
     assert opened.current(Category.GENERAL).key == ring.current(Category.GENERAL).key

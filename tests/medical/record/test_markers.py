@@ -31,7 +31,7 @@ from p2pmed.identity import keystore
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import Correction, Demographics, PatientName
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.functions import FOLDERS
 from p2pmed.medical.insurance.scheme.openimis import TABLES as OPENIMIS_TABLES
 from p2pmed.node.functions import all_functions
@@ -326,7 +326,7 @@ async def planted(nodes: Any, ask: Any, meet: Any, folder: Path) -> tuple[Plante
     known |= {"card.enrol family": "Win", "card.enrol age": "30y", "phone.lend pin": "47110815"}
     known["phone.lend patients"] = [patient]
     known |= {f"certificate.{each} sure": True for each in ("fit", "born", "died")}
-    known |= {"period": f"{today(clinic).replace(day=1) - timedelta(days=1):%Y-%m}"}
+    known |= {"period": f"{clinic_today(clinic).replace(day=1) - timedelta(days=1):%Y-%m}"}
     known |= {"form": "Talk", "pathway": "Walk", "step": "eyes", "work": CODES["url"]}
     for name, content in (("forms", FORM), ("pathways", PATHWAY), ("codes", CODES)):
         (folder / name).write_text(json.dumps(content))

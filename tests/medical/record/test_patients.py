@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from p2pmed.identity.sealing import box_id, box_public
+from p2pmed.identity.sealing import box_public, public_key_id
 from p2pmed.medical.record.keys.key_custody import NOBODY
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
 from p2pmed.medical.record.patients import (
@@ -60,7 +60,7 @@ def test_the_card_opens_the_demographics(
     entry, code = ward.write(device, body, PATIENT)
     assert code == "applied"
     read = ward.registry.body(entry)
-    mine = next(w for w in read.wraps if w.grantee == box_id(read.patient_key))
+    mine = next(w for w in read.wraps if w.grantee == public_key_id(read.patient_key))
     held = KeyRing.open(
         mine.wrapped, CARD, patient=PATIENT, network=ward.network, purpose=REGISTRATION_PURPOSE
     )
@@ -74,7 +74,7 @@ def test_the_patient_is_no_grantee(ward: Any, device: Any, ring: KeyRing, entrop
     body = _register(ward, device, ring, entropy, box_public(CARD), device.member.box_key)
     entry, _ = ward.write(device, body, PATIENT)
     assert [grant for grant, _ in GRANTS.scan(ward.view, PATIENT)] == [
-        registration_grant(entry.id, box_id(device.member.box_key))
+        registration_grant(entry.id, public_key_id(device.member.box_key))
     ]
     row = patient_row(ward.view, PATIENT)
     assert row is not None

@@ -9,7 +9,7 @@ from p2pmed.identity.key_stretching import CHEAP
 from p2pmed.medical.record.cards import cards_of
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
-from p2pmed.medical.record.named_things import NameUse, names_for
+from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
 from p2pmed.medical.record.pseudonyms import PURPOSES, purpose_pseudonym
 from p2pmed.testing.clock import SimEntropy
 from p2pmed.values import replace
@@ -112,6 +112,6 @@ async def test_no_detail_of_a_registration_or_a_visit_is_in_the_log(opened_at) -
 def test_names_of_nameless_entries_follow_from_nothing_that_is_public(use: NameUse) -> None:
     """Who knows the pseudonym and all of the key but its secret finds none of them."""
     key = ring().current(use.category)
-    guessed = names_for(use, replace(key, key=bytes(32)), PATIENT, 0)
+    guessed = next_unlinkable_names(use, replace(key, key=bytes(32)), PATIENT, 0)
     assert guessed
-    assert set(guessed).isdisjoint(names_for(use, key, PATIENT, 0))
+    assert set(guessed).isdisjoint(next_unlinkable_names(use, key, PATIENT, 0))

@@ -22,7 +22,7 @@ from p2pmed.medical.record.delegation import AccessDelegate
 from p2pmed.medical.record.emergency import Reason
 from p2pmed.medical.record.erasure_rules import ShredReason
 from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY, Category, KeyRing
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.node.node import Node
 from p2pmed.testing.homes import until
 
@@ -540,4 +540,4 @@ async def test_a_facility_gets_only_the_chosen_keys(village):
     card = await host.cards.open(made.card.text)
     for ticked in ((), (Category.HIV_STI,)):
         await host.consent.treat(made.patient, card=card, categories=ticked)
-        assert await held() == (set(EVERY_CATEGORY) - SENSITIVE).union(ticked)
+        assert await held() == (set(EVERY_CATEGORY) - RESTRICTED_CATEGORIES).union(ticked)

@@ -21,9 +21,11 @@ from p2pmed.medical.record.access import case_texts
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.record_category import record_sealer, with_category
 from p2pmed.medical.record.decided_entries import sealed_category
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 
-ORDINARY = [each for each in Category if each not in SENSITIVE and each is not Category.CONSENT]
+ORDINARY = [
+    each for each in Category if each not in RESTRICTED_CATEGORIES and each is not Category.CONSENT
+]
 PID = "PID|1||77123||Wang||19800101|F"
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from p2pmed.identity.key_stretching import CHEAP
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.record.blind_index import IndexUse, scope_id
 from p2pmed.medical.record.emergency import Reason
@@ -48,7 +48,7 @@ def known_to_all(node: Node) -> set[bytes]:
             found.add(entry.author)
             if not entry.envelope.subject:
                 found.update({entry.id}, values(entry.envelope.body))
-    return found | {box_id(value) for value in found if len(value) == 32}
+    return found | {public_key_id(value) for value in found if len(value) == 32}
 
 
 async def enrolled(node: Node, family: str, guardian: bytes = b"") -> Any:

@@ -23,7 +23,7 @@ from p2pmed.identity.key_stretching import CHEAP
 from p2pmed.medical import Category, Demographics, PatientName
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import init_home, self_enrol
 from p2pmed.node.joining.invitations import newcomer_home, read_invitation
@@ -220,18 +220,24 @@ class World:
     async def grant_as(self, name: str, reader: str) -> None:
         """A member of staff fills in nothing but the reader."""
         key = self.nodes[reader].keys.box_public
-        request = (await self.nodes[reader].consent.ask(self.patient, categories=SENSITIVE)).id
+        request = (
+            await self.nodes[reader].consent.ask(self.patient, categories=RESTRICTED_CATEGORIES)
+        ).id
         await self.meet()
         with self.mu.sessions._serving(self.hired[name]):
             how = {"until_ms": 0} if name == "Rita" else WHOLE
             given = await self.mu.consent.share(self.patient, key, **how)
             if name == "Rita":
-                mixed = ({"categories": [Category.GENERAL, each]} for each in SENSITIVE)
-                for how in ({"categories": sorted(SENSITIVE)}, {"request": request}, *mixed):
+                mixed = ({"categories": [Category.GENERAL, each]} for each in RESTRICTED_CATEGORIES)
+                for how in (
+                    {"categories": sorted(RESTRICTED_CATEGORIES)},
+                    {"request": request},
+                    *mixed,
+                ):
                     with pytest.raises(Denied, match="a confidential category"):
                         await self.mu.consent.share(self.patient, key, **how)
         (row,) = (e for e in self.mu.consent.readers(self.patient) if e.grant == given.id)
-        assert SENSITIVE.isdisjoint(row.categories) == (name == "Rita")
+        assert RESTRICTED_CATEGORIES.isdisjoint(row.categories) == (name == "Rita")
         self.model.grants[given.id] = Grant(reader, frozenset(), is_for_a_day=False)
         self.model.changes.append(("granted", name))
 

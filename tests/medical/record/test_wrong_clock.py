@@ -9,14 +9,14 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError, Invalid
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.clinic_days import doubts_of_today
 from p2pmed.functions.columns import death
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.vaccines.doubts import CheckFirst
 from p2pmed.medical.care.vaccines.engine import Verdict
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.pages.dose_wording import reworded
 from p2pmed.medical.patient.chart import age_of, spoken_age
 from p2pmed.medical.patient.registration.typed_person import correction
@@ -31,7 +31,7 @@ async def born(clinic: Any) -> bytes:
     who = Demographics(
         patient=clinic.patients.new_pseudonym(),
         names=(PatientName(family="Li", given=("Bao",)),),
-        birth_date=(today(clinic) - timedelta(days=120)).isoformat(),
+        birth_date=(clinic_today(clinic) - timedelta(days=120)).isoformat(),
         gender="male",
     )
     patient: bytes = (await clinic.patients.register(who))[0]
@@ -107,16 +107,16 @@ async def test_a_lone_clock_that_leaps_does_not_move_the_ledger(
     """Care asks for the date, and once the clock is right again nothing is left of the leap."""
     clinic = await opened_at("clinic", "county")
     await clinic.found_mesh()
-    child, day = await born(clinic), today(clinic)
+    child, day = await born(clinic), clinic_today(clinic)
     await (await clinic.mesh.ballot()).final(timeout=30)
     set_clock(monkeypatch, clinic, 730)
     with pytest.raises(Invalid, match="was last in use on"):
         await clinic.visits.record(child, pulse="120")
     with pytest.raises(ConfigError, match="says that today is"):
-        await clinic.clock.confirm((day - EPOCH).days)
+        await clinic.clock.confirm((day - DAY_ZERO).days)
     assert (await (await clinic.mesh.ballot()).final(timeout=30)).verdict.applied
     set_clock(monkeypatch, clinic, 0)
-    assert today(clinic) - day <= timedelta(days=1)
+    assert clinic_today(clinic) - day <= timedelta(days=1)
     assert clinic.clock.show().unconfirmed_since is None
     written = (await clinic.mesh.ballot()).entry.envelope
     assert (written.hlc >> 16) - written.wall < DAY_MS
@@ -136,8 +136,8 @@ async def test_a_ledger_that_was_pushed_ahead_comes_back_by_one_command(
     set_clock(monkeypatch, clinic, 0)
     shown = clinic.clock.show()
     assert shown.ledger_ahead is not None
-    back = await clinic.clock.confirm((date.fromisoformat(shown.today) - EPOCH).days)
-    assert (back.ledger_ahead, today(clinic).isoformat()) == (None, back.today)
+    back = await clinic.clock.confirm((date.fromisoformat(shown.today) - DAY_ZERO).days)
+    assert (back.ledger_ahead, clinic_today(clinic).isoformat()) == (None, back.today)
     assert (await (await clinic.mesh.ballot()).final(timeout=30)).verdict.applied
 
 
@@ -178,7 +178,7 @@ async def test_a_day_before_the_network_is_not_confirmed(
     await (await clinic.mesh.ballot()).final(timeout=30)
     set_clock(monkeypatch, clinic, -3_650)
     with pytest.raises(ConfigError, match="network was made"):
-        await clinic.clock.confirm((date.fromisoformat(clinic.clock.show().today) - EPOCH).days)
+        await clinic.clock.confirm((date.fromisoformat(clinic.clock.show().today) - DAY_ZERO).days)
     await clinic.visits.record(child, pulse="120")
     assert clinic.desk.days.this_day() >= day
 
@@ -194,7 +194,7 @@ async def test_a_death_that_is_still_to_come_is_marked(
     clinic: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """In lines and on the page, where a wrong clock let it in; today and an unknown day are not."""
-    node, now = clinic.node, today(clinic.node)
+    node, now = clinic.node, clinic_today(clinic.node)
     for died, family in ((now, "Wang"), (now + timedelta(days=400), "Zhao")):
         with monkeypatch.context() as wrong:
             set_clock(wrong, node, (died - now).days)

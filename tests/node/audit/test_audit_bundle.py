@@ -9,7 +9,7 @@ import pytest
 
 from p2pmed.app.verify import Findings, audit_bundle
 from p2pmed.errors import ConfigError
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.replica.transfer.bundle import (
     AuthorLogFrame,
     BlockFrame,
@@ -153,8 +153,8 @@ def change_founding(frames: list[BundleFrame]) -> list[BundleFrame]:
     at = next(i for i, f in enumerate(frames) if isinstance(f, LedgerFrame))
     frame = frames[at]
     assert isinstance(frame, LedgerFrame)
-    founding = codec.decode(frame.genesis, Founding)
-    short = Founding(founding.genesis, founding.signatures[:1], founding.chains)
+    founding = codec.decode(frame.genesis, FoundingProof)
+    short = FoundingProof(founding.genesis, founding.signatures[:1], founding.chains)
     frames[at] = LedgerFrame(codec.encode(short))
     return frames
 

@@ -20,7 +20,7 @@ from p2pmed.consensus.interface import Block
 from p2pmed.errors import CredentialError
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.checkpoints import mark_of, parse_mark
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.light import genesis_checkpoint
 from p2pmed.ledger.stored_blocks import Proof
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
@@ -284,7 +284,7 @@ def test_a_checkpoint_that_does_not_fit_says_why(
     """Of another ledger, beyond the head, of another block, of other seats."""
     home = village.homes[0]
     with look_into(home) as (disk, _, _):
-        founding = codec.decode(disk.get(Space.LEDGER, village.ledger) or b"", Founding)
+        founding = codec.decode(disk.get(Space.LEDGER, village.ledger) or b"", FoundingProof)
     first = mark_of(genesis_checkpoint(founding.genesis.epoch()))
     top = parse_mark(verified(home, str(first), capsys)["checkpoint"])
     wrong = {

@@ -4,7 +4,7 @@ import asyncio
 from contextlib import AsyncExitStack
 
 from p2pmed.mesh import elections
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.node.joining.mesh_settlement import WITHDRAWN, Settler
 from p2pmed.replica.membership.reconfiguration import VALIDATOR_OFFER
 from p2pmed.testing import until
@@ -44,7 +44,7 @@ async def test_offers_beyond_the_seats_start_no_election_and_come_again(tmp_path
             first = net.nodes["a"]
 
             def seated():
-                return nodes_of(first.inner.core.home.epoch)
+                return validator_keys(first.inner.core.home.epoch)
 
             def members():
                 home = first.inner.core.home

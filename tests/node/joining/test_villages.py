@@ -27,7 +27,7 @@ from p2pmed.medical.exchange.province import upkeep as province
 from p2pmed.medical.oversight.reports import definitions
 from p2pmed.medical.public_health.outbreaks import thresholds
 from p2pmed.medical.supply.drugs import shipped_again
-from p2pmed.medical.supply.stockbook import EndKind, MovementEnd, balance, own_place
+from p2pmed.medical.supply.stockbook import MovementEnd, MovementEndKind, balance, own_place
 from p2pmed.node.admin import meshes
 from p2pmed.node.application import Application
 from p2pmed.node.home import setup
@@ -385,7 +385,9 @@ async def test_an_adopted_village_gets_stock(adopted: Any) -> None:
         moved[code] = (await county.stock.move(code, "20", MU)).receipt.id
 
     def coming() -> list[int]:
-        return [balance(mu.state(), MovementEnd("shan", EndKind.WAY), code) for code in moved]
+        return [
+            balance(mu.state(), MovementEnd("shan", MovementEndKind.WAY), code) for code in moved
+        ]
 
     await soon(lambda: coming() == [0, 20, 20] and mu.drugs.stock().coming)
     assert ("adopted_waits" in codes(county), county.drugs.stock().lots) == (True, ())

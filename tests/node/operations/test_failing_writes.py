@@ -16,7 +16,7 @@ from ways_in import http_way
 import p2pmed
 from p2pmed.errors import DiskFull
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.node.writing import submissions
 from tests.medical.record import test_markers as county
 from tests.medical.record.test_markers import only_here  # noqa: F401
@@ -89,7 +89,7 @@ async def test_a_program_is_told_both_sides_and_can_finish(opened):
 
 async def test_http_and_the_pages_never_call_a_saved_part_not_done(opened):
     node = await opened()
-    mother, day = (await mother_at(node)).hex(), str(today(node))
+    mother, day = (await mother_at(node)).hex(), str(clinic_today(node))
     async with http_way(node) as (_, client):
         with failing(node, 2) as writes:
             sent = {"mother": mother, "day": day, "name": "Ai"}

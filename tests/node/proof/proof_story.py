@@ -21,7 +21,7 @@ from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, sign_entry
 from p2pmed.medical.oversight.cases.proof import Anchored, Opened, Ordered, RecordProof
 from p2pmed.medical.record.records import RecordAdd
 from p2pmed.medical.record.sealed_body import SealedContent, commitment
-from p2pmed.mesh.county import ANCHOR, Anchor
+from p2pmed.mesh.county import ANCHOR_TYPE, Anchor
 from p2pmed.testing.clock import SimEntropy
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -174,7 +174,7 @@ def full_proof(land: Land | None = None) -> tuple[Land, RecordProof]:
         head=header_digest(headers[-1]),
         refused=(),
     )
-    anchor = land.sign(hospitals[0], ANCHOR, body, ledger=county.epoch.ledger)
+    anchor = land.sign(hospitals[0], ANCHOR_TYPE, body, ledger=county.epoch.ledger)
     proof = RecordProof(
         format="p2pmed/1 proof",
         manifest=land.manifest_raw,

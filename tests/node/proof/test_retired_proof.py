@@ -6,9 +6,9 @@ import pytest
 from proof_story import ROOT, Land, full_proof, hash_bytes, public
 
 from p2pmed.errors import CredentialError, DecodeError
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.retired_roots import unwrap, wrap
-from p2pmed.identity.roots import Retirement, RetirementSigned, with_statement
+from p2pmed.identity.roots import Retirement, SignedRootStatement, with_statement
 from p2pmed.medical.oversight.cases.proof import check_proof
 from p2pmed.wire import codec
 
@@ -17,7 +17,7 @@ LAND, PROOF = full_proof(Land(SPARES))
 RAW = codec.encode(PROOF)
 
 
-def retired(*kept: bytes, words: int = 2) -> RetirementSigned:
+def retired(*kept: bytes, words: int = 2) -> SignedRootStatement:
     """The first root ends, but for some of its credentials."""
     says = Retirement(
         network=LAND.network,
@@ -26,9 +26,11 @@ def retired(*kept: bytes, words: int = 2) -> RetirementSigned:
         kept=tuple(map(hash_bytes, kept)),
         successor=b"",
     )
-    statement = RetirementSigned(says=says, words=())
+    statement = SignedRootStatement(says=says, words=())
     for seed in SPARES[:words]:
-        statement = with_statement(statement, Issuer(seeds=(seed,), manifest_raw=LAND.manifest_raw))
+        statement = with_statement(
+            statement, CredentialIssuer(seeds=(seed,), manifest_raw=LAND.manifest_raw)
+        )
     return statement
 
 

@@ -81,7 +81,7 @@ def test_a_ring_in_the_vault_does_what_one_in_the_open_does(vault: Vault) -> Non
     plain = KeyRing.open(wrapped, BOX, patient=PATIENT, network=NETWORK, purpose="test")
     again = KeyRing.kept(
         PATIENT,
-        vault.open_keys(sealing.box_id(PUBLIC), wrapped, NETWORK, PATIENT, "test"),
+        vault.open_keys(sealing.public_key_id(PUBLIC), wrapped, NETWORK, PATIENT, "test"),
         vault,
     )
     for one, two, real in zip(kept, again, plain, strict=True):
@@ -94,7 +94,10 @@ def test_a_ring_in_the_vault_does_what_one_in_the_open_does(vault: Vault) -> Non
 
 def test_a_sealed_key_gives_tags_in_a_later_session(vault: Vault) -> None:
     """In any vault that has the device's box, and only as it was sealed."""
-    key, box = KeyRing.generate(PATIENT, ENTROPY).current(Category.GENERAL), sealing.box_id(PUBLIC)
+    key, box = (
+        KeyRing.generate(PATIENT, ENTROPY).current(Category.GENERAL),
+        sealing.public_key_id(PUBLIC),
+    )
     sealed = vault.seal_key(box, vault.take_key(key.key))
     assert key.key not in sealed
     begin(later := inside(ENTROPY))
@@ -103,7 +106,7 @@ def test_a_sealed_key_gives_tags_in_a_later_session(vault: Vault) -> None:
         vault.mac_sealed(box, sealed[:-1], b"m")
     [other] = later.lend([b"o" * 32])
     with pytest.raises(DecodeError):
-        later.mac_sealed(sealing.box_id(other), sealed, b"m")
+        later.mac_sealed(sealing.public_key_id(other), sealed, b"m")
 
 
 def test_rings_of_both_kinds_are_wrapped_together(vault: Vault) -> None:
@@ -121,7 +124,7 @@ def test_a_patient_s_passphrase_works_in_the_vault(vault: Vault) -> None:
     lock = Lock.new("the patient's", ENTROPY, cost=CHEAP)
     ring = KeyRing.generate(PATIENT, ENTROPY, locks={Category.HIV_STI: lock}, keeper=vault)
     wrapped = ring.wrap(PUBLIC, network=NETWORK, purpose="test").wrapped
-    rows = vault.open_keys(sealing.box_id(PUBLIC), wrapped, NETWORK, PATIENT, "test")
+    rows = vault.open_keys(sealing.public_key_id(PUBLIC), wrapped, NETWORK, PATIENT, "test")
     closed = KeyRing.kept(PATIENT, rows, vault)
     with pytest.raises(Denied):
         closed.current(Category.HIV_STI)
@@ -148,7 +151,7 @@ def test_a_card_is_lent_and_taken_back(vault: Vault) -> None:
     secret = b"c" * 32
     public = sealing.box_public(secret)
     wrapped = sealing.wrap(public, b"word", domain="share", context=())
-    name = sealing.box_id(public)
+    name = sealing.public_key_id(public)
     assert vault.lend([secret]) == [public]
     assert vault.unwrap(name, wrapped, domain="share", context=()) == b"word"
     vault.take_back([name])
@@ -161,7 +164,7 @@ def test_what_is_lent_twice_stays_until_it_was_taken_back_twice(vault: Vault) ->
     secret = b"c" * 32
     public = sealing.box_public(secret)
     wrapped = sealing.wrap(public, b"word", domain="share", context=())
-    name = sealing.box_id(public)
+    name = sealing.public_key_id(public)
     vault.lend([secret])
     vault.lend([secret])
     vault.take_back([name])
@@ -172,16 +175,20 @@ def test_what_is_lent_twice_stays_until_it_was_taken_back_twice(vault: Vault) ->
     own = sealing.wrap(PUBLIC, b"word", domain="share", context=())
     vault.lend([BOX])
     for _ in range(2):
-        vault.take_back([sealing.box_id(PUBLIC)])
-        assert vault.unwrap(sealing.box_id(PUBLIC), own, domain="share", context=()) == b"word"
+        vault.take_back([sealing.public_key_id(PUBLIC)])
+        assert (
+            vault.unwrap(sealing.public_key_id(PUBLIC), own, domain="share", context=()) == b"word"
+        )
 
 
 def test_a_facility_s_secret_is_made_and_handed_on_inside(vault: Vault) -> None:
     """A new epoch reaches each device with the older secrets, none of which left the vault."""
     place = {"network": NETWORK, "place": "shan/mu"}
     public, (wrap,) = vault.make_facility([], [PUBLIC], epoch=0, **place)
-    newer, (second,) = vault.make_facility([sealing.box_id(public)], [PUBLIC], epoch=1, **place)
-    name = sealing.box_id(PUBLIC)
+    newer, (second,) = vault.make_facility(
+        [sealing.public_key_id(public)], [PUBLIC], epoch=1, **place
+    )
+    name = sealing.public_key_id(PUBLIC)
     assert vault.open_facility(name, wrap.wrapped, epoch=0, **place) == [public]
     assert vault.open_facility(name, second.wrapped, epoch=1, **place) == [newer, public]
 
@@ -245,7 +252,7 @@ def test_a_node_s_own_keys_outlast_those_of_many_patients(
     made = inside(ENTROPY)
     begin(made)
     wrapped = KeyRing.generate(PATIENT, ENTROPY).wrap(PUBLIC, network=NETWORK, purpose=purpose)
-    rows = made.open_keys(sealing.box_id(PUBLIC), wrapped.wrapped, NETWORK, PATIENT, purpose)
+    rows = made.open_keys(sealing.public_key_id(PUBLIC), wrapped.wrapped, NETWORK, PATIENT, purpose)
     for number in range(20):
         KeyRing.generate(bytes([number]) * 16, ENTROPY, keeper=made)
     assert all(key.mac(b"a search") for key in KeyRing.kept(PATIENT, rows, made))
@@ -290,7 +297,7 @@ def test_a_request_beyond_its_bounds_fails_alone() -> None:
     made = spawn()
     begin(made)
     with pytest.raises(DecodeError):
-        made.open_keys(sealing.box_id(PUBLIC), bytes(99), NETWORK, b"", "test")
+        made.open_keys(sealing.public_key_id(PUBLIC), bytes(99), NETWORK, b"", "test")
     assert (made.lend([BOX]), made.has_died) == ([PUBLIC], False)
     made.end()
 
@@ -370,7 +377,7 @@ def test_no_answer_holds_what_must_stay() -> None:
     begin(made)
     ring = KeyRing.generate(PATIENT, ENTROPY, keeper=made)
     wrapped = ring.wrap(PUBLIC, network=NETWORK, purpose="test").wrapped
-    made.open_keys(sealing.box_id(PUBLIC), wrapped, NETWORK, PATIENT, "test")
+    made.open_keys(sealing.public_key_id(PUBLIC), wrapped, NETWORK, PATIENT, "test")
     made.make_facility([], [PUBLIC], network=NETWORK, place="shan", epoch=0)
     made.countersign(NETWORK, "test", b"h" * 32)
     made.add_staff("U Ba", WORDS, pepper=PEPPER, created_ms=8, cost=CHEAP)

@@ -30,7 +30,7 @@ from p2pmed.medical import (
     PatientName,
     ProductPublish,
 )
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.functions import FOLDERS
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.testing.homes import until
@@ -52,7 +52,7 @@ class Day:
         self.card = self.child_s_card = self.prescription = ""
 
     def day(self, after: int) -> str:
-        return (today(self.clinic) + timedelta(days=after)).isoformat()
+        return (clinic_today(self.clinic) + timedelta(days=after)).isoformat()
 
     @asynccontextmanager
     async def working_as(
@@ -184,7 +184,7 @@ async def nurse_at_the_door(day: Day) -> None:
     await me.go("/register", "register")
     await me.send("main .go", "is it one of these", name="Wang Mei", year="1968")
     await me.go("/register")
-    born = today(day.clinic) - timedelta(days=300)
+    born = clinic_today(day.clinic) - timedelta(days=300)
     parts = {"year": str(born.year), "month": str(born.month), "day": str(born.day)}
     await me.send("main .go", "a new patient", name="Zaw Zaw", sex="male", **parts)
     child = await me.path()

@@ -14,9 +14,9 @@ sys.path.extend(str(Path(__file__).parents[2] / each) for each in ("node/proof",
 from proof_story import ROOT, Land, full_proof, hash_bytes, public
 
 from p2pmed.errors import DecodeError
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.retired_roots import wrap
-from p2pmed.identity.roots import Retirement, RetirementSigned, with_statement
+from p2pmed.identity.roots import Retirement, SignedRootStatement, with_statement
 from p2pmed.medical import Recall
 from p2pmed.medical.oversight.cases.file import decode_case, open_sealed_case
 from p2pmed.medical.oversight.cases.proof import decode_proof
@@ -96,10 +96,10 @@ async def test_a_page_refuses_what_was_left_out_or_ended_with_its_root(browser, 
 
     def retired(*kept: bytes, words: int = 2) -> bytes:
         says = Retirement(land.network, 0, public(ROOT), tuple(map(hash_bytes, kept)), b"")
-        statement = RetirementSigned(says=says, words=())
+        statement = SignedRootStatement(says=says, words=())
         for seed in spares[:words]:
             statement = with_statement(
-                statement, Issuer(seeds=(seed,), manifest_raw=land.manifest_raw)
+                statement, CredentialIssuer(seeds=(seed,), manifest_raw=land.manifest_raw)
             )
         return wrap(codec.encode(proof), [statement])
 

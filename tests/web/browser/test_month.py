@@ -11,7 +11,7 @@ from window import PASSPHRASE, PHONE
 from p2pmed.app.drives.bundle_export import export_bundle
 from p2pmed.app.drives.bundle_import import import_bundle
 from p2pmed.app.web.server import serve_http
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import open_node
@@ -48,7 +48,7 @@ async def test_a_nurse_closes_a_month_and_the_county_sees_it(browser, tmp_path):
         names = (PatientName(text="Wang Mei"),)
         who = Demographics(patient=mu.patients.new_pseudonym(), names=names, birth_date="1990")
         patient, _ = await mu.patients.register(who)
-        day = (mu.reports.period()[0].last - EPOCH).days
+        day = (mu.reports.period()[0].last - DAY_ZERO).days
         await mu.visits.record(patient, confirmed=("Malaria",), at=mu.desk.days.clock_ms(day, 600))
         await mu.stock.item("net", "Bed net")
         await mu.stock.receive("net", "30", day=day)

@@ -11,7 +11,7 @@ from person import Person
 from pypdf import PdfReader
 from window import PHONE
 
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 
 MEDICINE = "Ibuprofen 200 mg tablet"
 
@@ -42,7 +42,7 @@ async def test_a_receipt_a_sheet_and_a_vaccination_card(browser, served):
     receipt = await printed(browser, "receipt")
     assert (MEDICINE in receipt, "60.00" in receipt) == (True, True)
 
-    born = (today(node) - timedelta(50)).isoformat()
+    born = (clinic_today(node) - timedelta(50)).isoformat()
     await node.patients.receive(family="Wang", given="Na", birth_date=born)
     child = await me.find("Wang")
     await me.go(f"{child}/vaccines")
@@ -58,7 +58,7 @@ async def test_a_receipt_a_sheet_and_a_vaccination_card(browser, served):
     assert (sheet.count("Common cold"), "37.1" in sheet) == (1, True), sheet
 
     await browser.size(*PHONE)
-    await me.go(f"/reports/register?period={today(node):%Y%m}")
+    await me.go(f"/reports/register?period={clinic_today(node):%Y%m}")
     if pictures := os.environ.get("P2PMED_PICTURES"):
         await browser.picture(Path(pictures, "register.png"))
     cell = "document.querySelector('tbody tr').cells[10]"

@@ -13,7 +13,7 @@ from person import faults
 from window import PASSPHRASE, PHONE
 
 from p2pmed.medical import ClinicVisit, MedicationOrder
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 
 
 class Thumb:
@@ -97,7 +97,7 @@ async def patient_of(node: Any, days: int, country: str = "") -> bytes:
     if country:
         await node.medicines.country(country)
     await node.medicines.adopt()
-    born = (today(node) - timedelta(days=days)).isoformat()
+    born = (clinic_today(node) - timedelta(days=days)).isoformat()
     return (await node.patients.receive(family="Mei", gender="female", birth_date=born)).patient
 
 
@@ -151,7 +151,10 @@ async def test_an_antenatal_contact_takes_eleven_taps(browser: Any, served: Any)
     assert (thumb.taps <= 11, (await browser.address())[-5:]) == (True, "/slip")
     saved = await node.visits.before(woman)
     assert [each.name for each in saved.measured] == ["upper", "lower", "weight", "womb", "heart"]
-    assert (len(saved.medicines), saved.planned) == (1, str(today(node) + timedelta(weeks=4)))
+    assert (len(saved.medicines), saved.planned) == (
+        1,
+        str(clinic_today(node) + timedelta(weeks=4)),
+    )
 
 
 async def test_a_follow_up_takes_five_taps_and_undoing_it_three(browser: Any, served: Any) -> None:
@@ -214,7 +217,7 @@ async def test_a_repeat_keeps_its_illness_and_an_earlier_visit_its_weeks(
     at = days.begins_ms(days.this_day() - 3)
     await node.visits.record(patient, diagnoses=("肺炎",), gives=(f"{bag} 0.9% 250ml",), at=at)
     await thumb.begin(url, "Mei", "zh")
-    yesterday = today(node) - timedelta(days=1)
+    yesterday = clinic_today(node) - timedelta(days=1)
     await browser.run(
         f"const at = document.querySelector('[name=at]'); at.value = '{yesterday}';"
         "at.dispatchEvent(new InputEvent('input', {bubbles: true}))"
@@ -291,7 +294,9 @@ async def test_stop_and_change_keep_a_courses_illness(browser: Any, served: Any)
     order = MedicationOrder(
         medicine="Ceftriaxone 1 g vial", dose=1, times=1, days=3, route="intramuscular"
     )
-    visit = ClinicVisit(diagnoses=("Pneumonia",), orders=(order,), at=today(node) - timedelta(1))
+    visit = ClinicVisit(
+        diagnoses=("Pneumonia",), orders=(order,), at=clinic_today(node) - timedelta(1)
+    )
     await node.visits.save(patient, visit, happened=True)
     await thumb.begin(url, "Mei")
     await thumb.tap(".steps button:last-child")

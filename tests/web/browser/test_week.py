@@ -15,8 +15,8 @@ import pytest
 from person import Person
 from window import LAPTOP, PHONE
 
-from p2pmed.functions.calendars import EPOCH
-from p2pmed.medical.clinic_time import today
+from p2pmed.functions.calendars import DAY_ZERO
+from p2pmed.medical.clinic_time import clinic_today
 
 WORDS = {
     "en": {
@@ -136,8 +136,8 @@ async def test_a_week_needs_nothing_typed_twice(browser, served, language, size)
     if language == "zh":
         await node.medicines.country("cn")
     await node.medicines.adopt()
-    first = today(node).replace(day=1) - timedelta(7)
-    await node.stock.receive(said["additive"], "10", expiry="2090-01", day=(first - EPOCH).days)
+    first = clinic_today(node).replace(day=1) - timedelta(7)
+    await node.stock.receive(said["additive"], "10", expiry="2090-01", day=(first - DAY_ZERO).days)
     await node.cashier.sell(lines=("Dressing:1:1.00",), currency="CNY")
     name = {"en": "Mei", "zh": "王秀英"}[language]
     await node.patients.receive(family=name, gender="female", birth_date="1958-03-04")

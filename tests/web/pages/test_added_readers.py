@@ -6,7 +6,7 @@ from served_pages import pages_of
 
 from p2pmed.errors import Denied
 from p2pmed.functions import Function, Value, act
-from p2pmed.functions.roles import ANYBODY, EVERY_ROLE
+from p2pmed.functions.roles import ALL_STAFF, EVERY_ROLE
 from p2pmed.medical.ports import Records
 from p2pmed.testing import local_network
 
@@ -43,7 +43,7 @@ class Rounds:
         """The entries of all patients."""
         return Lines(await everything(self._records))
 
-    @act(ANYBODY, reads_to="show")
+    @act(ALL_STAFF, reads_to="show")
     async def named(self) -> Lines:
         """The same, for every role."""
         return Lines(await everything(self._records))
@@ -58,7 +58,7 @@ def add_pages(site):
         return site.show(request, "sorry.html", title=type(day).__name__)
 
     site.add("/unnamed", page)
-    site.add("/named", page, readers=ANYBODY)
+    site.add("/named", page, readers=ALL_STAFF)
     site.add("/day", with_built_in, readers="visits.today")
 
 

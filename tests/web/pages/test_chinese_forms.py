@@ -7,7 +7,7 @@ import pytest
 from p2pmed.app.web.pages.field_labels import called, with_labels
 from p2pmed.errors import Invalid
 from p2pmed.functions.arguments import Arguments
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.node.functions import functions, operation_named
 from p2pmed.sentences import say
 from tests.web.pages.test_no_english import CHINESE, IBUPROFEN, english_in
@@ -53,7 +53,7 @@ async def test_tables_that_ship_are_shown_in_chinese(clinic):
     await node.reports.sign()
     for operation, form, right in (
         ("patient.summary", {}, ["需要 患者。"]),
-        ("reports.show", {"period": f"{today(node):%Y%m}"}, [f"{IBUPROFEN}（片）"]),
+        ("reports.show", {"period": f"{clinic_today(node):%Y%m}"}, [f"{IBUPROFEN}（片）"]),
         ("reports.show", {}, ["由负责人签名"]),
         ("reports.uncoded", {}, ["肺炎"]),
         ("stock.norms", {}, ["棕色", "未依据任何指南"]),

@@ -10,7 +10,7 @@ from typing import Any
 from served_pages import LAPTOP, signed_in
 
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 
 ILLS = {
     "resourceType": "CodeSystem",
@@ -63,7 +63,7 @@ async def test_without_a_code_system_nothing_is_offered(clinic: Any) -> None:
 async def test_a_child_s_dose_follows_a_weight_that_comes_later(clinic: Any, browser: Any) -> None:
     """Until somebody edits the row."""
     await clinic.node.medicines.adopt()
-    born = str(today(clinic.node).year - 4)
+    born = str(clinic_today(clinic.node).year - 4)
     await clinic.node.patients.receive(family="Otim", gender="male", birth_date=born)
     await signed_in(browser, clinic, LAPTOP, "/find")
     await browser.enter("#who", "Otim")

@@ -4,12 +4,12 @@ import re
 
 import pytest
 
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 
 
 @pytest.mark.parametrize(("is_day_known", "printed"), [(True, "0天"), (False, "____天")])
 async def test_a_newborns_days_are_printed_or_left_for_the_pen(clinic, is_day_known, printed):
-    node, day = clinic.node, today(clinic.node)
+    node, day = clinic.node, clinic_today(clinic.node)
     await node.medicines.country("CN")
     born = {"year": str(day.year), "month": str(day.month), "day": str(day.day) * is_day_known}
     _, at, _ = await clinic.post("/register", name="何小满", same="none", **born)

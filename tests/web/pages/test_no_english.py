@@ -24,7 +24,7 @@ from p2pmed.app.web.pages.outcomes import outcome_lines
 from p2pmed.app.web.pages.task_search import is_patient
 from p2pmed.functions.sheet_files import TYPES
 from p2pmed.medical.care.visits.measurements.danger_signs import PREGNANT
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.earlier import stored_english
 from p2pmed.medical.pages.record_translation import ClinicLanguage
 from p2pmed.medical.patient.roster.lines import REGISTER
@@ -145,7 +145,7 @@ async def busy_day(clinic, post, folder):
     await node.found_mesh(name="木村")
     await node.medicines.country("CN")
     await node.medicines.adopt()
-    day = today(node)
+    day = clinic_today(node)
 
     async def register(name, **born):
         return (await post("/register", name=name, same="none", **born))[0]
@@ -252,7 +252,11 @@ async def bottles_and_letters(node, post, patient, page, folder):
     await post("/prices", act="set", medicine=SALINE, amount="4.50", currency="CNY")
     await node.supplies.pledge("红十字会", (f"{SALINE}=40",))
     await post(f"{page}/inbox", act="paper", hospital="县医院", answer="继续服药。\n按期复查。")
-    case = {"resourceType": "Condition", "code": {"text": "麻疹"}, "recordedDate": str(today(node))}
+    case = {
+        "resourceType": "Condition",
+        "code": {"text": "麻疹"},
+        "recordedDate": str(clinic_today(node)),
+    }
     case["subject"] = {"reference": "urn:uuid:1"}
     person = {"resourceType": "Patient", "name": [{"text": "孙小虎"}]}
     entries = [{"fullUrl": "urn:uuid:1", "resource": person}, {"resource": case}]
@@ -271,7 +275,9 @@ async def every_form(clinic, post):
         for asked in [*(await forms.filled(form, {}, patient)).every()]:
             item, keys = asked.item, [each.key for each in asked.offer.options]
             if item.is_question and not item.read_only:
-                usual = {"boolean": "是", "date": str(today(clinic.node))}.get(item.type, "无")
+                usual = {"boolean": "是", "date": str(clinic_today(clinic.node))}.get(
+                    item.type, "无"
+                )
                 number = max(item.says("minValue") or 1, min(item.says("maxValue") or 1, 100))
                 usual = str(number) if item.type in ("integer", "decimal") else usual
                 answers[item.link_id] = (keys[1:] if item.repeats else keys[:1]) or usual
@@ -325,7 +331,7 @@ async def test_a_busy_clinics_pages_are_all_chinese(clinic, monkeypatch, tmp_pat
     patients = [each.hex() for each in clinic.node.patients.known()] * forms
     links += ["/", *pages, "/reports", "/reports/register"]
     look("/rules", await clinic.get("/rules?q=enema&unsourced=1"))
-    links += ["/tables/roster.add", f"/reports?period={today(clinic.node):%Y%m}"]
+    links += ["/tables/roster.add", f"/reports?period={clinic_today(clinic.node):%Y%m}"]
     links += await every_form(clinic, post) if forms else []
     for act, asked in readings(patients):
         look(f"/acts/{act.operation}", (await clinic.post(f"/acts/{act.operation}", **asked))[2])
@@ -378,7 +384,7 @@ async def test_a_file_is_translated_only_if_its_address_says_so(clinic):
         async with clinic.client.get(address) as answer:
             return [*csv.reader((await answer.read()).decode("utf-8-sig").splitlines())]
 
-    month = f"period={today(clinic.node):%Y%m}&as=csv"
+    month = f"period={clinic_today(clinic.node):%Y%m}&as=csv"
     assert (await lines(f"/reports/register?{month}"))[0][:3] == ["number", "day", "name"]
     visit = dict(zip(*await lines(f"/reports/register?{month}&translated=1"), strict=False))
     assert [visit[each] for each in ("姓名", "年龄", "性别", "°C", "诊断")] == [

@@ -22,7 +22,7 @@ from p2pmed.app.web.pages.site import Site
 from p2pmed.errors import ConfigError, Denied, Invalid
 from p2pmed.functions.function import DeclaredOperation, act, admitting
 from p2pmed.functions.hooks import load
-from p2pmed.functions.roles import ANYBODY, CARE, EVERY_ROLE, StaffRole
+from p2pmed.functions.roles import ALL_STAFF, CARE, EVERY_ROLE, StaffRole
 from p2pmed.node.functions import all_functions
 from p2pmed.node.hosting.services import Services
 from p2pmed.node.operations import Arguments, operation_of
@@ -150,7 +150,7 @@ async def test_no_page_can_call_an_operation_without_its_roles_being_asked() -> 
     for name, (function, each) in ACTS.items():
         method = getattr(function.load(), each.method)
         assert method.__p2pmed_act__.roles, f"{name}: write @act(ROLES, ...)"
-        assert not each.writes or each.roles != ANYBODY, name
+        assert not each.writes or each.roles != ALL_STAFF, name
         while method.__code__.co_filename.endswith("parts.py"):  # passed on to a part
             method = method.__wrapped__
         with admitting(refuse), pytest.raises(Denied) as refused:

@@ -11,7 +11,7 @@ import pytest
 
 from p2pmed.app.web.pages import site
 from p2pmed.functions.calendars import Calendar
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.pages.record_translation import ClinicLanguage
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit, how_often
@@ -71,7 +71,7 @@ async def test_no_list_stays_english(clinic: Any) -> None:
     order = {"dose": "1", "times": "2", "days": "3", "because": "无关"}
     await clinic.prescribe(f"{at}/prescribe", medicine="Metformin 500 mg", **order)
     await clinic.post(f"{at}/operate", what="Appendectomy")
-    await clinic.post(f"{at}/certificate", until=today(clinic.node).isoformat())
+    await clinic.post(f"{at}/certificate", until=clinic_today(clinic.node).isoformat())
     await clinic.post("/language", language="zh", to="/today")
     left = {}
     paths = (f"/{name}".format(handle=at.removeprefix("/p/")) for name in PAGES)

@@ -13,9 +13,9 @@ from p2pmed.aio.clock import SystemClock
 from p2pmed.errors import Denied
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.clinic_time import today
-from p2pmed.medical.record.consent import grants
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.clinic_time import clinic_today
+from p2pmed.medical.record.consent import patient_grants
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.testing.homes import PASSPHRASE, local_network, until
 from tests.web.pages.test_two_places import signed_in
 
@@ -77,7 +77,9 @@ async def test_the_ordinary_record_opens_for_a_day(guest: Any) -> None:
     assert f'action="{path}/treat"' in await pages.get(f"{path}/visit")
     _, where, page = await pages.post(f"{path}/treat", **guest.card)
     assert (where, shown(page)) == (path, ["Wang Mei", "Hypertension"])
-    assert SENSITIVE.isdisjoint(key.category for key in guest.tam.opener.ring(guest.patient))
+    assert RESTRICTED_CATEGORIES.isdisjoint(
+        key.category for key in guest.tam.opener.ring(guest.patient)
+    )
     _, where, _ = await pages.post(f"{path}/visit", diagnosis="Malaria", temperature="37.9")
     assert where == "/today"
     last = (await guest.tam.timelines.of(guest.patient))[-1].id
@@ -91,7 +93,7 @@ async def test_after_the_day_only_its_own_ordinary_entries_stay(guest: Any, late
     """They are counted in its report; what the patient's clinic wrote, or writes, is closed."""
     tam, patient, pages, path = guest.tam, guest.patient, guest.pages, guest.path
     await pages.post(f"{path}/treat", **guest.card, **{"part hiv_sti": "on"})
-    month = today(tam).isoformat()[:7]
+    month = clinic_today(tam).isoformat()[:7]
     empty = (await tam.reports.show(month)).rows
     await tam.visits.record(patient, diagnoses=("Malaria",), tests=("HIV test: positive",))
     counted = (await tam.reports.show(month)).rows
@@ -108,7 +110,7 @@ async def test_after_the_day_only_its_own_ordinary_entries_stay(guest: Any, late
         await tam.visits.record(patient, temperature="37")
     report = await tam.reports.show(month)
     assert (report.rows == counted != empty, report.not_counted.closed) == (True, 1)
-    (given,) = (each for each in grants(tam.state(), patient) if each.row.until)
+    (given,) = (each for each in patient_grants(tam.state(), patient) if each.row.until)
     ended = await guest.mu.consent.revoke(patient, given.id)
     await until(lambda: tam.find(ended.id), "the revocation")
     assert "Malaria" not in await pages.get(path)
@@ -119,7 +121,9 @@ async def test_a_tick_opens_that_category_and_no_other(guest: Any) -> None:
     _, _, page = await guest.pages.post(f"{guest.path}/treat", **ticked)
     assert shown(page) == ["Wang Mei", "Hypertension", *SECRETS[:2]]
     offered = re.findall(r'name="part (\w+)"', await guest.pages.get(f"{guest.path}/treat"))
-    assert {*offered} == SENSITIVE - {"hiv_sti"}  # what is open is not said to stay closed
+    assert {*offered} == RESTRICTED_CATEGORIES - {
+        "hiv_sti"
+    }  # what is open is not said to stay closed
 
 
 async def test_a_wrong_pin_or_another_card_grants_nothing(guest: Any) -> None:

@@ -15,7 +15,7 @@ from p2pmed.errors import Invalid
 from p2pmed.medical.care.forms.pages import answers_of
 from p2pmed.medical.care.referrals.pages import ON_PAPER
 from p2pmed.medical.care.vaccines.events import SeriousReaction
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.secrecy import secrets_in_details
 from p2pmed.medical.patient.audit.formatters import reads
 
@@ -346,7 +346,7 @@ async def test_pages_and_fhir_tell_which_pregnancy_entries_stay_open(
     patient = (await node.patients.receive(family="Htun", gender="female", age="28")).patient
     await node.visits.record(patient, last_period=node.desk.days.this_day() - 60)
     monkeypatch.setattr(node.closing, "_why_not", lambda record: "elsewhere")
-    page, day = await clinic.find("Htun"), str(today(node))
+    page, day = await clinic.find("Htun"), str(clinic_today(node))
     answers = {'["how"]': "Miscarriage", '["day"]': day}
     for path, typed in (
         ("end", {"how": "miscarriage", "day": day}),

@@ -8,7 +8,7 @@ from enum import StrEnum
 from typing import Any, Final
 
 from p2pmed.app.health import formatters
-from p2pmed.functions.columns import columns
+from p2pmed.functions.columns import column_lines
 from p2pmed.functions.table_files import IgnoredContent, left_out_lines
 from p2pmed.kinds.editions import OLDEST_EDITION, release_of
 from p2pmed.sentences import join_sentences, say, say_check, say_code
@@ -148,7 +148,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
         )
         for each in answer["kits"]
     ]
-    return [*columns(rows, empty=say("no list of villages has been loaded")), *_noted(answer)]
+    return [*column_lines(rows, empty=say("no list of villages has been loaded")), *_noted(answer)]
 
 
 def planned(answer: Mapping[str, Any]) -> list[str]:
@@ -179,7 +179,7 @@ def made(answer: Mapping[str, Any]) -> list[str]:
         (each["name"], each["code"], each["file"], say("new") if each["is_new"] else "")
         for each in answer["slips"]
     ]
-    lines = columns(rows, empty=say("no village needs a kit"))
+    lines = column_lines(rows, empty=say("no village needs a kit"))
     if rows:
         lines.append(
             say("the kits are in {0}; send their codes separately from the kits", answer["folder"])

@@ -17,7 +17,7 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, DecodeError, Invalid, Locked
 from p2pmed.identity.credentials import Name, Place
 from p2pmed.identity.keys import short_id
-from p2pmed.identity.roots import RetirementSigned
+from p2pmed.identity.roots import SignedRootStatement
 from p2pmed.identity.sealing import KEY_BYTES, NONCE_BYTES, derive, open_sealed, seal
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import read_given
@@ -59,7 +59,7 @@ class Contents(Wire):
 
     issuer: bytes
     """The invitation's secret, as ``Issuer.to_secret_bytes`` gives it."""
-    retired: tuple[RetirementSigned, ...]
+    retired: tuple[SignedRootStatement, ...]
     person: Bytes32
     """The first person's signing seed: the county has issued her qualification to its key."""
     place: Place

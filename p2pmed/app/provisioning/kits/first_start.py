@@ -25,10 +25,10 @@ from p2pmed.app.provisioning.kits.files import (
 from p2pmed.errors import INPUT_ERRORS, ConfigError, Conflict, NotFound, P2pmedError
 from p2pmed.functions.calendars import Calendar
 from p2pmed.functions.columns import minute_text
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Credential, Role
 from p2pmed.identity.enrolment import request_from_text
-from p2pmed.identity.sealing import box_id, box_public
+from p2pmed.identity.sealing import box_public, public_key_id
 from p2pmed.node.home import setup
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.recovery_words import read_secrets, take_over
@@ -162,7 +162,7 @@ def use_lost_words(home: Path, secret: str, passphrase: str) -> None:
     Raises ``ConfigError`` for the words of any other device, which would open nothing.
     """
     lost = own_replacement(home).lost_keys
-    if lost and all(box_id(box_public(each)) not in lost for each in read_secrets(secret)):
+    if lost and all(public_key_id(box_public(each)) not in lost for each in read_secrets(secret)):
         raise ConfigError(
             "those are the recovery words of another computer",
             hint="find the paper with the recovery words of the laptop that this one replaces",
@@ -232,7 +232,7 @@ def _device_name(kit: OpenKit) -> str:
 def _enrol(
     new: Path, kit: OpenKit, person: str, passphrase: str, config: Config, *, cheap: bool
 ) -> None:
-    contents, issuer = kit.contents, Issuer.from_secret_bytes(kit.contents.issuer)
+    contents, issuer = kit.contents, CredentialIssuer.from_secret_bytes(kit.contents.issuer)
     assert issuer.credential is not None
     request = setup.init_home(
         new,

@@ -36,10 +36,10 @@ from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.functions.columns import minute_text
 from p2pmed.functions.importing.fields import folded_name
 from p2pmed.functions.local import LocalTable
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Role, Validity, credentials_in
 from p2pmed.identity.keys import public_key, short_id
-from p2pmed.identity.roots import RetirementSigned
+from p2pmed.identity.roots import SignedRootStatement
 from p2pmed.identity.sealing import derive
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
@@ -108,7 +108,7 @@ class Site(Value, kw_only=True):
     shown: VillageKit
 
 
-def code_of(issuer: Issuer, key: bytes) -> bytes:
+def code_of(issuer: CredentialIssuer, key: bytes) -> bytes:
     """The code of the kit with this ``key``; only the issuing key that made it gives it again."""
     return derive(issuer.seeds[0], salt=key, info=b"p2pmed/1 kit code")[:CODE_BYTES]
 
@@ -122,11 +122,11 @@ def laptop_place(line: Line, village: str) -> str:
 
 
 def make_kit(
-    issuer: Issuer,
+    issuer: CredentialIssuer,
     line: Line,
     village: str,
     settings: Config,
-    retired: Sequence[RetirementSigned],
+    retired: Sequence[SignedRootStatement],
     ledger: bytes = b"",
     lost_keys: Sequence[bytes] = (),
 ) -> Made:

@@ -31,18 +31,18 @@ from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
-from p2pmed.identity.authority import Issuer
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Role, place_covers
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.editions import OLDEST_EDITION, release_of
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
 from p2pmed.mesh.colleagues import has_admission
 from p2pmed.mesh.kit_list import KITS, KITS_MAX, CountyKits, listed_kits
-from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.membership import MEMBERS, CredentialAdmit, is_turned_away, member
 from p2pmed.mesh.qualifications import (
     QualificationIssue,
@@ -56,7 +56,7 @@ from p2pmed.node.joining import issuing_keys
 from p2pmed.sentences import say
 from p2pmed.storage.files import raising_disk_errors
 from p2pmed.storage.named_files import local_path
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.typed_codes import encode_crockford, is_same_code
@@ -277,11 +277,11 @@ class Kits:
             device
             for device, row in MEMBERS.scan(state)
             if row.issuer in kits and row.revoked and device not in site.refused
-            if not any(successors(state, row.place, box_id(row.box_key)))
+            if not any(successors(state, row.place, public_key_id(row.box_key)))
         ]
 
     def _slips(
-        self, issuer: Issuer, unused: Sequence[Made], new: set[bytes], qualified: int
+        self, issuer: CredentialIssuer, unused: Sequence[Made], new: set[bytes], qualified: int
     ) -> Slips:
         own = [each for each in unused if each.chain[:-1] == issuer.chain]
         slips = (
@@ -331,7 +331,7 @@ class Kits:
 
     async def _make(
         self,
-        issuer: Issuer,
+        issuer: CredentialIssuer,
         found: Sequence[Site],
         lines: Sequence[Line],
         lost: Container[bytes] = (),
@@ -359,7 +359,7 @@ class Kits:
             near = (
                 present[at] for at in (own, *present) if at in present and place_covers(village, at)
             )
-            keys = [box_id(row.box_key) for row in gone if row.place == own]
+            keys = [public_key_id(row.box_key) for row in gone if row.place == own]
             ledger = next(near, b"") if keys else b""
             return register.make_kit(issuer, line, village, settings, retired, ledger, keys)
 
@@ -396,14 +396,16 @@ class Kits:
         return len(drafts)
 
 
-def _least_version(made: Made, issuer: Issuer, core: Core) -> str:
+def _least_version(made: Made, issuer: CredentialIssuer, core: Core) -> str:
     """The first version that can connect to this county, and continue the ledger that it names."""
     contents = made.kit.open(register.code_of(issuer, made.key)) if made.has_file else None
     if contents is None:
         return ""
     line = core.chains.relatives(contents.ledger) if contents.ledger else ()
     rules = (
-        registry_under(core.registry, e) for at in line for _, e in core.village_blocks.editions(at)
+        registry_for_rules(core.registry, e)
+        for at in line
+        for _, e in core.village_blocks.editions(at)
     )
     # Rules that are unknown here have an application's types, on at most this edition.
     return release_of(max((OLDEST_EDITION, *((each or core.registry).edition for each in rules))))
@@ -453,4 +455,4 @@ def _write(folder: Path, files: dict[str, bytes], revoked: Sequence[str]) -> Non
             file.with_suffix(USED).unlink(missing_ok=True)
         for name, content in files.items():
             if not (folder / name).is_file() or (folder / name).read_bytes() != content:
-                write_new(folder / name, content, force=True)
+                write_new_file(folder / name, content, force=True)

@@ -12,12 +12,12 @@ from p2pmed.app.provisioning.laptops.villages import place_name, tidy_name
 from p2pmed.discovery.web_addresses import read_endpoint, read_proxy
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.importing.cells import Cells, cannot_be, one_of
+from p2pmed.functions.importing.cells import RowCells, cannot_be, one_of
 from p2pmed.functions.importing.fields import fits, folded_name
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.identity.credentials import Name, Role
-from p2pmed.kinds.fields import Code
+from p2pmed.kinds.fields import CodeText
 from p2pmed.limits import LEDGERS_MAX
 from p2pmed.node.home.config import DEFAULT_PORT
 from p2pmed.node.hosting import bundled
@@ -49,7 +49,7 @@ class Line(Wire):
     country: str
     language: str
     address: _Short
-    profession: Code
+    profession: CodeText
     scope: tuple[str, ...]
     proxy: _Short = ""
 
@@ -64,7 +64,7 @@ def read_lines(desk: Desk, text: str) -> tuple[tuple[Line, ...], IgnoredContent]
     own = bundled.country_at(desk.state(), desk.describe(desk.key).place or "")
     seen: dict[object, int] = {}
 
-    def read(cells: Cells) -> Line:
+    def read(cells: RowCells) -> Line:
         line = _line(cells, own)
         for key, column in ((line.identity, "village"), (folded_name(line.name), "name")):
             if (first := seen.setdefault(key, cells.number)) != cells.number:
@@ -77,7 +77,7 @@ def read_lines(desk: Desk, text: str) -> tuple[tuple[Line, ...], IgnoredContent]
     return SHEET.read(text, read)
 
 
-def _line(cells: Cells, own_country: str) -> Line:
+def _line(cells: RowCells, own_country: str) -> Line:
     if not cells["village"]:
         hint = say("if the cell is merged, unmerge it and write the name on each line")
         raise Invalid(say("{0} is needed", "village"), code="required", hint=hint)
@@ -107,7 +107,7 @@ def _line(cells: Cells, own_country: str) -> Line:
     )
 
 
-def _named(cells: Cells, column: str, names: Mapping[str, Iterable[str]]) -> str:
+def _named(cells: RowCells, column: str, names: Mapping[str, Iterable[str]]) -> str:
     """The code that a cell is, or is a name of; empty for an empty cell."""
     if not (typed := folded_name(cells.text(column))):
         return ""

@@ -22,8 +22,8 @@ from p2pmed.engine import Instant
 from p2pmed.errors import ConfigError, CredentialError, NotFound, P2pmedError, RemoteProtocolError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
-from p2pmed.identity.authority import Issuer
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Role
 from p2pmed.identity.enrolment import Request
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
@@ -118,7 +118,7 @@ def _now() -> Instant:
     return SystemClock().now()
 
 
-async def open_issuing_key(node: OperatorPort, passphrase: str) -> Issuer:
+async def open_issuing_key(node: OperatorPort, passphrase: str) -> CredentialIssuer:
     """Raises ``Locked``, ``ConfigError`` without a key, and ``CredentialError`` if revoked."""
     async with staff_of(node.sessions).guesses.passphrase(issuing_keys.FILE):
         issuer = await in_thread(issuing_keys.open_key, node.sessions.folder, passphrase)
@@ -134,7 +134,7 @@ class Laptops:
     def __init__(self, node: OperatorPort) -> None:
         self._node = node
         self._window: Window | None = None
-        self._issuer: Issuer | None = None
+        self._issuer: CredentialIssuer | None = None
         self._village = ""
         """Of the laptop whose code was accepted last."""
         self._added: list[str] = []
@@ -169,7 +169,7 @@ class Laptops:
             task.add_done_callback(self._watching.discard)
         return self.show()
 
-    @act(ANYBODY, words=_lines)
+    @act(ALL_STAFF, words=_lines)
     def show(self) -> Enrolling:
         """Which laptop asks to be enrolled, and which were added."""
         window, config = self._open_window(), self._node.desk.settings

@@ -12,7 +12,7 @@ from p2pmed.errors import ConfigError, NotFound
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.functions.typed_lookups import find_one
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.ledger.evidence import EVIDENCE_BYTES_MAX, Case, check_evidence, decode_evidence
@@ -20,7 +20,7 @@ from p2pmed.mesh.evidence import EvidenceReport, EvidenceSettle, Judgement, case
 from p2pmed.node.ports import NodePort
 from p2pmed.replica.membership.evidence import EvidencePool
 from p2pmed.storage.named_files import local_path, read_given
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.values import Value, field
 
 HINT: Final = "see `p2pmed evidence list`"
@@ -120,7 +120,7 @@ class Evidence:
         self._desk = node.desk
         self._node = node
 
-    @act(ANYBODY, name="list", words=formatters.cases)
+    @act(ALL_STAFF, name="list", words=formatters.cases)
     def everything(self) -> AllEvidence:
         """List cases of protocol violation, and what was decided."""
         known = []
@@ -143,7 +143,7 @@ class Evidence:
         proofs = tuple(Proof(**_case_summary(raw, case)) for raw, case in self._proofs())
         return AllEvidence(cases=tuple(known), proofs=proofs)
 
-    @act(ANYBODY, example="3f2a9c01")
+    @act(ALL_STAFF, example="3f2a9c01")
     def show(self, case: Digits) -> ShownCase:
         """Show one case of protocol violation, with its proof."""
         raw, found = self._find(case)
@@ -165,7 +165,7 @@ class Evidence:
     ) -> WrittenProof:
         """Write the proof of a case to a new file."""
         raw, found = self._find(case)
-        await in_thread(lambda: write_new(file, raw, force=force))
+        await in_thread(lambda: write_new_file(file, raw, force=force))
         return WrittenProof(**_case_summary(raw, found), file=str(file))
 
     @act(ADMINISTRATOR, example="3f2a9c01 restored --reason power_cut")

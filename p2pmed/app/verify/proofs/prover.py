@@ -29,7 +29,7 @@ from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.mesh.copies import copy_verdict
-from p2pmed.mesh.county import ANCHOR, Anchor, Refused
+from p2pmed.mesh.county import ANCHOR_TYPE, Anchor, Refused
 from p2pmed.mesh.discrepancies import decided_discrepancies, open_discrepancies
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.mesh.proofs import Anchored, Ordered
@@ -198,7 +198,7 @@ class Prover:
         return tuple(stored.block.header for stored in blocks if stored)  # chains have no holes
 
     def _covers(self, entry: Entry, ledger: bytes, height: int) -> Anchor | None:
-        if entry.kind != ANCHOR:
+        if entry.kind != ANCHOR_TYPE:
             return None
         anchor = self._node.body(entry)
         if not isinstance(anchor, Anchor) or anchor.ledger != ledger:

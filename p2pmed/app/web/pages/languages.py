@@ -23,7 +23,7 @@ from p2pmed.app.web.pages.punctuation import HAN, in_chinese
 from p2pmed.app.web.pages.staff_wording import FIELD_NAMES, FOR_STAFF, LABELS
 from p2pmed.functions.calendars import Calendar, calendar_day
 from p2pmed.kinds.registry import TRANSACTION
-from p2pmed.sentences import WITH_ID, Sentence, Term, in_words, sentence_of, severity_of
+from p2pmed.sentences import WITH_ID, Sentence, Term, error_sentence, in_words, severity_of
 from p2pmed.storage.staff_files import DEFAULT_NAME
 from p2pmed.system.local_time import local_datetime
 from p2pmed.wire.typed_codes import spell_number
@@ -90,7 +90,7 @@ class Language:
     def told(self, english: object) -> str:
         """A finished sentence, such as an error or how an act is explained."""
         if isinstance(english, BaseException):
-            english = sentence_of(english)
+            english = error_sentence(english)
         if isinstance(english, Sentence):
             return self.said(english)
         return self._for_page(str(english), self._catalogue.told(str(english)))

@@ -41,15 +41,15 @@ from p2pmed.app.web.pages.template_cache import CompiledTemplates, at_each_showi
 from p2pmed.app.web.pages.uploads import check_button, chosen_texts, texts_read
 from p2pmed.app.web.pages.visitors import Visitors
 from p2pmed.errors import INPUT_ERRORS, Denied, Invalid, Locked, OutOfReach, P2pmedError
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.functions.calendars import Calendar
 from p2pmed.functions.columns import is_dated_ahead
 from p2pmed.functions.form_rows import NOBODY
 from p2pmed.functions.function import Function, admitting
 from p2pmed.functions.hooks import load
 from p2pmed.functions.partly_saved import SavedEntries, saving
-from p2pmed.functions.roles import ANYBODY, CARE, EVERY_ROLE, StaffRole, StaffRoles
-from p2pmed.ledger.partly import partly
+from p2pmed.functions.roles import ALL_STAFF, CARE, EVERY_ROLE, StaffRole, StaffRoles
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.node.application import first
 from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.roles import allowed, has_no_role, has_role, own_roles, require_role
@@ -157,7 +157,7 @@ def templates_in(
     made.filters.update((name, at_each_showing(each)) for name, each in language.filters())
     made.tests["dated_ahead"] = is_dated_ahead
     made.globals.update(language=language, languages=LANGUAGES, person=None)
-    made.globals["can_read_photos"] = Extra.PHOTO.is_installed
+    made.globals["can_read_photos"] = OptionalExtra.PHOTO.is_installed
     return made
 
 
@@ -380,7 +380,7 @@ class Site[NodeT: Node = Any]:
         )
         readers = readers or (does if isinstance(does, str) else "")
         if self._opens_to_nobody(path, readers):
-            page, changes, otherwise, readers = _names_no_readers, None, None, ANYBODY
+            page, changes, otherwise, readers = _names_no_readers, None, None, ALL_STAFF
         page, changes = self._limited(page), self._limited(changes)
         readers, otherwise = readers or self._default_readers(), self._limited(otherwise)
         opened_by: Any = " ".join(readers) if _names_several(readers) else readers
@@ -610,7 +610,7 @@ class Site[NodeT: Node = Any]:
             return True
         pressed = None if button is None else access.buttons.get(button, access.buttons.get(""))
         needed = (self.roles(each) for each in (access.readers, pressed) if each)
-        return all(each == ANYBODY or roles & each for each in needed)
+        return all(each == ALL_STAFF or roles & each for each in needed)
 
     @contextmanager
     def _serving(self, request: web.Request) -> Iterator[None]:
@@ -663,7 +663,7 @@ class Site[NodeT: Node = Any]:
     ) -> web.StreamResponse:
         try:
             # Before a form, the frame reads the patient's record too.
-            with saving() as request[SAVED], partly() as reach:
+            with saving() as request[SAVED], skipping_unreachable() as reach:
                 async with self.frame.serving(request):
                     answer = await self._once.serve(request, page, ends)
                     has_body = "Location" not in answer.headers and answer.status != 204

@@ -12,7 +12,7 @@ from p2pmed.kinds.fields import Pseudonym
 from p2pmed.medical.record import named_things
 from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of, sealed_type
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
-from p2pmed.medical.record.named_things import NameUse, key_of_one, names_for
+from p2pmed.medical.record.named_things import NameUse, key_of_one, next_unlinkable_names
 from p2pmed.medical.record.sealed_body import SealBinding, SealedContent, open_body, seal_body
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -39,7 +39,7 @@ class Visitor(Wire):
 
 def names_of(key: CategoryKey, patient: bytes, first: int) -> list[bytes]:
     """The next names (16 bytes) of a patient's bookings."""
-    return names_for(NameUse.APPOINTMENT, key, patient, first)
+    return next_unlinkable_names(NameUse.APPOINTMENT, key, patient, first)
 
 
 def key_of(key: CategoryKey, name: bytes) -> bytes:

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from p2pmed.functions.columns import (
     TableLine,
-    columns,
+    column_lines,
     line_for_each,
     local_iso_time,
     verdict_lines,
@@ -70,7 +70,7 @@ def free(answer: Mapping[str, Any]) -> list[str]:
         [say("and {0} reserved for patients whose appointment was withdrawn", kept)] if kept else []
     )
     return [
-        *columns(
+        *column_lines(
             rows, empty=say("no appointments are available: ask the hospital to reserve some")
         ),
         *more,
@@ -133,6 +133,6 @@ def received(answer: Mapping[str, Any]) -> list[str]:
 
 def counted(answer: Mapping[str, Any]) -> list[str]:
     """A line for each state."""
-    return columns(
+    return column_lines(
         [(count, say_code(state)) for state, count in answer["counts"].items()], empty=""
     )

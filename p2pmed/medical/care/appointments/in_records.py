@@ -11,8 +11,8 @@ from p2pmed.medical.care.appointments.booking_lookup import is_cancelled, open_b
 from p2pmed.medical.care.appointments.contents import Visitor, key_of, names_of
 from p2pmed.medical.care.appointments.rules import Slot, SlotBook, State, find_slot
 from p2pmed.medical.fhir.instants import instant_of
-from p2pmed.medical.fhir.labels import NARROWEST, meta_of
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY, category_meta
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.record.access.ended_access import last_no
 from p2pmed.medical.record.access.medicine_names import (
     closed_keys,
@@ -62,7 +62,7 @@ def _note(node: Records, patient: bytes, entry: Entry, key: bytes | None) -> Res
         keys: list[tuple[Category, bytes | None]]
         keys = [(each.category, key_of(each, name)) for each in closed_keys(node, patient)]
         if (reported := opening_key(node, patient, entry)) or not last_no(desk, patient):
-            keys.append((NARROWEST, reported))
+            keys.append((NARROWEST_CATEGORY, reported))
         for category, own in keys:
             if opened := open_booking(desk, entry.id, own):
                 secret = category
@@ -71,7 +71,12 @@ def _note(node: Records, patient: bytes, entry: Entry, key: bytes | None) -> Res
     if opened is None or slot is None or slot.row is None:
         return None
     (visitor, kind), service = opened, slot.row.service
-    secret = sealed_category(kind, lambda: hints_at(visitor.why) or hints_at(service)) or secret
+    secret = (
+        sealed_category(
+            kind, lambda: hinted_restriction(visitor.why) or hinted_restriction(service)
+        )
+        or secret
+    )
     return Result(
         id=entry.id,
         author=entry.author,
@@ -105,7 +110,7 @@ def appointment_json(
     status = STATUS.get(slot.state, "booked") if holds else "waitlist"
     return fhir_json(
         resourceType=APPOINTMENT,
-        meta=meta_of(secret),
+        meta=category_meta(secret),
         identifier=[{"system": SYSTEM, "value": booking.hex()}],
         status="cancelled" if is_cancelled(slot, booking) else status,
         serviceType=[{"text": row.service}],

@@ -19,20 +19,20 @@ import msgspec
 from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import OptionalEntryId
-from p2pmed.kinds.fields import DAY_MS, Code
+from p2pmed.kinds.fields import DAY_MS, CodeText
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import CARE_ROLES, Role, roles
+from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
-from p2pmed.mesh.colleagues import SINCE, is_at, places_of
+from p2pmed.mesh.colleagues import SINCE, facility_places, is_at_facility
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import Value, replace
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
@@ -264,7 +264,7 @@ class SlotNote(Wire):
     what: Note
     about: OptionalEntryId
     """See ``NoteRow``."""
-    reason: Code
+    reason: CodeText
 
     @property
     def fault(self) -> str:
@@ -301,7 +301,7 @@ def refused(
     """Why ``device`` cannot book a time, or pass it on. A colleague of its owner may."""
     if slot.row is None:
         return SlotRefusal.UNKNOWN
-    if not (is_colleague or acts_as(view, device, slot.owner)):
+    if not (is_colleague or acts_as_device(view, device, slot.owner)):
         return SlotRefusal.NOT_YOURS
     return {
         State.FREE: None,
@@ -316,7 +316,7 @@ def refused(
     everywhere=True,
     prunable=True,
     concerns=Concerns(reach=EntryReach.INVOLVED, to=lambda body: body.to_place),
-    roles=roles(Role.CLINIC, Role.HOSPITAL),
+    roles=role_texts(Role.CLINIC, Role.HOSPITAL),
     refusals=SlotRefusal,
     since=5,
     traits=(EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS),
@@ -347,7 +347,7 @@ def _check_book(act: Act[SlotBook], view: View) -> Checked:
 
 def _refused_author(act: Act[Any], view: Readable, slot: Slot) -> SlotRefusal | None:
     owner = member(view, slot.owner) if slot.row and act.edition >= SINCE else None
-    is_colleague = owner is not None and is_at(view, act.member.place, owner.place)
+    is_colleague = owner is not None and is_at_facility(view, act.member.place, owner.place)
     return refused(view, slot, act.entry.author, is_colleague=is_colleague)
 
 
@@ -373,7 +373,7 @@ def _check_note(act: Act[SlotNote], view: View) -> Checked:
         case Note.PASSED | Note.RETURNED:
             return _refused_author(act, view, known)
         case Note.CANCELLED:
-            ours = hospital or slot.row.owner_place in places_of(view, act.member.place)
+            ours = hospital or slot.row.owner_place in facility_places(view, act.member.place)
             if not ours and act.entry.author != known.owner:
                 return Rejection.NOT_THE_PARTY
             return None if body.about in known.bookings else SlotRefusal.NOT_BOOKED

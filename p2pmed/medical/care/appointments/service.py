@@ -23,7 +23,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ANYBODY, DESK
+from p2pmed.functions.roles import ALL_STAFF, FRONT_DESK_ROLES
 from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.functions.typed_lookups import find_by_digits, own_place, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
@@ -73,10 +73,10 @@ from p2pmed.medical.care.appointments.rules import (
     refused,
     slots_between,
 )
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
-from p2pmed.medical.fhir.labels import NARROWEST
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.ended_access import has_ended, last_no
 from p2pmed.medical.record.access.manual_restrictions import by_hand
@@ -88,7 +88,7 @@ from p2pmed.medical.record.decided_entries import DecidedEntry
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed_body import SealBinding
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import say
 from p2pmed.values import Moment, replace
 
@@ -144,7 +144,7 @@ class Appointments:
     # --- the hospital -----------------------------------------------------------------------
 
     @act(
-        DESK,
+        FRONT_DESK_ROLES,
         example="'Mu clinic' 'Eye clinic' 2027-01-12 --at 09:00 --at 09:30",
         words=formatters.offered,
     )
@@ -216,12 +216,12 @@ class Appointments:
             receipt=receipt, times=len(starts), first=Moment(starts[0]), last=Moment(starts[-1])
         )
 
-    @act(DESK, example="3f2a91c7 surgeon-ill", does="Withdraw", reads_to="decide")
+    @act(FRONT_DESK_ROLES, example="3f2a91c7 surgeon-ill", does="Withdraw", reads_to="decide")
     async def withdraw(self, slot: SlotName, reason: ReasonCode) -> Receipt:
         """Withdraw a slot; its patient keeps a place in line, and the village is notified."""
         return await self._note(slot, Note.WITHDRAWN, reason=reason)
 
-    @act(ANYBODY, name="day", words=formatters.visits, reads_to="list")
+    @act(ALL_STAFF, name="day", words=formatters.visits, reads_to="list")
     async def show_day(
         self, day: Annotated[Day | None, Says(help="the day; today if empty")] = None
     ) -> Visits:
@@ -260,7 +260,13 @@ class Appointments:
             if row.what is Note.ARRIVED and (entry := self._desk.find(note)) is not None:
                 yield entry.envelope.hlc >> 16
 
-    @act(DESK, example="3f2a91c7", words=formatters.received, partly=True, reads_to="show")
+    @act(
+        FRONT_DESK_ROLES,
+        example="3f2a91c7",
+        words=formatters.received,
+        partly=True,
+        reads_to="show",
+    )
     async def arrive(self, booking: Booking) -> Received:
         """Check a patient in by their slip, even if the booking has not arrived here."""
         slot, name = self._at_desk(booking)
@@ -299,13 +305,13 @@ class Appointments:
         others = [each for each in slot.bookings if each != name]
         return formatters.SENTENCES["taken"] if others and slot.bookings[0] != name else ""
 
-    @act(DESK, example="3f2a91c7", partly=True, reads_to="decide")
+    @act(FRONT_DESK_ROLES, example="3f2a91c7", partly=True, reads_to="decide")
     async def done(self, booking: Booking) -> Receipt:
         """Mark a patient's appointment as completed."""
         slot, name = self._at_desk(booking)
         return await self._note(slot.id, Note.DONE, name)
 
-    @act(DESK, example="3f2a91c7", partly=True, reads_to="decide")
+    @act(FRONT_DESK_ROLES, example="3f2a91c7", partly=True, reads_to="decide")
     async def missed(self, booking: Booking) -> Receipt:
         """Mark an appointment as missed.
 
@@ -319,7 +325,7 @@ class Appointments:
             )
         return await self._note(slot.id, Note.MISSED, name)
 
-    @act(ANYBODY, words=formatters.counted)
+    @act(ALL_STAFF, words=formatters.counted)
     def count(self) -> Times:
         """Count the slots that this facility offered since last month, by outcome."""
         here = own_place(self._desk)
@@ -331,7 +337,7 @@ class Appointments:
 
     # --- the village ------------------------------------------------------------------------
 
-    @act(ANYBODY, example="'Eye clinic'", words=formatters.free)
+    @act(ALL_STAFF, example="'Eye clinic'", words=formatters.free)
     def free(
         self,
         service: Annotated[
@@ -354,7 +360,7 @@ class Appointments:
         """Internal: whether another device could book a slot."""
         return bool(free_slots(self._node, device)[0])
 
-    @act(ANYBODY, name="list", words=formatters.visits, reads_to="list")
+    @act(ALL_STAFF, name="list", words=formatters.visits, reads_to="list")
     async def show_booked(self) -> Visits:
         """List appointments that this facility booked, and patients who must be notified."""
         return await self._audited(self._booked())
@@ -398,7 +404,7 @@ class Appointments:
         if not last_no(self._desk, visit.patient):
             return visit
         keys = open_category_keys(
-            self._node, visit.patient, hints_at(visit.why) or Category.GENERAL
+            self._node, visit.patient, hinted_restriction(visit.why) or Category.GENERAL
         )
         return visit if any(keys) else replace(visit, why="")
 
@@ -407,13 +413,19 @@ class Appointments:
         desk = self._desk
         return slot.row.owner_place == here != "" or _books_for(self._node, desk.key, slot.owner)
 
-    @act(DESK, name="pass", command="pass", example="3f2a91c7 'Mu tablet'", reads_to="decide")
+    @act(
+        FRONT_DESK_ROLES,
+        name="pass",
+        command="pass",
+        example="3f2a91c7 'Mu tablet'",
+        reads_to="decide",
+    )
     async def hand_on(self, slot: SlotName, to: DeviceKey) -> Receipt:
         """Transfer a slot to another device, which can then book it."""
         self._refuse(slot)
         return await self._note(slot, Note.PASSED, to)
 
-    @act(DESK, name="return", example="3f2a91c7 nobody-needs-it", reads_to="decide")
+    @act(FRONT_DESK_ROLES, name="return", example="3f2a91c7 nobody-needs-it", reads_to="decide")
     async def give_back(self, slot: SlotName, reason: ReasonCode) -> Receipt:
         """Return a free slot to the hospital."""
         self._refuse(slot)
@@ -441,7 +453,7 @@ class Appointments:
         return await self._desk.submit(SlotNote(slot=slot, what=what, about=about, reason=reason))
 
     @act(
-        DESK,
+        FRONT_DESK_ROLES,
         example="3f2a 91c7e0d2 --why 'Sees badly with the left eye'",
         words=formatters.booked,
         within=by_hand,
@@ -470,7 +482,13 @@ class Appointments:
             )
         return await self._book(patient, slot, why)
 
-    @act(DESK, example="77c0 91c7e0d2", words=formatters.booked, partly=True, reads_to="show")
+    @act(
+        FRONT_DESK_ROLES,
+        example="77c0 91c7e0d2",
+        words=formatters.booked,
+        partly=True,
+        reads_to="show",
+    )
     async def move(self, booking: Booking, slot: SlotName) -> Booked:
         """Reschedule an appointment."""
         before, name = find_booking(self._desk, booking)
@@ -483,13 +501,13 @@ class Appointments:
         await self._note(before.id, Note.CANCELLED, name, reason="moved")
         return booked
 
-    @act(DESK, example="77c0 cannot-travel", does="End", partly=True, reads_to="decide")
+    @act(FRONT_DESK_ROLES, example="77c0 cannot-travel", does="End", partly=True, reads_to="decide")
     async def cancel(self, booking: Booking, reason: CareReason) -> Receipt:
         """Cancel an appointment; the computer that holds its slot can then book it again."""
         slot, name = find_booking(self._desk, booking)
         return await self._note(slot.id, Note.CANCELLED, name, reason=reason)
 
-    @act(ANYBODY, example="77c0", words=formatters.printed, reads_to="show")
+    @act(ALL_STAFF, example="77c0", words=formatters.printed, reads_to="show")
     def slip(self, booking: Booking) -> OnPaper:
         """Make the patient's appointment slip: when, where, what to bring, and a code.
 
@@ -534,8 +552,10 @@ class Appointments:
                 self._node,
                 patient,
                 visitor,
-                typed=lambda each: hints_at(each.why),
-                given=lambda _: hints_at(service) or (NARROWEST if is_closed else None),
+                typed=lambda each: hinted_restriction(each.why),
+                given=lambda _: (
+                    hinted_restriction(service) or (NARROWEST_CATEGORY if is_closed else None)
+                ),
             )
         key = next(open_category_keys(self._node, patient, Category.GENERAL), None)
         if key is None:
@@ -576,7 +596,7 @@ class Appointments:
         raw = await self._node.people.details(patient)
         if raw is None:
             raise lookups.unreadable(self._node, patient, hint="scan the patient's card")
-        person = describe_person(raw, today(self._node).isoformat())
+        person = describe_person(raw, clinic_today(self._node).isoformat())
         await self._node.people.must_live(patient)
         telecom = msgspec.json.decode(raw).get("telecom") or ()
         phones = [each["value"] for each in telecom if each.get("system") == "phone"]
@@ -626,14 +646,14 @@ def _reported_by(found: Visits) -> Iterator[tuple[bytes, Category]]:
 
 def _without_secret(time: Time) -> Time:
     """Beside a name, "HIV clinic" is a diagnosis."""
-    if not hints_at(f"{time.service}; {time.bring}"):
+    if not hinted_restriction(f"{time.service}; {time.bring}"):
         return time
     return replace(time, service=say("closed"), bring="")
 
 
 def _books_for(node: AppointmentsContext, device: bytes, owner: bytes) -> bool:
     """Whether a device may book another's slots: as its replacement, or in one clinic with it."""
-    if acts_as(node.state(), device, owner):
+    if acts_as_device(node.state(), device, owner):
         return True
     return are_colleagues(node.desk, device, owner) and shares_rows(node.desk)
 

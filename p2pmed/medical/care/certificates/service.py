@@ -16,8 +16,8 @@ from p2pmed.functions.as_of import OWN
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ANYBODY, CARE
-from p2pmed.functions.typed_lookups import day_of, day_text
+from p2pmed.functions.roles import ALL_STAFF, CARE
+from p2pmed.functions.typed_lookups import day_number_of, day_text
 from p2pmed.medical.care.certificates import formatters
 from p2pmed.medical.care.certificates.answers import CertificateStatus, Issued, Read
 from p2pmed.medical.care.certificates.papers import (
@@ -129,7 +129,7 @@ class Certificates:
                 "that vaccination was withdrawn or corrected",
                 hint="certify the current one: `p2pmed patient timeline`",
             )
-        day = day_of(occurred_day(members)) or 0
+        day = day_number_of(occurred_day(members)) or 0
         series = text_or_empty(
             next(iter(json_objects(members.get("protocolApplied"))), {}).get("series")
         )
@@ -253,7 +253,7 @@ class Certificates:
         receipt = await node.patients.add(record, patient=patient, category=secret)
         return Issued(receipt=receipt, number=number, code=code, title=title, lines=lines)
 
-    @act(ANYBODY, example="'P2PC1:...'", words=formatters.read)
+    @act(ALL_STAFF, example="'P2PC1:...'", words=formatters.read)
     async def check(self, code: Annotated[str, Says(help="the scanned code")]) -> Read:
         """Check that a certificate is genuine and still valid."""
         node = self._node

@@ -23,16 +23,16 @@ from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId, NamedEntryId, UndoneEntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Opening
-from p2pmed.kinds.roles import CARE_ROLES, Role, roles
+from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keys.case_keys import PARTIES_MAX, Attachment
 from p2pmed.medical.record.keys.keyring import WrappedKeys
-from p2pmed.medical.record.patients import about_patient, patient_keys, wraps_fault
+from p2pmed.medical.record.patients import check_about_patient, patient_keys, wraps_fault
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import ReadersChange, SealedFor
-from p2pmed.mesh.colleagues import is_at
+from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.mesh.membership import member
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, TimeMs, Wire
 
@@ -188,7 +188,7 @@ def teaching_leave(row: ConsultRow, at_ms: int) -> bool:
 
 
 def _check_request(act: Act[ConsultRequest], view: View) -> Rejection | None:
-    if fault := about_patient(act, view) or wraps_fault(act.body.wraps):
+    if fault := check_about_patient(act, view) or wraps_fault(act.body.wraps):
         return fault
     requested = any(wrapped.grantee == act.body.to for wrapped in act.body.wraps)
     return None if requested and act.body.sealed.whole else Rejection.MALFORMED
@@ -229,7 +229,7 @@ def _request(act: Act[ConsultRequest], view: View) -> None:
 
 
 def _found(act: Act[Any], view: View) -> ConsultRow | Rejection:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     row = consult_row(view, act.entry.envelope.subject, act.body.consult)
     if row is None:
@@ -256,7 +256,7 @@ def _check_asker(act: Act[Any], view: View) -> Rejection | None:
     row = _found(act, view)
     if isinstance(row, Rejection):
         return row
-    ours = row.author == act.entry.author or is_at(view, act.member.place, row.place)
+    ours = row.author == act.entry.author or is_at_facility(view, act.member.place, row.place)
     return None if ours else Rejection.NOT_THE_PARTY
 
 
@@ -328,7 +328,7 @@ def _teach(act: Act[ConsultTeach], view: View) -> None:
     CONSULTS.put(view, msgspec.structs.replace(row, teach=until, teach_hlc=hlc), patient, consult)
 
 
-_SPECIALISTS: Final = CARE_ROLES | roles(Role.PRACTITIONER, Role.COUNTY)
+_SPECIALISTS: Final = CARE_ROLES | role_texts(Role.PRACTITIONER, Role.COUNTY)
 
 
 @_transaction(

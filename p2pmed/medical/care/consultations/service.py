@@ -24,7 +24,7 @@ from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_lookups import find_by_digits, moment_text
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.fields import DAY_MS, check_body
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
@@ -63,7 +63,7 @@ from p2pmed.medical.care.consultations.rules import (
     withdrawals,
 )
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.patient.attachments import FHIR_TYPE, Files, attached, write_attached
 from p2pmed.medical.record.access.case_texts import (
     Islands,
@@ -88,10 +88,10 @@ from p2pmed.medical.record.proofs import signed_message
 from p2pmed.medical.record.records import later_versions, record_row
 from p2pmed.medical.record.sealed_body import SealedDraft
 from p2pmed.mesh.membership import MEMBERS, member
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import local_path
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
@@ -134,7 +134,9 @@ def _words_of(text: Question | Reply) -> str:
 def _judge_earlier(question: Question) -> Category | None:
     """Judge a question that an earlier version sealed without a decision."""
     copies = (each.content for each in question.attachments if each.type == FHIR_TYPE)
-    return hints_at(_words_of(question)) or next(filter(None, map(carried_category, copies)), None)
+    return hinted_restriction(_words_of(question)) or next(
+        filter(None, map(carried_category, copies)), None
+    )
 
 
 def attachments_of(question: Question, answers: Sequence[Answered]) -> list[Attachment]:
@@ -229,7 +231,7 @@ class Consultations:
         drafts = sealed_drafts(
             await self._sealed(decided, QUESTION_TYPE, case, patient),
             lambda sealed: ConsultRequest(
-                to=box_id(specialist), deadline=deadline_ms, wraps=wraps, sealed=sealed
+                to=public_key_id(specialist), deadline=deadline_ms, wraps=wraps, sealed=sealed
             ),
             patient=patient,
             refs=node.consent.refs(patient, *named),  # erased with any of them
@@ -284,7 +286,7 @@ class Consultations:
         members = (row for _, row in MEMBERS.scan(state) if not row.revoked)
         keys = (e for row in members for e in (row.box_key, current_facility_key(state, row.place)))
         listed = (key for place in self._node.desk.listed_places().values() for key in place.keys)
-        known = {box_id(each): each for each in (*keys, *listed) if each}
+        known = {public_key_id(each): each for each in (*keys, *listed) if each}
         if found := [
             known[to] for to in asked_of(state, requested.id, requested.row) if to in known
         ]:
@@ -313,7 +315,7 @@ class Consultations:
             raise Denied("only the facility that sent the question can ask another specialist")
         refuse_closed(found.row.closed, 0, 0)
         requested = asked_of(self._node.state(), consult, found.row)
-        if box_id(specialist) in requested:
+        if public_key_id(specialist) in requested:
             raise Conflict("this specialist has already been asked")
         self._must_fit(len(requested), [specialist])
         body = self._invitation(found.patient, self._keys(consult), specialist, 0, [consult])
@@ -601,9 +603,9 @@ class Consultations:
         authors = {row.author for _, row in REPLIES.scan(state, consultation.id)}
         names, answered = dict[bytes, str](), set[bytes]()
         for device, row in MEMBERS.scan(state):
-            keys = {box_id(row.box_key): row.name}
+            keys = {public_key_id(row.box_key): row.name}
             if shared := current_facility_key(state, row.place):
-                keys[box_id(shared)] = row.place
+                keys[public_key_id(shared)] = row.place
             names |= keys
             answered.update(keys if device in authors else ())
         return tuple(
@@ -716,7 +718,7 @@ class Consultations:
             reply, kind = await self._island.decoded(entry, body.sealed, case.key, Reply)
         except (*REQUEST_ERRORS, DecodeError):
             return None
-        category = sealed_category(kind, lambda: hints_at(_words_of(reply)))
+        category = sealed_category(kind, lambda: hinted_restriction(_words_of(reply)))
         is_declined = self._island.is_declined(self._request_of(body.consult)[0])
         patient, kept_in = entry.envelope.subject, category or Category.GENERAL
         if is_declined and not self._island.escapes_no(patient, entry.id, kept_in):
@@ -749,7 +751,7 @@ class Consultations:
         row = self._row_of(patient, consult)
         own = self._node.opener.secrets(patient)
         is_asked = not own.keys().isdisjoint(asked_of(self._node.state(), consult, row))
-        if is_asked and not acts_as(self._node.state(), self._node.key, row.author):
+        if is_asked and not acts_as_device(self._node.state(), self._node.key, row.author):
             stopped = consult if is_stopped(self._node.desk, patient, consult) else b""
             refuse_closed(row.closed or stopped, 0, self._node.opener.now_ms())
 
@@ -768,7 +770,7 @@ class Consultations:
         return (
             self._island.restriction_among(entry.envelope.refs) is not None
             or await self._category(question, kind) is not None
-            or (shared is not None and box_id(shared) not in parties)
+            or (shared is not None and public_key_id(shared) not in parties)
         )
 
     async def teaching_copy(self, consult: bytes) -> bytes:
@@ -799,7 +801,7 @@ class Consultations:
     ) -> WrittenFile:
         """Copy a consultation without the details that identify the patient."""
         raw = await self.teaching_copy(consult)
-        await asyncio.to_thread(write_new, file, raw)
+        await asyncio.to_thread(write_new_file, file, raw)
         return WrittenFile(str(file), len(raw))
 
     def _request_of(self, consult: bytes) -> tuple[Entry, ConsultRequest]:

@@ -12,7 +12,7 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.roles import PRESCRIBER
 from p2pmed.medical.care.episodes.answers import EpisodeEnded
 from p2pmed.medical.care.episodes.resources import Loss
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.pages.counts_as import with_choice
 from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
@@ -92,7 +92,7 @@ async def _page(page: FormPage) -> web.StreamResponse:
         problems=list(dict.fromkeys(each.name for each in chart.problems.items)),
         medicines=list(dict.fromkeys(each.name for each in (*barred, *chart.medicines.items))),
         bears=could_bear(person.gender, chart.age),
-        today=today(page.node).isoformat(),
+        today=clinic_today(page.node).isoformat(),
         handle_of=page.site.handles.handle,
         signers=staff_of(page.site, PRESCRIBER),
         listed=without_supplies(

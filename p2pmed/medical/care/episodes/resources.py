@@ -11,12 +11,12 @@ from p2pmed.medical.catalogue.diagnoses import CAUSE_OF_DEATH
 from p2pmed.medical.catalogue.medicines import PRODUCT
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.parts import json_objects, member_text
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.patient.chart import ENDS, RELATIVE, ROLES, ChartItem, dosages_of
 from p2pmed.medical.record.typed.fields import (
+    HL7_CODE_SYSTEMS,
     ICD_10,
     LOINC,
-    TERMINOLOGY,
     Coding,
     codeable_concept,
     fhir_json,
@@ -40,7 +40,7 @@ OUTCOMES: Final = {
     Loss.TERMINATION: ("Termination of pregnancy", "O04.9"),
 }
 """Words and ICD-10 code. A birth's code does not say how many were born: twins come one by one."""
-_RESOLVED: Final = codeable_concept(Coding("resolved", TERMINOLOGY + "condition-clinical"))
+_RESOLVED: Final = codeable_concept(Coding("resolved", HL7_CODE_SYSTEMS + "condition-clinical"))
 
 
 def cured(patient: bytes, illness: ChartItem, at: str, among: Sequence[ChartItem]) -> bytes:
@@ -121,8 +121,8 @@ def cause_of_death(patient: bytes, day: str, cause: Diagnosis, catalogue: Catalo
     """A diagnosis on the day of death: it is a case too, if nobody had recorded the illness."""
     return fhir_json(
         resourceType="Condition",
-        meta=meta_of(Category(cause.row.secret)) if cause.row and cause.row.secret else None,
-        clinicalStatus=codeable_concept(Coding("active", TERMINOLOGY + "condition-clinical")),
+        meta=category_meta(Category(cause.row.secret)) if cause.row and cause.row.secret else None,
+        clinicalStatus=codeable_concept(Coding("active", HL7_CODE_SYSTEMS + "condition-clinical")),
         verificationStatus=cause.status,
         category=[codeable_concept(Coding(CAUSE_OF_DEATH, LOINC, "Cause of death"))],
         code=cause.concept(catalogue),
@@ -138,7 +138,7 @@ def relative(patient: bytes, role: str, other: bytes) -> bytes:
         resourceType="RelatedPerson",
         identifier=[{"system": RELATIVE, "value": other.hex()}],
         patient=patient_reference(patient),
-        relationship=[codeable_concept(Coding(code, TERMINOLOGY + "v3-RoleCode", role))],
+        relationship=[codeable_concept(Coding(code, HL7_CODE_SYSTEMS + "v3-RoleCode", role))],
     )
 
 

@@ -26,7 +26,7 @@ from p2pmed.medical.care.prescriptions import REQUEST, SYSTEM, facts_of, number_
 from p2pmed.medical.care.visits import VisitSubject, find_danger, numbers, read_numbers
 from p2pmed.medical.catalogue import Certainty, diagnosis_in, typed_diagnosis
 from p2pmed.medical.catalogue.diagnoses import is_cause_of_death
-from p2pmed.medical.clinic_time import local_time, today
+from p2pmed.medical.clinic_time import clinic_today, local_time
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.display.stored_summary import describe_person
@@ -46,7 +46,7 @@ from p2pmed.medical.patient.chart import (
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.unlinkable_records import note_drafts
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.typed.resources import Demographics, PatientName
 from p2pmed.medical.supply.medicines import Because, CheckedMedicine, Second, answered
 from p2pmed.sentences import say
@@ -185,7 +185,7 @@ class Episodes:
         )
         weighed = read_numbers(kilograms, months=0, last={}, sure=True)
         hers = RecordBatch(node, mother)
-        hers.add(fhir.outcome(mother, born, str(today(node))))
+        hers.add(fhir.outcome(mother, born, str(clinic_today(node))))
         await hers.check()  # the child is registered first
         name = await self._newborn(mother, chart, born, name.strip() or f"Baby of {who}", child)
         newborn = child or node.patients.new_pseudonym()
@@ -232,7 +232,7 @@ class Episodes:
         """Record that a pregnancy ended without a live birth."""
         _check_end((await self._mother(mother, day))[1], day)
         written = RecordBatch(self._node, mother)
-        written.add(fhir.outcome(mother, day_text(day), str(today(self._node)), how))
+        written.add(fhir.outcome(mother, day_text(day), str(clinic_today(self._node)), how))
         receipt = (await written.write())[0]
         stay = await self._node.closing.close_pregnancies(mother, written.filed)
         return EpisodeEnded(receipt=receipt, ended=("Pregnancy",), still_read=stay)
@@ -289,7 +289,7 @@ class Episodes:
         """
         written = RecordBatch(self._node, patient)
         reason = fhir.why_stopped(patient, found[0], moment, why)
-        if why and read_resource(reason).category in SENSITIVE:
+        if why and read_resource(reason).category in RESTRICTED_CATEGORIES:
             written.add(reason, about=found[0].record)
             why = ""
         ends = {fhir.stopped(patient, each, moment, why, found): each for each in found}
@@ -370,7 +370,7 @@ class Episodes:
     async def _mother(self, mother: bytes, day: int, weight: str = "") -> tuple[str, Chart]:
         """Her name and chart. Raises ``Invalid`` if no pregnancy of hers can end on ``day``."""
         opened = await self._node.charts._open(mother)
-        who = describe_person(opened.registration, today(self._node).isoformat())
+        who = describe_person(opened.registration, clinic_today(self._node).isoformat())
         chart = await self._node.charts._build(opened)
         if opened.registration == b"{}":
             raise lookups.unreadable(self._node, mother)

@@ -44,8 +44,8 @@ from p2pmed.medical.care.forms.operations import amount_of, is_time, rounded
 from p2pmed.medical.care.forms.questionnaire import Expression, Item, Questionnaire
 from p2pmed.medical.fhir.display.findings import ANSWER_UNIT
 from p2pmed.medical.fhir.json import encode_json
-from p2pmed.sentences import say, sentence_of
-from p2pmed.values import Mutable, Value, field, replace
+from p2pmed.sentences import error_sentence, say
+from p2pmed.values import MutableStruct, Value, field, replace
 
 Path = tuple[str | int, ...]
 """Which item: its linkId; within a group that repeats, the group's and the number before it."""
@@ -79,7 +79,7 @@ class Offer(Value):
     """Its value set is long: these are those that fit the words that were typed."""
 
 
-class FilledItem(Mutable):
+class FilledItem(MutableStruct):
     """An item of the form, as it stands with these answers."""
 
     item: Item
@@ -163,7 +163,7 @@ class FilledItem(Mutable):
         return any(each.answers and each.is_asked for each in self.every())
 
 
-class Filled(Mutable):
+class Filled(MutableStruct):
     """An answered form."""
 
     form: Questionnaire
@@ -394,7 +394,7 @@ def _answer(one: FilledItem, answered: Any, page: _Page) -> None:
         ):
             raise Fault(say("{0} cannot be chosen together with other answers", say(min(alone))))
     except Fault as fault:
-        one.fault, one.answers = sentence_of(fault), ()
+        one.fault, one.answers = error_sentence(fault), ()
 
 
 def exclusive_answers(item: Item) -> frozenset[str]:
@@ -664,7 +664,7 @@ class _Calculation:
         except Fault as fault:
             said = say("calculated as {0}: {1}", texts[0][:40], fault)
             requested.unknown, requested.fault = (
-                (sentence_of(fault), "") if requested.is_hidden else ("", said)
+                (error_sentence(fault), "") if requested.is_hidden else ("", said)
             )
         except INPUT_ERRORS as error:
             requested.unknown = self._failure_reason(error)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.columns import column_lines, verdict_lines
 from p2pmed.medical.patient.closing import still_pregnant
 from p2pmed.sentences import join_sentences, say
 
@@ -17,7 +17,7 @@ def _form(form: Mapping[str, Any]) -> tuple[str, ...]:
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
     """Forms that can be filled in."""
-    return columns([_form(form) for form in answer["forms"]], empty=say("there is no form"))
+    return column_lines([_form(form) for form in answer["forms"]], empty=say("there is no form"))
 
 
 def loaded(answer: Mapping[str, Any]) -> list[str]:
@@ -25,7 +25,7 @@ def loaded(answer: Mapping[str, Any]) -> list[str]:
     lines = []
     for form in answer["forms"]:
         lines += [
-            *columns([_form(form)], empty=""),
+            *column_lines([_form(form)], empty=""),
             *(say("  {0}", each) for each in form["lacks"]),
         ]
     if answer.get("others"):
@@ -47,7 +47,7 @@ def shown(answer: Mapping[str, Any]) -> list[str]:
         for row in answer["questions"]
     ]
     missing = [say("lacks {0}", each) for each in answer["form"]["lacks"]]
-    return [answer["form"]["title"], *columns(rows, empty=say("no questions")), *missing]
+    return [answer["form"]["title"], *column_lines(rows, empty=say("no questions")), *missing]
 
 
 def filled(answer: Mapping[str, Any]) -> list[str]:

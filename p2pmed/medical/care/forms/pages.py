@@ -31,7 +31,7 @@ from p2pmed.medical.care.forms.filled_form import (
     FilledItem,
 )
 from p2pmed.medical.care.forms.questionnaire import Questionnaire
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.sentences import say
@@ -191,7 +191,7 @@ async def _earlier(site: Site, person: OpenedPatient, form: Questionnaire) -> An
         if others and members.get("resourceType") == "QuestionnaireResponse"
         if record in unrestricted
     )
-    return answered_today(form, others, responses, today(node).isoformat())
+    return answered_today(form, others, responses, clinic_today(node).isoformat())
 
 
 async def _show(

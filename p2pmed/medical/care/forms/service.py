@@ -21,10 +21,10 @@ import msgspec
 from p2pmed.aio.threads import in_thread_if_many
 from p2pmed.errors import INPUT_ERRORS, Invalid, NotFound
 from p2pmed.functions.argument_types import Patient, When
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.desk import Rows
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.medical.care.forms import formatters
 from p2pmed.medical.care.forms.answer_parser import Clock, options_of
@@ -59,8 +59,8 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.countries import GENERAL, country_of, resources_of
 from p2pmed.medical.fhir.display.parts import with_parts
 from p2pmed.medical.fhir.json import decode_json_as, encode_json
-from p2pmed.medical.fhir.labels import meta_of
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.labels import category_meta
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.patient.chart import ANTENATAL_FORM
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.manual_restrictions import by_hand
@@ -155,7 +155,7 @@ class Forms:
         )
         return LoadedForms(forms=reported, works=len(loaded.works) if loaded else 0, others=others)
 
-    @act(ANYBODY, name="list", words=formatters.listed)
+    @act(ALL_STAFF, name="list", words=formatters.listed)
     async def all(self) -> AllForms:
         """Forms that can be filled in."""
         loaded = await self._loaded()
@@ -229,7 +229,7 @@ class Forms:
             lacks=tuple(dict.fromkeys(missing)),
         )
 
-    @act(ANYBODY, example="'Antenatal contact'", words=formatters.shown)
+    @act(ALL_STAFF, example="'Antenatal contact'", words=formatters.shown)
     async def show(self, form: FormName) -> FormShown:
         """The questions of a form."""
         found = await self.form(form)
@@ -255,7 +255,7 @@ class Forms:
         on a page any of today, and else those of questions with an ``observationLinkPeriod``.
         """
         days, now = self._node.desk.days, self._moment(at_ms)
-        today = EPOCH + timedelta(days=days.this_day()) if at_ms is None else now.date()
+        today = DAY_ZERO + timedelta(days=days.this_day()) if at_ms is None else now.date()
         clock = Clock(today, days.calendar, now.isoformat()[-6:], f"{now:%H:%M:%S}")
         person = {}
         if any("patient" in each for each in _expressions(form)):
@@ -313,7 +313,7 @@ class Forms:
             "authored": self._moment(at_ms).isoformat(timespec="seconds"),
         }
         labels = [{"system": e.system, "code": e.code} for e in filled.form.meta.security]
-        if not labels and (meta := meta_of(hints_at(filled.form.called))):
+        if not labels and (meta := category_meta(hinted_restriction(filled.form.called))):
             labels = meta["security"]  # what is made of a secret form is as closed as the form
         together, types, raws = RecordBatch(self._node, patient), [], []
         terms = terms_of(filled.form) if filled.form.url in self._shipped() else frozenset()
@@ -353,7 +353,7 @@ class Forms:
         vaccines, day = self._node.vaccines, date.fromisoformat(response["authored"][:10])
         if TETANUS not in _ticked(response) or await vaccines.had_today(patient, "td", day):
             return ()
-        on = (day - EPOCH).days
+        on = (day - DAY_ZERO).days
         return (await vaccines.give(patient, "td", on=on, happened=True, unlisted=True)).doubts
 
     def _moment(self, at_ms: int | None) -> datetime:

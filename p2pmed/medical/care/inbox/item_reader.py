@@ -27,7 +27,7 @@ from p2pmed.medical.fhir.display.long_texts import long_texts
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.display.record import details as details_of
 from p2pmed.medical.fhir.display.references import Filed, References
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.whole_reports import LISTS, entry_name, is_whole_report
 from p2pmed.medical.patient.timelines import OrdinaryRecords, TimelineItem, read_together
@@ -108,7 +108,7 @@ class Received:
         }
         if named:
             born = text_or_empty(
-                members_of(await node.people.details(patient) or b"{}").get("birthDate")
+                json_members_of(await node.people.details(patient) or b"{}").get("birthDate")
             )
             self._grave = {e for e in named if is_grave(named[e], rules, catalogue, born)}
 

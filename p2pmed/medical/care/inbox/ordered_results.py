@@ -13,7 +13,7 @@ from p2pmed.functions.views import OpenedRecord, Row
 from p2pmed.medical.care.inbox.unshown import is_result
 from p2pmed.medical.catalogue import is_test, result_in, shipped_catalogue
 from p2pmed.medical.fhir.common_elements import status_of
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.observations import observations_in
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.subject import names_own_patient
@@ -59,7 +59,7 @@ def view_rows(record: OpenedRecord) -> Iterator[Row]:
     """Yield the index row of one of this clinic's pending tests or results."""
     if not record.ours or "/" in record.type or b'"laboratory"' not in record.raw:
         return
-    if is_pending(members := members_of(record.raw)):
+    if is_pending(members := json_members_of(record.raw)):
         kind = "order"
     elif is_result(members):
         kind = "result" if record.first_writer == record.writer else "amended"

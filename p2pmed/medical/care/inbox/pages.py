@@ -6,7 +6,7 @@ from aiohttp import web
 
 from p2pmed.errors import Invalid
 from p2pmed.medical.care.visits import Then
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.today import choice, mark_seen, picked_day
@@ -32,7 +32,7 @@ async def _show(page: FormPage) -> web.StreamResponse:
         shows_all="all" in query,
         asks_paper="paper" in query or page.typed["act"] == "paper",
         hospital=sent.row.to if sent else "",
-        today=today(node).isoformat(),
+        today=clinic_today(node).isoformat(),
     )
 
 

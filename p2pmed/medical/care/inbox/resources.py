@@ -11,12 +11,12 @@ from p2pmed.medical.fhir.display.findings import TASKS, WARNED
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record_status import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.display.stored_summary import death_of
-from p2pmed.medical.fhir.json import encode_json, members_of
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.json import encode_json, json_members_of
+from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.record.typed.fields import (
     DIED,
-    TERMINOLOGY,
+    HL7_CODE_SYSTEMS,
     Coding,
     codeable_concept,
     fhir_json,
@@ -48,10 +48,10 @@ def paper_answer(patient: bytes, *, hospital: str, words: str, day: str, referra
     secret = secret_of(f"{hospital}; {words}") if secret_of(hospital) else None
     return fhir_json(
         resourceType="DiagnosticReport",
-        meta={"tag": [ON_PAPER], **(meta_of(secret) or {})},
+        meta={"tag": [ON_PAPER], **(category_meta(secret) or {})},
         basedOn=[record_named(referral)] if referral else None,
         status="final",
-        category=[codeable_concept(Coding("OTH", f"{TERMINOLOGY}v2-0074", "Other"))],
+        category=[codeable_concept(Coding("OTH", f"{HL7_CODE_SYSTEMS}v2-0074", "Other"))],
         code={"text": ANSWER},
         subject=patient_reference(patient),
         effectiveDateTime=day,
@@ -78,7 +78,7 @@ def _has_tag(members: Members, tag: Members) -> bool:
 
 def as_colleagues(raw: bytes) -> bytes:
     """Tag a test's result as news for whoever saved its visit; any other resource stays."""
-    members = members_of(raw)
+    members = json_members_of(raw)
     if not is_test(members) or members.get("status") != "final":
         return raw
     meta = members.get("meta", {})

@@ -14,7 +14,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import CARE
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.roles import Role
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.inbox import formatters, ordered_results, unshown
 from p2pmed.medical.care.inbox.answers import Change, Gravity, Headline, InboxItem, PatientInbox
@@ -28,7 +28,7 @@ from p2pmed.medical.care.inbox.referral_changes import (
 )
 from p2pmed.medical.care.inbox.views import CHANGES, INBOX, NOTICES
 from p2pmed.medical.fhir.common_elements import own_codes
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.observations import OBSERVATION
 from p2pmed.medical.offices import has_recovered
 from p2pmed.medical.record.access.addenda import valid_versions
@@ -272,7 +272,7 @@ class Inbox:
         """As ``answers_in_record`` at the receiver, whose own records the view leaves out."""
         node, is_answer = self._node, self._answering(patient, referral)
         marks = {record for (record,) in self._rows(patient, "record", "inbox_seen")}
-        with partly():
+        with skipping_unreachable():
             added = [e for e in node.desk.about(patient) if e.kind == "record.add"]
         own = (e.id for e in added if is_answer(e.author, e.envelope.hlc >> 16))
         versions = (all_versions(node.state(), each) for each in own if each not in marks)
@@ -376,7 +376,7 @@ class Inbox:
             stamp = version, rules.rules, catalogue
             if (held := self._judged.get(patient)) is None or held[0] != stamp:
                 rows = self._rows(patient, "name, observation", "inbox_value")
-                values = (members_of(e) | _OBSERVATION for at, e in rows if at not in seen)
+                values = (json_members_of(e) | _OBSERVATION for at, e in rows if at not in seen)
                 held = stamp, any(is_grave(each, rules, catalogue, "") for each in values)
             judged[patient] = held
         self._judged = judged

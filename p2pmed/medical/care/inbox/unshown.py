@@ -13,7 +13,7 @@ from p2pmed.functions.views import OpenedRecord, Row
 from p2pmed.medical.care.inbox.gravity import gravity_of
 from p2pmed.medical.catalogue import is_test
 from p2pmed.medical.fhir.common_elements import status_of
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.record.attendance import attendance_in, writer_name
 from p2pmed.medical.record.origins import origin_in
@@ -60,7 +60,7 @@ def view_rows(record: OpenedRecord) -> Iterator[Row]:
     """Yield the index row of one of this clinic's results, check-ins or visits."""
     if not record.ours or (record.type != "Encounter" and b'"laboratory"' not in record.raw):
         return
-    members, writer = members_of(record.raw), writer_name(record.writer)
+    members, writer = json_members_of(record.raw), writer_name(record.writer)
     day, status = occurred_day(members), status_of(members)
     if record.type != "Encounter":
         if is_result(members):

@@ -20,7 +20,7 @@ from p2pmed.medical.care.inbox.resources import (
     paper_source,
     seen_record,
 )
-from p2pmed.medical.fhir.json import encode_json, members_of
+from p2pmed.medical.fhir.json import encode_json, json_members_of
 from p2pmed.medical.fhir.observations import observations_in
 
 
@@ -36,7 +36,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
         return
     if "/" in record.type or (is_own and not _is_read_though_own(record)):
         return
-    members = members_of(record.raw)
+    members = json_members_of(record.raw)
     if seen := seen_record(members):
         if is_own:
             yield "inbox_seen", seen

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError
-from p2pmed.kinds.fields import Code
+from p2pmed.kinds.fields import CodeText
 from p2pmed.medical.care.messages.rows import NOTED_CALL, POSITIONS, Fate
 from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
 from p2pmed.medical.record.erasure_rules import is_erased
@@ -31,9 +31,9 @@ _TIME_BYTES: Final = 8
 
 class _CallNote(Wire):
     patient: Bytes16
-    name: Code
+    name: CodeText
     """The reminder's, which is the same on every computer."""
-    outcome: Code
+    outcome: CodeText
 
 
 async def announce_call(node: Records, patient: bytes, name: str, outcome: str) -> None:

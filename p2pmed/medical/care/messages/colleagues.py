@@ -17,7 +17,7 @@ from p2pmed.medical.care.messages.spool import Arrived
 from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
 from p2pmed.medical.record.access.medicine_names import open_category_keys
 from p2pmed.medical.record.access.shared_rows import SHARED_ROWS, share_row, shares_rows
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.values import replace
 from p2pmed.wire import codec
@@ -33,7 +33,7 @@ NOTE_BYTES: Final = 512
 TEXT_CHARS_MAX: Final = 2_000
 _SORTED: Final = b"text sorted."
 _MODEM: Final = b"modem."
-_ENVELOPE: Final = Envelope(padding=256)
+_ENVELOPE: Final = ReaderEnvelope(padding=256)
 
 
 class _TextNote(Wire):

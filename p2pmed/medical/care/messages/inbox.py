@@ -29,7 +29,7 @@ from p2pmed.medical.care.visits import DAYS, KEPT, DayList, FactKind, VisitSubje
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.shared_rows import read_rows
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.system.local_time import local_datetime
 from p2pmed.wire import codec
 
@@ -94,11 +94,11 @@ class Inbox:
 
     def sealed(self, raw: bytes) -> bytes:
         """``raw``, wrapped to this device."""
-        return Envelope(DOMAIN, (self._node.network,)).wrap(self._node.keys.box_public, raw)
+        return ReaderEnvelope(DOMAIN, (self._node.network,)).wrap(self._node.keys.box_public, raw)
 
     def _opened(self, sealed: bytes) -> bytes:
         boxes = self._node.sessions._boxes().values()
-        return Envelope(DOMAIN, (self._node.network,)).unwrap(sealed, boxes) or b""
+        return ReaderEnvelope(DOMAIN, (self._node.network,)).unwrap(sealed, boxes) or b""
 
     def waiting(self, *, new: bool = False) -> dict[bytes, Arrived]:
         """By key, the oldest first; without text if it does not open. Raises ``Locked``."""

@@ -10,7 +10,7 @@ from p2pmed.app.web.pages.edits import SHOWN, as_shown, merged, shown_in
 from p2pmed.medical.care.messages.answers import MessageConsent
 from p2pmed.medical.care.messages.formatters import OCCASIONS, WHY
 from p2pmed.medical.care.messages.texts import Occasion, Tongue, text_for
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.today import choice
 from p2pmed.node.roles import require
@@ -52,7 +52,7 @@ def add_messages(site: Site) -> None:
         request: web.Request, status: int = 200, clashes: Sequence[tuple[str, str]] = ()
     ) -> web.StreamResponse:
         patient = handles.patient(request.match_info["handle"])
-        consent, day = await messages.show(patient), today(site.node).isoformat()
+        consent, day = await messages.show(patient), clinic_today(site.node).isoformat()
         chosen = consent.language if consent.number else Tongue(site.language(request))
         return site.show(
             request,

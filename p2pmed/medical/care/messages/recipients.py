@@ -15,7 +15,7 @@ from p2pmed.medical.care.messages.lots_apart import LOTS_APART
 from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.prescriptions import fill_of, owners_of, written_here
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.record.access.ended_access import has_ended
 from p2pmed.medical.record.access.recall_contacts import kept_lots
 from p2pmed.medical.record.erasure_rules import is_erased
@@ -124,7 +124,7 @@ async def product_name(node: MessagesContext, patient: bytes, code: str, lot: st
                 return name
     # What she bought with a bill is in no entry. But any restricted one could be that medicine.
     name = Recalls(node.desk).name_of(code) if items else ""
-    return "" if hints_at(name) or any(each.is_restricted for each in items) else name
+    return "" if hinted_restriction(name) or any(each.is_restricted for each in items) else name
 
 
 def _goods_in(item: TimelineItem) -> list[tuple[str, str, str, str]]:

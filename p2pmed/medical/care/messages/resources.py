@@ -17,7 +17,7 @@ from p2pmed.medical.fhir.display.stored_summary import death_of
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.record.implants import DEVICE_TYPES, implants_in
 from p2pmed.medical.record.typed.fields import (
-    TERMINOLOGY,
+    HL7_CODE_SYSTEMS,
     Coding,
     codeable_concept,
     fhir_json,
@@ -25,8 +25,8 @@ from p2pmed.medical.record.typed.fields import (
 )
 from p2pmed.medical.supply.medicines import lots_in
 
-BY_TEXT: Final = Coding("SMSWRIT", TERMINOLOGY + "v3-ParticipationMode", "Text message")
-BY_PHONE: Final = Coding("PHONE", TERMINOLOGY + "v3-ParticipationMode", "Telephone")
+BY_TEXT: Final = Coding("SMSWRIT", HL7_CODE_SYSTEMS + "v3-ParticipationMode", "Text message")
+BY_PHONE: Final = Coding("PHONE", HL7_CODE_SYSTEMS + "v3-ParticipationMode", "Telephone")
 
 
 def consent(about: VisitSubject, number: str, language: Tongue, *, wrong: bool = False) -> bytes:
@@ -39,7 +39,7 @@ def consent(about: VisitSubject, number: str, language: Tongue, *, wrong: bool =
         language=language.value,
         identifier=[{"system": MESSAGES, "value": number}] if number else None,
         status="inactive" if wrong else "active",
-        scope=codeable_concept(Coding("patient-privacy", TERMINOLOGY + "consentscope")),
+        scope=codeable_concept(Coding("patient-privacy", HL7_CODE_SYSTEMS + "consentscope")),
         category=[{"text": "Reminders by text message"}],
         patient=patient_reference(about.patient),
         dateTime=about.at,

@@ -18,7 +18,7 @@ from p2pmed.functions.local import put_rows
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, DESK
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE, FRONT_DESK_ROLES
 from p2pmed.functions.typed_lookups import day_text, find_one
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages import colleagues, formatters, rows
@@ -151,7 +151,7 @@ class Messages:
         self._last_round = (0, 0)
         return self.status()
 
-    @act(ANYBODY, words=formatters.status)
+    @act(ALL_STAFF, words=formatters.status)
     def status(self) -> ModemStatus:
         """Show the modem's folder, and how many messages wait or have failed."""
         modem, since = self._modem(), self._node.desk.now_ms() - SHOWN_MS
@@ -402,7 +402,7 @@ class Messages:
         done = (Fate.SENT, Fate.CALLED)
         return [e for e in every if e.fate not in ((Fate.CALLED,) if e.occasion in stays else done)]
 
-    @act(DESK, words=formatters.reminders, reads_to="list")
+    @act(FRONT_DESK_ROLES, words=formatters.reminders, reads_to="list")
     async def due(self) -> Reminders:
         """List patients who need a reminder or a call, and have not received a message."""
         node = self._node
@@ -517,7 +517,13 @@ class Messages:
         is_late = is_over and is_near and due.occasion is not Occasion.MISSED
         return WhyCall.TOO_LATE if is_late else WhyCall.WILL_BE_SENT
 
-    @act(DESK, example="3f2a visit", words=formatters.reminders, does="Save", reads_to="list")
+    @act(
+        FRONT_DESK_ROLES,
+        example="3f2a visit",
+        words=formatters.reminders,
+        does="Save",
+        reads_to="list",
+    )
     async def called(
         self,
         patient: Patient,
@@ -546,7 +552,7 @@ class Messages:
 
     # --- consent ----------------------------------------------------------------------------
 
-    @act(DESK, example="3f2a zh", reads_to="decide")
+    @act(FRONT_DESK_ROLES, example="3f2a zh", reads_to="decide")
     async def agree(
         self,
         patient: Patient,
@@ -583,7 +589,7 @@ class Messages:
         person = (await self._node.visits._people([patient])).get(patient)
         return distinct(person.phone.split(", ") if person else ())
 
-    @act(DESK, example="3f2a", partly=True, reads_to="decide")
+    @act(FRONT_DESK_ROLES, example="3f2a", partly=True, reads_to="decide")
     async def stop(self, patient: Patient) -> Receipt:
         """Record that a patient wants no more text messages; those not sent yet are withdrawn."""
         written = RecordBatch(self._node, patient)
@@ -594,7 +600,7 @@ class Messages:
             await self._withdraw_stopped()
         return receipt
 
-    @act(DESK, example="3f2a", words=formatters.consent, reads=True, reads_to="show")
+    @act(FRONT_DESK_ROLES, example="3f2a", words=formatters.consent, reads=True, reads_to="show")
     async def show(self, patient: Patient) -> MessageConsent:
         """Show whether a patient gets text messages, and in which language."""
         await self.numbers(patient)  # audits the name

@@ -16,7 +16,7 @@ from typing import Any, Final
 
 import msgspec
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.medical.care.monitoring import thresholds as table
 from p2pmed.medical.care.monitoring.answers import HomeAlarm
@@ -211,7 +211,7 @@ class History:
     def age(self, day: int) -> Age:
         """On a day."""
         if day not in self._ages:
-            self._ages[day] = age_of(self._birth_date, EPOCH + timedelta(days=day))
+            self._ages[day] = age_of(self._birth_date, DAY_ZERO + timedelta(days=day))
         return self._ages[day]
 
     def is_dealt_with(self, reading: Taken) -> bool:
@@ -314,7 +314,7 @@ class History:
         return found
 
     def _holds(self, who: str, day: int) -> bool:
-        on, age = EPOCH + timedelta(days=day), self.age(day)
+        on, age = DAY_ZERO + timedelta(days=day), self.age(day)
         if who == "pregnant":
             is_known_later = any(
                 first <= on < reported for first, reported in self._before_it_was_reported

@@ -182,7 +182,7 @@ def _may_be_heart_failure(condition: Members) -> bool:
 
 def day_of(text: Any) -> int:
     """Days since 1970 of a FHIR date; 0 if it is not whole."""
-    return typed_lookups.day_of(text_or_empty(text)) or 0
+    return typed_lookups.day_number_of(text_or_empty(text)) or 0
 
 
 def _inner(members: Any, *names: str) -> Any:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from datetime import date
 from typing import TYPE_CHECKING, TypeAlias
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.care.monitoring.facts import OLDEST_DAYS, Taken
 from p2pmed.medical.care.monitoring.resources import read_typed
 from p2pmed.medical.care.visits import PRESSURES, Before, Given
@@ -91,7 +91,7 @@ class Preview:
 
 
 def _day(moment_ms: int) -> int:
-    return (date.fromtimestamp(moment_ms // 1_000) - EPOCH).days
+    return (date.fromtimestamp(moment_ms // 1_000) - DAY_ZERO).days
 
 
 def _by_measure(typed: Given) -> dict[str, Given]:

@@ -26,7 +26,7 @@ from p2pmed.functions.importing.grids import NO_HOUR
 from p2pmed.functions.importing.loads import Choose, Load, Run, begin, going_with, loads_at, shared
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ANYBODY, CARE
+from p2pmed.functions.roles import ALL_STAFF, CARE
 from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.functions.typed_lookups import calendar_day, day_text, moment_ms
 from p2pmed.functions.wide_parameters import IntOrDate, OneOrMore
@@ -474,7 +474,7 @@ class Monitoring:
         late.sort(key=lambda each: -each.late)
         return Watchlist(alarms=tuple(alarms), late=tuple(late), unread=unread)
 
-    @act(ANYBODY, words=formatters.alarmed, reads_to="list")
+    @act(ALL_STAFF, words=formatters.alarmed, reads_to="list")
     async def alarmed(self) -> AlarmedPatients:
         """List who has an open alarm, without the readings."""
         with reads_to("select"):

@@ -20,7 +20,7 @@ from p2pmed.medical.catalogue.proposals import proposed_problems
 from p2pmed.medical.fhir.display.record_status import is_over
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     members = parse_json(record.raw, "record")
     for meant, is_decided in _mentions(members):
         # Confirming a restricted hint would write the illness openly.
-        if is_decided or record.category not in SENSITIVE:
+        if is_decided or record.category not in RESTRICTED_CATEGORIES:
             for code in _codes(meant):
                 yield "illness_mention", code, occurred_day(members), is_decided
 

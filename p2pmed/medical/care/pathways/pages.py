@@ -7,11 +7,11 @@ from typing import Final
 
 from aiohttp import web
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.care.pathways import formatters
 from p2pmed.medical.care.pathways.service import LISTED
 from p2pmed.medical.care.visits import CallResult
-from p2pmed.medical.clinic_time import local_time, today
+from p2pmed.medical.clinic_time import clinic_today, local_time
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.record.typed.resources import Condition
 
@@ -26,11 +26,11 @@ def add_programmes(site: Site) -> None:
         pathways, query = site.node.pathways, request.query
         urls = {str(row): each.url for row, each in enumerate(await pathways.programmes())}
         row = query["row"] if query.get("row") in urls else "0"
-        year = today(site.node).year
+        year = clinic_today(site.node).year
         is_past = query.get("year") == "last"
         found = await pathways.due(
             pathway=urls.get(row, ""),
-            on=(date(year - 1, 12, 31) - EPOCH).days if is_past else None,
+            on=(date(year - 1, 12, 31) - DAY_ZERO).days if is_past else None,
             limit=0 if is_past else ALL if "all" in query else LISTED,
         )
         return await site.show_long(

@@ -15,11 +15,11 @@ from p2pmed.aio.threads import in_thread_if_many
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.argument_types import Day, Patient
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.desk import Rows
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.pathways import formatters
@@ -65,7 +65,7 @@ from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.rest.search_parser import parse_search_pairs
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.typed.fields import patient_reference, record_named
@@ -132,7 +132,7 @@ class Pathways:
         others = package.left + len(package.resources) - len(plans)
         return AllPathways(tuple(_pathway_answer(plan) for plan, _ in plans), others)
 
-    @act(ANYBODY, name="list", words=formatters.listed)
+    @act(ALL_STAFF, name="list", words=formatters.listed)
     async def all(self) -> AllPathways:
         """Care pathways that are loaded, and those of the place's country."""
         return AllPathways(tuple(map(_pathway_answer, await self._loaded())))
@@ -189,7 +189,7 @@ class Pathways:
             raise NotFound(
                 say("no programme is called {0}", pathway[:200]), hint="`p2pmed pathways list`"
             )
-        day = EPOCH + timedelta(node.desk.days.this_day() if on is None else on)
+        day = DAY_ZERO + timedelta(node.desk.days.this_day() if on is None else on)
         unread = await node.views.refresh(RESIDENTS, patience_s=PATIENCE_S) if every else 0
         known = await people_in(node, await self._stored(every), day) if every else {}
         people = {name: who for name, who in known.items() if lives_here(who, every, day)}
@@ -209,7 +209,7 @@ class Pathways:
         node, every = self._node, await self.programmes()
         if not every or await node.views.refresh(RESIDENTS, patience_s=0.1):
             return 0
-        day = EPOCH + timedelta(node.desk.days.this_day())
+        day = DAY_ZERO + timedelta(node.desk.days.this_day())
         stored = await self._stored(every)
         mark = hash((day, repr(every), stored, await node.codes.current()))
         if mark != self._counted[0]:
@@ -254,7 +254,7 @@ class Pathways:
         """The programmes' forms that a patient needs, from a record that is already decrypted."""
         if not (every := await self.programmes()):
             return ()
-        today = EPOCH + timedelta(self._node.desk.days.this_day())
+        today = DAY_ZERO + timedelta(self._node.desk.days.this_day())
         return _due_of(await resident_of(self._node, patient, opened, today), every, today)
 
     # --- patients -----------------------------------------------------------------------------
@@ -295,7 +295,7 @@ class Pathways:
     async def _last_period(self, patient: bytes, day: int | None) -> int:
         """By the chart, or as it was typed if the chart has none. Raises ``Invalid``."""
         begun = (await self._node.charts.read(patient)).pregnancy.begun
-        known = (begun - EPOCH).days if begun else day
+        known = (begun - DAY_ZERO).days if begun else day
         if known is None or day not in (None, known):
             raise Invalid.of(
                 "day",
@@ -332,7 +332,9 @@ class Pathways:
             "subject": patient_reference(patient),
             "performedDateTime": day_text(self._node.desk.days.this_day()),
         }
-        secret = await self._node.hooks.restriction_among(patient, begun) or hints_at(plan.title)
+        secret = await self._node.hooks.restriction_among(patient, begun) or hinted_restriction(
+            plan.title
+        )
         raw = encode_json(procedure)
         return Written(receipt=await self._node.patients.add(raw, patient=patient, category=secret))
 
@@ -429,7 +431,7 @@ class Pathways:
         records = [(e, await parse_record(e.resource, e.kind)) async for e in paced if e.resource]
         plans = {plan.url: plan for plan in await self._loaded()}
         done = list(self._done(records))
-        today = EPOCH + timedelta(self._node.desk.days.this_day())
+        today = DAY_ZERO + timedelta(self._node.desk.days.this_day())
         return tuple(
             _followed(plans[url] if from_period else _undated(plans[url]), since, done, today)
             if url in plans
@@ -443,7 +445,7 @@ class Pathways:
         days = self._node.desk.days
         for item, resource in records:
             when = item.recorded_ms if item.occurred_ms is None else item.occurred_ms
-            if done := done_of(resource, item.id, EPOCH + timedelta(days.begun(when))):
+            if done := done_of(resource, item.id, DAY_ZERO + timedelta(days.begun(when))):
                 yield done
 
 

@@ -23,7 +23,7 @@ from p2pmed.medical.care.phones.answers import LentList
 from p2pmed.medical.care.phones.lists import State
 from p2pmed.medical.care.visits import Recorded, Typed, texts_of, usual_clinic_values
 from p2pmed.medical.care.visits.field_pages import typed_form
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.pages.people import Row, rows_of, search
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.today import Saved
@@ -135,7 +135,7 @@ async def _choices(
     site: Site, due: Iterable[bytes], chosen: Sequence[bytes], found: Iterable[FoundPatient]
 ) -> list[_DueRow | Row]:
     """Each person once. Who is due is named as on Today, whose lists have the names at hand."""
-    node, day = site.node, today(site.node)
+    node, day = site.node, clinic_today(site.node)
     listed, taken = list[_DueRow](), set[bytes]()
     for patient, person in (await node.visits._people(due)).items():
         if patient not in taken:

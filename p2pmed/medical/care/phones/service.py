@@ -15,7 +15,7 @@ from p2pmed.errors import Invalid, Locked
 from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import ANYBODY, CARE
+from p2pmed.functions.roles import ALL_STAFF, CARE
 from p2pmed.functions.typed_lookups import find_one
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.sealing import pad
@@ -60,7 +60,7 @@ from p2pmed.medical.care.visits import (
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.record.access.ended_access import has_ended
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.reads import BY_PHONE, CARRIER_DOMAIN
 from p2pmed.medical.record.searches import SEARCHES, AuditSearch
@@ -149,7 +149,7 @@ class Phones:
             until_ms=carried.until_ms,
             state=State.OFFERED,
             since_ms=now,
-            secrets=Envelope(DOMAIN, (node.network, name)).wrap(
+            secrets=ReaderEnvelope(DOMAIN, (node.network, name)).wrap(
                 node.keys.box_public, codec.encode(made)
             ),
             sealed=seal_list(carried, key, entropy),
@@ -213,7 +213,7 @@ class Phones:
 
     # --- lists on phones --------------------------------------------------------------------
 
-    @act(ANYBODY, words=formatters.listed)
+    @act(ALL_STAFF, words=formatters.listed)
     def lists(self) -> PhoneLists:
         """Show the patient lists that are on phones for home visits, or were in recent days."""
         now = self._node.desk.now_ms()
@@ -341,7 +341,9 @@ class Phones:
     def _secrets(self, name: bytes) -> Secrets | None:
         """What opens a list's visits; ``None`` if another device made it. Raises ``Locked``."""
         lent, boxes = self.rows.lent(name), self._node.sessions._boxes().values()
-        raw = lent and Envelope(DOMAIN, (self._node.network, name)).unwrap(lent.secrets, boxes)
+        raw = lent and ReaderEnvelope(DOMAIN, (self._node.network, name)).unwrap(
+            lent.secrets, boxes
+        )
         return codec.decode(raw, Secrets) if raw else None
 
 
@@ -415,7 +417,7 @@ def rights_for(
         token=node.tokens.asking,
         carrier=carrier,
         readings=tuple(map(codec.encode, node.reader.searches_of(lines))),
-        name=Envelope(CARRIER_DOMAIN, (node.network,)).wrap(node.keys.box_public, padded),
+        name=ReaderEnvelope(CARRIER_DOMAIN, (node.network,)).wrap(node.keys.box_public, padded),
     )
 
 

@@ -10,7 +10,7 @@ from datetime import date, datetime
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.errors import INPUT_ERRORS, DecodeError, Locked, P2pmedError
-from p2pmed.functions.calendars import EPOCH, age_date
+from p2pmed.functions.calendars import DAY_ZERO, age_date
 from p2pmed.medical.care.phones.answers import Alike, WaitingVisit
 from p2pmed.medical.care.phones.lists import Carried, PhoneRows, Secrets, State, Step
 from p2pmed.medical.care.phones.phone_payloads import (
@@ -20,7 +20,7 @@ from p2pmed.medical.care.phones.phone_payloads import (
     read_visit,
 )
 from p2pmed.medical.care.visits import Recorded, usual_clinic_values
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects, text_or_empty
 from p2pmed.medical.fhir.display.stored_summary import describe_person
@@ -131,7 +131,7 @@ class PhoneVisits:
         if visit.new is None or node.patients.is_known(patient):
             return "", ()
         found = await namesakes(node, self._person(visit.new, patient)[0].to_fhir())
-        day, alike = today(node).isoformat(), []
+        day, alike = clinic_today(node).isoformat(), []
         for one in found[:ALIKE_MAX]:
             who = describe_person(one.demographics or b"{}", day)
             alike.append(Alike(patient=one.patient, name=who["name"], birth_date=who["birth_date"]))
@@ -164,7 +164,7 @@ class PhoneVisits:
             for doubt in await self._vaccinated(patient, vaccine, lot, moment, by)
         ]
         coming = _day(visit.next)
-        if visit.next and (coming is None or coming <= (moment.date() - EPOCH).days):
+        if visit.next and (coming is None or coming <= (moment.date() - DAY_ZERO).days):
             reported.append(say("Next visit: {0}", visit.next))
             coming = None
         reported.append(say("Recorded away from the clinic by {0}.", by))
@@ -199,7 +199,7 @@ class PhoneVisits:
                 notes = json_objects((await parse_record(item.resource)).get("note"))
                 if any(note in text_or_empty(each.get("text")) for each in notes):
                     return ()  # before a power cut
-        day = (moment.date() - EPOCH).days
+        day = (moment.date() - DAY_ZERO).days
         given = await vaccines.give(
             patient, typed, lot=lot, on=day, because=note, happened=True, unlisted=True
         )
@@ -209,7 +209,7 @@ class PhoneVisits:
         """Somebody to be registered, and what was typed that is no telephone or age."""
         left, known = [], dict[str, Any]()
         try:
-            known["birth_date"] = age_date(new.age, today(self._node)) if new.age else ""
+            known["birth_date"] = age_date(new.age, clinic_today(self._node)) if new.age else ""
         except INPUT_ERRORS:
             left.append(say("Age: {0}", new.age))
         if any(map(str.isdigit, new.phone)):
@@ -269,7 +269,7 @@ def _line(visit: CarriedVisit) -> str:
 
 def _day(text: str) -> int | None:
     try:
-        return (date.fromisoformat(text) - EPOCH).days
+        return (date.fromisoformat(text) - DAY_ZERO).days
     except ValueError:
         return None
 

@@ -11,7 +11,7 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.kinds.entry_ids import EntryId, UndoneEntryId
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.kinds.reasons import RefusalReason
 from p2pmed.medical.care.prescriptions.rows import Terms, Units
 from p2pmed.medical.record.named_things import PlaceKeys
@@ -123,7 +123,7 @@ class PrescriptionEnd(Wire):
     day: Day
     cancelled: bool
     """By its prescriber's place; else a pharmacy closes what the patient does not want."""
-    reason: Code
+    reason: CodeText
 
 
 class PrescriptionVoid(Wire):
@@ -132,4 +132,4 @@ class PrescriptionVoid(Wire):
     tags: Annotated[tuple[Tag, ...], msgspec.Meta(max_length=8)]
     """Each is made from a prescription's key, or is random."""
     day: Day
-    reason: Code
+    reason: CodeText

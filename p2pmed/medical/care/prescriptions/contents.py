@@ -19,7 +19,7 @@ from p2pmed.medical.care.prescriptions.short_steps import spelled_out
 from p2pmed.medical.record import named_things
 from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
-from p2pmed.medical.record.named_things import NameUse, key_of_one, names_for
+from p2pmed.medical.record.named_things import NameUse, key_of_one, next_unlinkable_names
 from p2pmed.medical.record.sealed_body import SealBinding, SealedContent, open_body, seal_body
 from p2pmed.medical.supply.medicines import Unit
 from p2pmed.wire import codec
@@ -89,7 +89,7 @@ class PharmacyDispensing(Wire):
 
 def names_of(key: CategoryKey, patient: bytes, first: int) -> list[bytes]:
     """The next ``NAMES_AT_ONCE`` names (16 bytes) for prescriptions of a patient."""
-    return names_for(NameUse.PRESCRIPTION, key, patient, first)
+    return next_unlinkable_names(NameUse.PRESCRIPTION, key, patient, first)
 
 
 def key_of(key: CategoryKey, name: bytes) -> bytes:

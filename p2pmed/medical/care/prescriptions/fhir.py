@@ -27,7 +27,7 @@ from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects
 from p2pmed.medical.fhir.instants import instant_of
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.patient.chart import PART_FILL, PRESCRIPTION
 from p2pmed.medical.patient.chart import is_own_request as is_own_request
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference, without_empty
@@ -149,7 +149,7 @@ def request_json(
         status = "stopped"
     return fhir_json(
         resourceType=REQUEST,
-        meta=meta_of(secret or secret_in(said)),
+        meta=category_meta(secret or secret_in(said)),
         extension=[*_extensions(noted), *marks_json(marks)],
         identifier=[_identifier(found.id)],
         status=status,
@@ -179,7 +179,7 @@ def note_json(
     ordered = ({"url": DOSAGE, "valueDosage": each} for each in dosages)
     return fhir_json(
         resourceType=MARKS_NOTE,
-        meta=meta_of(secret),
+        meta=category_meta(secret),
         extension=[*_extensions(noted), *ordered, *marks_json(marks)],
         code={"text": "The order of a prescription"},
         subject=patient_reference(patient),
@@ -205,7 +205,7 @@ def dispense_json(
     other = {"wasSubstituted": True, "reason": [{"text": dispensed.reason}]}
     return fhir_json(
         resourceType=DISPENSE,
-        meta=meta_of(secret or secret_in(said)),
+        meta=category_meta(secret or secret_in(said)),
         extension=_extensions(own) or course_json(prescribed_order(said, noted)),
         status="entered-in-error" if row.undone else "completed",
         **_dispensed_members(said, row, dispensed, bill),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.columns import column_lines, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.supply.medicines import CLOSED_MEDICINES, Unit, change_lines
 from p2pmed.sentences import join_sentences, say, say_check, say_stop
@@ -83,7 +83,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
     ]
     more = [say("and {0} older ones", answer["more"])] if answer["more"] else []
     closed = [CLOSED_MEDICINES] if answer.get("has_closed_medicines") else []
-    return [*columns(rows, empty=say("no prescriptions are waiting here")), *more, *closed]
+    return [*column_lines(rows, empty=say("no prescriptions are waiting here")), *more, *closed]
 
 
 def issued(answer: Mapping[str, Any]) -> list[str]:

@@ -17,7 +17,7 @@ from p2pmed.medical.care.prescriptions.renewals import (
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.record.access.unlinkable_records import note_drafts
-from p2pmed.medical.record.origins import NO_ORIGIN, Origin
+from p2pmed.medical.record.origins import NO_ORIGIN, EntryOrigin
 from p2pmed.medical.supply.medicines import (
     NO_UNIT,
     NOTHING_TO_PRESCRIBE,
@@ -53,7 +53,7 @@ class VisitOrder:
         *,
         renews: bool = False,
         stops: Sequence[bytes] = (),
-        origin: Origin = NO_ORIGIN,
+        origin: EntryOrigin = NO_ORIGIN,
         is_saved: bool = False,
     ) -> None:
         if (words := ordered.unread_words) and not is_saved:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 
 from p2pmed.errors import NotFound
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import day_at, day_text
+from p2pmed.functions.typed_lookups import clinic_day_at, day_text
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive, PrescriptionIssue
@@ -171,7 +171,7 @@ def _customers_pack(desk: NodeDesk, entry: Entry, body: HandOver | PartOver) -> 
         id=entry.id,
         subject=name,
         patient_name="",
-        day=day_at(desk.days, entry.envelope.wall),
+        day=clinic_day_at(desk.days, entry.envelope.wall),
         goods=FilledGoods(
             count=body.quantity if isinstance(body, PartOver) else 0,
             unit=next((e for e in Unit if product and e.value == product.unit), Unit.PIECE),

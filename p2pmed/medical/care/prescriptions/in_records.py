@@ -38,7 +38,7 @@ from p2pmed.medical.care.prescriptions.prescription_lookup import (
 from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.care.prescriptions.rows import GIVEN, PRESCRIPTIONS, VOIDED
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.fhir.labels import NARROWEST
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.ended_access import last_no, revoking, under_no
 from p2pmed.medical.record.access.medicine_names import (
@@ -355,7 +355,7 @@ def _sealed_as(node: Records, patient: bytes, found: FoundPrescription) -> Categ
     """Of one that the key for medicines does not open: its words need not say why."""
     assert found.prescribed is not None
     keys = (e for e in closed_keys(node, patient) if key_of(e, found.name) == found.key)
-    return next((each.category for each in keys), secret_in(found.prescribed) or NARROWEST)
+    return next((each.category for each in keys), secret_in(found.prescribed) or NARROWEST_CATEGORY)
 
 
 def _own_key(node: Records, entry: Entry, key: CategoryKey) -> bytes:

@@ -44,7 +44,7 @@ from p2pmed.medical.supply.stockbook import (
     supplied_row,
     unfit,
 )
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import say, say_as, say_check
 from p2pmed.values import Redacted, replace
 from p2pmed.wire import cbor
@@ -95,7 +95,7 @@ async def from_shelf(
         return FromShelf(goods=in_packs(node.desk, goods, scans))
     row = medicines.row_of(said.medicine, said.unit) or medicines.row_of(said.medicine)
     await medicines.loose.refresh()
-    store, day, lot = medicines.loose.store, node.desk.days.this_day(), typed_code(lot)
+    store, day, lot = medicines.loose.store, node.desk.days.this_day(), typed_lot_or_serial(lot)
     goods, number = _as_listed(goods, row), booking_of(node, found)
     undeducted = _not_deducted(number, row, said, day)
     if row is None or row.code not in medicines.loose.lying(store, item=row.code):

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.patient.chart.day_visit import last_event_of
 from p2pmed.medical.patient.timelines import order_history
 from p2pmed.medical.record.access.unlinkable_records import notes_aside
-from p2pmed.medical.record.origins import NO_ORIGIN, Origin, origin_in, with_origin
+from p2pmed.medical.record.origins import NO_ORIGIN, EntryOrigin, origin_in, with_origin
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference
 from p2pmed.medical.supply.medicines import open_for_checks
 from p2pmed.values import replace
@@ -22,17 +22,17 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.chart import OpenedChart
 
 
-def outside_a_visit(node: Records, opened: OpenedChart) -> Origin:
+def outside_a_visit(node: Records, opened: OpenedChart) -> EntryOrigin:
     """The origin of a prescription that no visit's form ordered: today's last Encounter here.
 
     Without one it gets an id of its own, so that no reader takes it for an old one and guesses.
     Only such a prescription has ``follows``, by which a correction of the visit knows it.
     """
-    last = last_event_of(node, opened, str(today(node)))
+    last = last_event_of(node, opened, str(clinic_today(node)))
     return replace(last, event=last.event or node.desk.entropy.token(16).hex())
 
 
-def origin_of(node: Records, patient: bytes, prescription: bytes) -> Origin:
+def origin_of(node: Records, patient: bytes, prescription: bytes) -> EntryOrigin:
     """Read a prescription's origin; it is empty if none was stored."""
     found = (
         origin_in(parse_json(e.resource, "record"))
@@ -42,7 +42,7 @@ def origin_of(node: Records, patient: bytes, prescription: bytes) -> Origin:
 
 
 async def restriction_of(
-    node: PrescriptionsContext, patient: bytes, medicine: str, origin: Origin
+    node: PrescriptionsContext, patient: bytes, medicine: str, origin: EntryOrigin
 ) -> Category | None:
     """The category that a new prescription inherits from today's visits, an order or a referral."""
     raw = fhir_json(
@@ -51,7 +51,7 @@ async def restriction_of(
         intent="order",
         subject=patient_reference(patient),
         medicationCodeableConcept={"text": medicine},
-        authoredOn=str(today(node)),
+        authoredOn=str(clinic_today(node)),
     )
     request = replace(read_resource(with_origin(raw, origin)), category=Category.MEDICATION)
     of_today = await node.closing.restricted_today(patient)

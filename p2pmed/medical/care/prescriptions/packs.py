@@ -23,16 +23,16 @@ from p2pmed.medical.supply.drugs import (
     UNITS,
     Pack,
     PackCode,
+    PackState,
     ReturnPack,
-    UnitState,
     UnitStatus,
     ask_which_lot,
     ask_which_pack,
     left_in,
+    pack_key,
     packs_numbered,
     read_code,
     shelf_of,
-    unit_key,
     unit_status,
 )
 from p2pmed.medical.supply.medicines import strength_of
@@ -78,7 +78,7 @@ async def hand_out(
 def in_packs(desk: Desk, goods: FilledGoods, scans: Sequence[str]) -> FilledGoods:
     """The goods with the GTIN and the lots of scanned packs. A recall goes by their substances."""
     codes = [read_code(desk, scan, needed=("serial",)) for scan in scans]
-    rows = filter(None, (UNITS.get(desk.state(), unit_key(e.gtin, e.serial)) for e in codes))
+    rows = filter(None, (UNITS.get(desk.state(), pack_key(e.gtin, e.serial)) for e in codes))
     return replace(goods, gtin=codes[0].gtin, lots=tuple(dict.fromkeys(e.lot for e in rows)))
 
 
@@ -116,7 +116,7 @@ def _dispensing_entries(
     until: int = 2**64,
 ) -> list[bytes]:
     """By which transactions a pack, or parts of it, left for this prescription in that time."""
-    state, key = node.state(), unit_key(gtin, serial)
+    state, key = node.state(), pack_key(gtin, serial)
     row = UNITS.get(state, key)
     parts = [part for part, _ in PARTS.scan(state, key, b"\x00")]
     return [
@@ -129,15 +129,15 @@ def _dispensing_entries(
 
 def _quantity(node: Ledger, code: PackCode, dispensed: bytes) -> int:
     """How much that was; 0 if nobody has said what a pack holds."""
-    part = PARTS.get(node.state(), unit_key(code.gtin, code.serial), b"\x00", dispensed)
+    part = PARTS.get(node.state(), pack_key(code.gtin, code.serial), b"\x00", dispensed)
     pack = Pack(gtin=code.gtin, serial=code.serial)
     return part.quantity if part else left_in(node.state(), pack)
 
 
 def _is_here(node: Ledger, code: PackCode) -> bool:
     """Whether something of a pack is on a shelf still."""
-    row = UNITS.get(node.state(), unit_key(code.gtin, code.serial))
-    return row is not None and row.state is UnitState.HELD
+    row = UNITS.get(node.state(), pack_key(code.gtin, code.serial))
+    return row is not None and row.state is PackState.HELD
 
 
 def _shares(
@@ -149,7 +149,7 @@ def _shares(
     rest = quantity - sum(had.values())
     for code in codes:
         left = left_in(node.state(), Pack(gtin=code.gtin, serial=code.serial))
-        opened = OPENED.get(node.state(), unit_key(code.gtin, code.serial)) is not None
+        opened = OPENED.get(node.state(), pack_key(code.gtin, code.serial)) is not None
         if code in had and (not _is_here(node, code) or (quantity and rest <= 0)):
             yield None
             continue
@@ -175,7 +175,7 @@ async def take_back(node: PrescriptionsContext, found: FoundPrescription, given:
     for pack, _ in [
         each for one in sorted(serials) for each in packs_numbered(node.desk, shelf, one)
     ]:
-        gtin, serial, key = pack.gtin, pack.serial, unit_key(pack.gtin, pack.serial)
+        gtin, serial, key = pack.gtin, pack.serial, pack_key(pack.gtin, pack.serial)
         has_parts = next(PARTS.scan(state, key, b"\x00"), None) is not None
         left = _dispensing_entries(node, found, gtin, serial, since, until)
         back += [(gtin, serial, entry_id if has_parts else b"") for entry_id in left]

@@ -23,7 +23,7 @@ from p2pmed.medical.care.visits.order_pages import (
     was_shown,
 )
 from p2pmed.medical.countries import country_of
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
@@ -111,7 +111,7 @@ async def _sheet(site: Site, request: web.Request, number: str) -> web.StreamRes
         paper=papers[0],
         charts_then=await person.charts_on(node, [papers[0].day]),
         rx=rx,
-        left_open=hints_at(rx.medicine) and not papers[0].is_restricted,
+        left_open=hinted_restriction(rx.medicine) and not papers[0].is_restricted,
         visit=last_visit(node, person.opened),
         rules=country_of(node.desk).papers,
         drawn=drawn_to_scale,

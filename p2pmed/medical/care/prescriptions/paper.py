@@ -14,7 +14,7 @@ from p2pmed.medical.catalogue.medicines import OTHER
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.earlier.stored_english import value_in
 from p2pmed.medical.fhir.display.parts import join_parts
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.supply.medicines import (
     INFUSION,
     DoseUnit,
@@ -191,7 +191,7 @@ async def open_papers(
         if line.medicine != CLOSED.medicine and line.state not in OVER and wanted(line):
             issued, order = await node.prescriptions.paper_for(patient, line.prescription)
             rx, is_closed = issued.shown, node.closing.is_closed(line.prescription, patient)
-            is_secret = is_closed and bool(hints_at(rx.medicine))
+            is_secret = is_closed and bool(hinted_restriction(rx.medicine))
             rest = rx.clinic, rx.until, rx.pharmacy, rx.controlled, is_closed
             groups.setdefault((rx.written, rx.prescriber, is_secret, rest), []).append(
                 _prescribed(node, issued, order)

@@ -45,8 +45,8 @@ from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.record.sealed_body import SealBinding
 from p2pmed.medical.supply.medicines import Unit
-from p2pmed.mesh.colleagues import places_of
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.colleagues import facility_places
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import replace
 
 OVER: Final = frozenset({State.FILLED, State.CLOSED, State.CANCELLED, State.EXPIRED})
@@ -130,7 +130,7 @@ def _may_be_cut_off(desk: Desk, found: FoundPrescription) -> bool:
     """Whether the ledger that decides who gives it may fail to confirm this place's reservation."""
     if not has_ledger(desk, found):
         return not is_sole_decider(desk, found)
-    if not acts_as(desk.state(), desk.key, found.by) and is_abroad(desk, found):
+    if not acts_as_device(desk.state(), desk.key, found.by) and is_abroad(desk, found):
         return True
     held = found.facts.holder(desk.days.this_day())
     if held and held.place == own_place(desk) and desk.receipt(held.id).final_place:
@@ -185,7 +185,10 @@ def unfinished(desk: Desk, closed: Container[bytes] = ()) -> Waiting:
     content. What it owes comes first in that choice, and stays when the prescription expires.
     """
     here, day, state = own_place(desk), desk.days.this_day(), desk.state()
-    waiting, places = [], set(places_of(state, here))  # a laptop brings its prescriptions along
+    waiting, places = (
+        [],
+        set(facility_places(state, here)),
+    )  # a laptop brings its prescriptions along
     given = _given_in_all(state)
     for each, row in PRESCRIPTIONS.scan(state):
         if day <= row.terms.until or given[each] % row.terms.quantity:

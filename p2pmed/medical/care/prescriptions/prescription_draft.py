@@ -12,7 +12,7 @@ from p2pmed.medical.care.prescriptions.contents import LINE_CHARS_MAX
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.short_steps import shortened
 from p2pmed.medical.fhir.display.parts import join_parts
-from p2pmed.medical.record.origins import NO_ORIGIN, Origin
+from p2pmed.medical.record.origins import NO_ORIGIN, EntryOrigin
 from p2pmed.medical.supply.medicines import (
     MICROGRAMS,
     NO_UNIT,
@@ -60,7 +60,7 @@ class Wanted(Value, kw_only=True):
     """Its product; ``None`` if its dose stands in its words, so that the label alone says it."""
     renews: bool = False
     stops: tuple[bytes, ...] = ()
-    origin: Origin = NO_ORIGIN
+    origin: EntryOrigin = NO_ORIGIN
 
 
 def counting_unit(entered: MedicationOrder, chosen: Unit | None, row: Medicine | None) -> Unit:

@@ -13,7 +13,7 @@ from p2pmed.errors import INPUT_ERRORS, DecodeError, Invalid, NotFound
 from p2pmed.functions.as_of import AsOf
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import find_one, own_place
-from p2pmed.kinds.roles import Role, roles
+from p2pmed.kinds.roles import Role, role_texts
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.prescriptions.bodies import (
@@ -38,7 +38,7 @@ from p2pmed.medical.care.prescriptions.rows import (
 )
 from p2pmed.medical.care.prescriptions.sheet import PREFIX, Scanned, parse_sheet, typed_number
 from p2pmed.medical.record.sealed_body import SealBinding
-from p2pmed.mesh.colleagues import places_of
+from p2pmed.mesh.colleagues import facility_places
 from p2pmed.mesh.county_requests import signed_thing
 from p2pmed.mesh.membership import member, revocation_of
 from p2pmed.mesh.places import signer_id
@@ -50,7 +50,7 @@ from p2pmed.wire.hashing import digest
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
 
-PRESCRIBERS: Final = roles(Role.CLINIC, Role.HOSPITAL)
+PRESCRIBERS: Final = role_texts(Role.CLINIC, Role.HOSPITAL)
 VERDICT: Final = b"verdict"
 """The key of a result in the county's answer."""
 SCAN_IT: Final = "scan the code on the printed prescription: the code holds all its details"
@@ -274,7 +274,9 @@ def _with_voids(desk: Desk, facts: Facts, key: bytes | None) -> Facts:
         return facts
     voids = VOIDED.scan(desk.state(), void_tag(key))
     own = [
-        (name, row) for name, row in voids if facts.row.place in places_of(desk.state(), row.place)
+        (name, row)
+        for name, row in voids
+        if facts.row.place in facility_places(desk.state(), row.place)
     ]
     return replace(facts, ended=(*facts.ended, *own))
 

@@ -26,13 +26,13 @@ from p2pmed.medical.care.prescriptions.prescription_draft import (
 )
 from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescription
 from p2pmed.medical.care.prescriptions.questions import SECONDED_BEFORE
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.record.access.sending_home import send_home
 from p2pmed.medical.record.access.unlinkable_records import aside_drafts
-from p2pmed.medical.record.origins import Origin, with_origin
+from p2pmed.medical.record.origins import EntryOrigin, with_origin
 from p2pmed.medical.supply.medicines import (
     CONSIDERED,
     CheckedMedicine,
@@ -102,7 +102,7 @@ async def check_prescription(
     if wanted.renews and (last is None or _is_unchanged(last, wanted)):
         marks = marks_of(await node.charts._build(opened), [wanted.medicine])
         fresh = replace(fresh, ordered=replace(fresh.ordered, answered=marks))
-    known = await known_about(node, patient, today(node), wanted.stops, opened)
+    known = await known_about(node, patient, clinic_today(node), wanted.stops, opened)
     marked = await with_answers(node, patient, fresh, known, [], opened)
     answered = [e for e in fresh.whole.found if e not in marked.whole.found]
     fresh, before = replace(fresh, marks=marked.marks), last.prescribed if last else None
@@ -141,7 +141,7 @@ class NoteAside(Redacted):
 
     order: NotedOrder | None
     marks: tuple[str, ...]
-    origin: Origin
+    origin: EntryOrigin
 
     async def write_with(
         self, node: Records, patient: bytes, name: bytes, issue: Wire, secret: Category | None

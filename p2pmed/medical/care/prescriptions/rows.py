@@ -11,7 +11,7 @@ from typing import Annotated, Final
 
 import msgspec
 
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.care.prescriptions.supplies import (
@@ -86,7 +86,7 @@ class EndRow(Wire):
     day: Day
     cancelled: bool
     """By its prescriber; else a pharmacy closed what the patient did not want."""
-    reason: Code
+    reason: CodeText
 
 
 PRESCRIPTIONS: Final = Table("prescription", TermsRow, b"rx")

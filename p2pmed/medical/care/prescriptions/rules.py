@@ -23,8 +23,8 @@ from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import CARE_ROLES, Role, roles
-from p2pmed.kinds.traits import EffectOnReads, Trait
+from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
+from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.care.prescriptions.bodies import (
     PrescriptionEnd,
@@ -52,7 +52,7 @@ from p2pmed.medical.care.prescriptions.rows import (
 )
 from p2pmed.medical.care.prescriptions.supplies import excess
 from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
-from p2pmed.mesh.colleagues import places_of
+from p2pmed.mesh.colleagues import facility_places
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
@@ -178,7 +178,7 @@ def _addressee(body: PrescriptionIssue) -> str:
     concerns=Concerns(to=_addressee),
     urgent=_is_addressed,
     prunable=True,
-    roles=roles(Role.CLINIC, Role.HOSPITAL),
+    roles=role_texts(Role.CLINIC, Role.HOSPITAL),
     refusals=PrescriptionRefusal,
     since=5,
     title="writing of a prescription",
@@ -210,7 +210,7 @@ def _apply_hold(act: Act[PrescriptionHold], view: View) -> None:
 
 def _check_release(act: Act[PrescriptionRelease], view: View) -> Checked:
     held = HELD.get(view, act.body.prescription)
-    ours = held is not None and held.place in places_of(view, act.member.place)
+    ours = held is not None and held.place in facility_places(view, act.member.place)
     return None if ours else PrescriptionRefusal.NOT_HELD
 
 
@@ -252,7 +252,7 @@ def _check_undo(act: Act[PrescriptionUndo], view: View) -> Checked:
         return PrescriptionRefusal.UNKNOWN
     if row.undone:
         return PrescriptionRefusal.UNDONE
-    return None if row.place in places_of(view, act.member.place) else Rejection.NOT_THE_PARTY
+    return None if row.place in facility_places(view, act.member.place) else Rejection.NOT_THE_PARTY
 
 
 def _apply_undo(act: Act[PrescriptionUndo], view: View) -> None:
@@ -268,7 +268,7 @@ def _check_end(act: Act[PrescriptionEnd], view: View) -> Checked:
     if facts.row is None:
         return PrescriptionRefusal.UNKNOWN
     known = _known(act, facts)
-    if act.body.cancelled and facts.row.place not in places_of(view, place):
+    if act.body.cancelled and facts.row.place not in facility_places(view, place):
         return Rejection.NOT_THE_PARTY
     holders = [row.place for _, row in known.given] + [known.held.place if known.held else None]
     if not act.body.cancelled and place not in holders:
@@ -368,7 +368,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         "Refused by what its author knew: `prescription_held`, `quantity_over`, "
         "`prescription_early`, and for what is filled, ended or too old. What the author did not "
         "know opens a discrepancy, `prescription_twice` or `prescription_after_end`, and counts.",
-        traits=(SealedFor.ADMITTED, Trait.TOLD_IF_REFUSED),
+        traits=(SealedFor.ADMITTED, TransactionTrait.TOLD_IF_REFUSED),
     ),
     _kind(
         "undo",

@@ -28,7 +28,7 @@ from p2pmed.functions.typed_lookups import day_text, own_place
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.persons import Signer
 from p2pmed.kinds.fields import check_body
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.prescriptions import formatters
 from p2pmed.medical.care.prescriptions.abroad import POLL_S, verdict_abroad
@@ -132,7 +132,7 @@ from p2pmed.medical.care.prescriptions.sheet_contents import sheet_contents
 from p2pmed.medical.care.prescriptions.substitutes import Substitute
 from p2pmed.medical.care.prescriptions.visit_cancellation import Voiding, report_given, voiding
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
-from p2pmed.medical.fhir.secrecy import hints_at, secret_of
+from p2pmed.medical.fhir.secrecy import hinted_restriction, secret_of
 from p2pmed.medical.record.access.closed_places import closed_places, taken_over
 from p2pmed.medical.record.access.colleague_notes import submit_noted
 from p2pmed.medical.record.access.manual_restrictions import by_hand
@@ -736,7 +736,9 @@ class Prescriptions:
             prescribed=prescribed,
         )
         sheet = fitted(sheet)
-        is_sensitive = decided.key is not None or hints_at(prescribed.medicine) is not None
+        is_sensitive = (
+            decided.key is not None or hinted_restriction(prescribed.medicine) is not None
+        )
         readers = readers_of(self._node, terms.pharmacy, is_sensitive=is_sensitive)
         place = SealBinding(network=desk.network, patient=name, author=desk.key)
         body = PrescriptionIssue(
@@ -760,7 +762,7 @@ class Prescriptions:
             unchecked=tuple(read_stored_sentence(each, "warned") for each in prescribed.unchecked),
             accepted=tuple(read_stored_sentence(each, "warned") for each in prescribed.accepted),
             closed=decided.key is not None,
-            left_open=decided.key is None and hints_at(prescribed.medicine) is not None,
+            left_open=decided.key is None and hinted_restriction(prescribed.medicine) is not None,
             code=self._code(msgspec.structs.replace(sheet, prescription=receipt.id)),
         )
 
@@ -923,7 +925,7 @@ class Prescriptions:
         ships only an example table, which only a practice network accepts.
         """
         me = member(self._desk.state(), self._desk.key)
-        if me is not None and OVERSEERS.isdisjoint(me.roles):
+        if me is not None and OVERSEER_ROLES.isdisjoint(me.roles):
             raise Invalid(
                 "only a health authority, a county or a regulator can publish a table of medicines",
                 hint="for practice, do it at the county's site: `p2pmed practice county`",

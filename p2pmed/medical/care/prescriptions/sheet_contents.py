@@ -9,7 +9,7 @@ import msgspec
 from p2pmed.errors import Conflict
 from p2pmed.medical.care.prescriptions.contents import PrescriptionContent
 from p2pmed.medical.care.prescriptions.prescription_draft import Wanted, directions_of, dose_of
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.supply.medicines import number_text
@@ -25,7 +25,7 @@ async def sheet_contents(
     raw = await node.people.details(patient)
     if raw is None:
         raise lookups.unreadable(node, patient, hint="scan the patient's card (--card)")
-    person = describe_person(raw, today(node).isoformat())
+    person = describe_person(raw, clinic_today(node).isoformat())
     if person["died"]:
         raise Conflict(
             "this patient has died",

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.errors import REQUEST_ERRORS, DecodeError
 from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.referrals.later_stops import LaterStops, may_be_stop
 from p2pmed.medical.care.referrals.lent_keys import copy_of, quoted
 from p2pmed.medical.care.referrals.onward_quotes import received_quotes
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.common_elements import is_void, status_of
 from p2pmed.medical.patient.chart import GONE
 from p2pmed.medical.patient.timelines import Said, said_of
@@ -47,7 +47,7 @@ from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keys.case_keys import RECORDS_MAX, RecordKey
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
 from p2pmed.medical.record.origins import first_record, origin_in
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import all_versions, amendments
 from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.values import replace
@@ -78,14 +78,14 @@ async def due_addenda(
         record = await _Record.read(node, letter)
         pairs += record.successors(records, withdrawn)
         updates += _updates(node, patient, record, quotes, key, sender, is_over=is_over)
-    closed = {*SENSITIVE} - {*node.referrals._shared_categories(patient, referral)}
+    closed = {*RESTRICTED_CATEGORIES} - {*node.referrals._shared_categories(patient, referral)}
     new = [*_new_versions(node, sent, pairs, closed, is_over=is_over)]
     parts = (tuple(new[at : at + RECORDS_MAX]) for at in range(0, len(new), RECORDS_MAX))
     return [*(addendum_draft(node, patient, key, Addendum(e, None, ())) for e in parts), *updates]
 
 
 def _may_have_stops(node: ReferralsContext, letter: Entry) -> bool:
-    with partly():
+    with skipping_unreachable():
         return any(may_be_stop(node, e, letter) for e in node.desk.about(letter.envelope.subject))
 
 
@@ -164,11 +164,11 @@ class _Record:
 
     @classmethod
     async def read(cls, node: ReferralsContext, letter: Entry) -> _Record:
-        with reads_to("select"), partly():
+        with reads_to("select"), skipping_unreachable():
             items = await node.timelines.held_items(
                 letter.envelope.subject, person=True, bundles=True, purpose=Purpose.UPKEEP
             )
-            record = cls(node, items, await said_of(node, items, today(node).isoformat()))
+            record = cls(node, items, await said_of(node, items, clinic_today(node).isoformat()))
             await record._stops.find(letter)
         return record
 

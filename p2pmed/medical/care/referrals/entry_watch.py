@@ -16,14 +16,14 @@ from p2pmed.errors import P2pmedError
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.concerns import inbox_topic
 from p2pmed.kinds.registry import Registry
-from p2pmed.kinds.traits import EffectOnReads, Trait
+from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.addenda import EntryOutcome
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.referrals import REFERRALS, ReferralRow, as_it_stands
 from p2pmed.medical.record.traits import MedicalTrait
 from p2pmed.medical.record.unlinkable_notes import NOTE
-from p2pmed.mesh.colleagues import is_at
+from p2pmed.mesh.colleagues import is_at_facility
 
 if TYPE_CHECKING:
     from p2pmed.ledger.logs import AuthorLogs
@@ -47,7 +47,7 @@ def may_change(types: Registry, entry: Entry) -> bool:
     kind = entry.kind
     if types.trait(kind, EffectOnReads) is not None:
         return kind in types.having(MedicalTrait.CHANGES_LETTERS)
-    return bool(entry.envelope.subject) and kind not in types.having(Trait.AUTOMATIC)
+    return bool(entry.envelope.subject) and kind not in types.having(TransactionTrait.AUTOMATIC)
 
 
 class CorrectionWatch:
@@ -169,7 +169,7 @@ class CorrectionWatch:
         """Whether a referral is open, and this facility's."""
         node = self._node
         has_ended = row.has_ended(node.desk.now_ms())
-        return not has_ended and is_at(node.state(), own_place(node.desk), row.place)
+        return not has_ended and is_at_facility(node.state(), own_place(node.desk), row.place)
 
     async def _send(self, key: bytes) -> None:
         node = self._node

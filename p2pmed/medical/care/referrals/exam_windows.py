@@ -17,8 +17,8 @@ import msgspec
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.roles import CARE_ROLES, SUPERVISORS
-from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.roles import CARE_ROLES, SUPERVISOR_ROLES
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import digest
@@ -41,7 +41,7 @@ class ExamWindows(Wire):
     """For every other code."""
 
 
-class WindowsRow(Newest):
+class WindowsRow(NewestWinsRow):
     """State of a place's windows."""
 
     rows: Rows
@@ -75,7 +75,9 @@ def _check(act: Act[ExamWindows], view: View) -> Rejection | None:
     return None if sound else Rejection.MALFORMED
 
 
-@transaction("exam.windows", ExamWindows, _check, ordered=False, roles=CARE_ROLES | SUPERVISORS)
+@transaction(
+    "exam.windows", ExamWindows, _check, ordered=False, roles=CARE_ROLES | SUPERVISOR_ROLES
+)
 def _windows(act: Act[ExamWindows], view: View) -> None:
     """Refused unless codes are distinct and ascending; it names no patient."""
     entry, body = act.entry, act.body

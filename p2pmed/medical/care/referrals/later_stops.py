@@ -26,14 +26,14 @@ from p2pmed.medical.patient.chart import (
     named_by,
 )
 from p2pmed.medical.record.access.lookups import category_of
-from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.mesh.colleagues import is_at
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
+from p2pmed.mesh.colleagues import is_at_facility
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.referrals.context import ReferralsContext
     from p2pmed.medical.patient.timelines import TimelineItem
 
-_CATEGORIES: Final = (Category.GENERAL, Category.MEDICATION, *SENSITIVE)
+_CATEGORIES: Final = (Category.GENERAL, Category.MEDICATION, *RESTRICTED_CATEGORIES)
 
 
 def may_be_stop(node: ReferralsContext, entry: Entry, letter: Entry) -> bool:
@@ -48,7 +48,7 @@ def may_be_stop(node: ReferralsContext, entry: Entry, letter: Entry) -> bool:
     if entry.envelope.hlc < letter.envelope.hlc:
         return False
     writer, sender = (node.desk.describe(each.author).place for each in (entry, letter))
-    is_senders = is_at(node.state(), writer, sender)
+    is_senders = is_at_facility(node.state(), writer, sender)
     return is_senders and category_of(node, entry) in _CATEGORIES
 
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import REQUEST_ERRORS
 from p2pmed.medical.care.referrals.contents import Contents
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display import ResourceDescription
 from p2pmed.medical.fhir.display.sections import SECTIONS, section_of
 from p2pmed.medical.fhir.json import encode_json
@@ -97,7 +97,7 @@ async def _read(
 ) -> tuple[list[TimelineItem], dict[bytes, tuple[ResourceDescription, dict[str, Any]]]]:
     """The whole record with what letters quote: one entry may name the medicine of another."""
     items = await node.timelines.held_items(patient, person=True, bundles=True)
-    said = await describe_items(node, items, today(node).isoformat())
+    said = await describe_items(node, items, clinic_today(node).isoformat())
     copies = {each.id: each for each in opened.items if each.id in opened.quoted}
     whole = {each.id: each for each in items} | copies
     return [*whole.values()], said | {each: opened.said[each] for each in copies}

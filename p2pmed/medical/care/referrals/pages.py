@@ -16,11 +16,11 @@ from markupsafe import escape
 
 from p2pmed.app.web.pages.rights import is_of_here, place_named
 from p2pmed.errors import Denied, Invalid, InvalidTransaction, NotFound, P2pmedError
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.receipts import Receipt
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.kinds.roles import CARE_ROLES, roles
+from p2pmed.kinds.roles import CARE_ROLES, role_texts
 from p2pmed.medical import DiagnosticReport
 from p2pmed.medical.care.inbox import ANSWER, INBOX
 from p2pmed.medical.care.referrals.answers import ReferralCase
@@ -44,7 +44,7 @@ from p2pmed.medical.care.visits import (
     patient_context_of,
 )
 from p2pmed.medical.catalogue import reasons_in
-from p2pmed.medical.clinic_time import if_timed, today
+from p2pmed.medical.clinic_time import clinic_today, if_timed
 from p2pmed.medical.earlier.stored_english import letter_parts
 from p2pmed.medical.fhir.common_elements import own_codes
 from p2pmed.medical.fhir.display.parts import join_parts
@@ -152,7 +152,7 @@ async def _lists(site: Site, request: web.Request) -> web.StreamResponse:
 
 def _is_answered(node: Node, patient: bytes, day: date) -> bool:
     """Whether an answer on paper was entered since a letter on paper of ``day``."""
-    return node.inbox.has_paper_answer(patient, node.desk.days.begins_ms((day - EPOCH).days))
+    return node.inbox.has_paper_answer(patient, node.desk.days.begins_ms((day - DAY_ZERO).days))
 
 
 async def referred_here(site: Site) -> list[Listed]:
@@ -230,7 +230,7 @@ async def _letter(
         "refer.html",
         400 if fault else 200,
         person=person,
-        places=places_of(site.node, roles(Role.CLINIC, Role.HOSPITAL)),
+        places=places_of(site.node, role_texts(Role.CLINIC, Role.HOSPITAL)),
         has_closed=bool(await _closed(site.node, person)),
         omitted=_omitted_of(person, choose_contents(person.opened, person.chart)),
         special=_special(site.node, person),
@@ -241,7 +241,7 @@ async def _letter(
 
 def _urgent(site: Site, request: web.Request, person: OpenedPatient) -> dict[str, str]:
     """The form of a patient with a danger sign: now, and the signs as the reason."""
-    signs = danger_signs((members for _, members in person.records()), today(site.node))
+    signs = danger_signs((members for _, members in person.records()), clinic_today(site.node))
     words = site.words(request)
     shown = words.amount if words.folds_english else words.care  # typed text has no fold
     said = "\n".join(escape(shown(each)).striptags() for each in signs)
@@ -358,7 +358,7 @@ async def _on_paper(
         "priority": ("routine", "urgent", "stat")[urgency],
         "code": {"text": say("Referral on paper: {0}", say_as("hospital", typed["name"]))},
         "subject": {"reference": f"Patient/{person.patient.hex()}"},
-        "authoredOn": today(node).isoformat(),
+        "authoredOn": clinic_today(node).isoformat(),
         "reasonCode": [{"text": typed["question"]}],
     }
     await node.patients.add(fhir_json(**noted), patient=person.patient)
@@ -381,7 +381,7 @@ async def _on_paper(
         text="",
         in_words={},
         answer=(),
-        day=today(node).isoformat(),
+        day=clinic_today(node).isoformat(),
         sender=place_named(node, _own_place(node)),
         receiver=typed["name"],
         lines=(),
@@ -436,7 +436,7 @@ def _contents(node: Node, along: Sequence[Said]) -> dict[str, Any]:
     result = {b"%08d" % at: each for at, each in enumerate(along)}
     records = ((record, members) for record, (_, members) in result.items())
     codes, catalogue = node.hooks.resolver(), node.codes.catalogue()
-    chart = chart_of({}, records, today(node), codes=codes, catalogue=catalogue)
+    chart = chart_of({}, records, clinic_today(node), codes=codes, catalogue=catalogue)
     reactions = {e.record: e for e in chart.must_not_have.items if e.ground is BarReason.REACTION}
     notes = _notes(result)
     doses, sent = dict(doses_given(chart)), _sent_for(result)
@@ -575,7 +575,7 @@ def _report(node: Node, referral: Referral, text: str) -> DiagnosticReport:
     return DiagnosticReport(
         patient=referral.patient,
         code=ANSWER,
-        effective=today(node).isoformat(),
+        effective=clinic_today(node).isoformat(),
         conclusion=text,
         service="OTH",
     )

@@ -30,10 +30,10 @@ from p2pmed.medical.record.grant_sources import cut_referral
 from p2pmed.medical.record.key_authority import is_key_of
 from p2pmed.medical.record.keys.case_keys import RECORDS_MAX
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.patients import about_patient, patient_row, wraps_fault
+from p2pmed.medical.record.patients import check_about_patient, patient_row, wraps_fault
 from p2pmed.medical.record.referrals import REFERRALS, ReferralRow, ReferralSend, ResultReturn
 from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
-from p2pmed.mesh.colleagues import is_at, places_of
+from p2pmed.mesh.colleagues import facility_places, is_at_facility
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, Wire
@@ -96,7 +96,7 @@ def referral_row(view: Readable, patient: bytes, referral: bytes) -> ReferralRow
 
 
 def _check_send(act: Act[ReferralSend], view: View) -> Rejection | None:
-    if fault := about_patient(act, view) or wraps_fault(act.body.wraps):
+    if fault := check_about_patient(act, view) or wraps_fault(act.body.wraps):
         return fault
     return None if act.body.sealed.whole else Rejection.MALFORMED
 
@@ -138,7 +138,7 @@ def base_send(act: Act[ReferralSend], view: View) -> None:
 
 def _found(act: Act[Any], view: View) -> ReferralRow | Rejection:
     """The referral that ``act`` is about, which every order puts before it."""
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     row = referral_row(view, act.entry.envelope.subject, act.body.referral)
     if row is None:
@@ -148,7 +148,9 @@ def _found(act: Act[Any], view: View) -> ReferralRow | Rejection:
 
 
 def _at(view: Readable, place: str, act: Act[Any]) -> bool:
-    return bool(place) and any(place_covers(place, at) for at in places_of(view, act.member.place))
+    return bool(place) and any(
+        place_covers(place, at) for at in facility_places(view, act.member.place)
+    )
 
 
 def _check_receiver(act: Act[Any], view: View) -> Rejection | None:
@@ -243,7 +245,7 @@ def _is_party(act: Act[Any], view: View, place: str) -> bool:
 
     Another device there stands in only if no member holds one, as after a lost laptop.
     """
-    if not is_at(view, act.member.place, place):
+    if not is_at_facility(view, act.member.place, place):
         return False
     keys = row.keys if (row := _PARTIES.get(view, act.body.referral)) else ()
     if any(is_key_of(view, act.member, key) for key in keys):

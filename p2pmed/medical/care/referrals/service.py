@@ -22,13 +22,13 @@ from p2pmed.functions.hooks import Result
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ANYBODY, CARE
+from p2pmed.functions.roles import ALL_STAFF, CARE
 from p2pmed.functions.typed_lookups import day_text, own_place
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import check_body
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.argument_types import (
     Categories,
@@ -76,10 +76,14 @@ from p2pmed.medical.care.referrals.rules import (
 )
 from p2pmed.medical.care.referrals.service_request import service_request
 from p2pmed.medical.care.referrals.views import RETURNED, SENT
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.resources import occurred_day, read_resource, reread_resource
-from p2pmed.medical.fhir.secrecy import RestrictedWords, hints_at, with_restriction_choices
+from p2pmed.medical.fhir.secrecy import (
+    RestrictedWords,
+    hinted_restriction,
+    with_restriction_choices,
+)
 from p2pmed.medical.offices import refuse_until_successor
 from p2pmed.medical.patient.chart import Chart, OpenedChart
 from p2pmed.medical.patient.importing import Sure, check_record
@@ -108,7 +112,7 @@ from p2pmed.medical.record.access.refiled_categories import (
 )
 from p2pmed.medical.record.access.returned_records import with_withdrawals, without_withdrawn
 from p2pmed.medical.record.attachments import LATE_FILES_MS
-from p2pmed.medical.record.consent import Purpose, grants
+from p2pmed.medical.record.consent import Purpose, patient_grants
 from p2pmed.medical.record.decided_entries import sealed_category
 from p2pmed.medical.record.grant_sources import within
 from p2pmed.medical.record.keys.case_keys import (
@@ -120,7 +124,7 @@ from p2pmed.medical.record.keys.case_keys import (
 )
 from p2pmed.medical.record.keys.keyring import Category, WrappedKeys
 from p2pmed.medical.record.patients import PatientRegister
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import RecordAdd, RecordAmend
 from p2pmed.medical.record.referrals import (
@@ -260,7 +264,7 @@ class Referrals:
         if self._needs_own_keys(entry, body):
             text = f"{letter.reason}; {letter.text}"
             secret = await in_thread_if_large(
-                len(text), sealed_category, kind, partial(hints_at, text)
+                len(text), sealed_category, kind, partial(hinted_restriction, text)
             )
             patient, along = entry.envelope.subject, map(self._node.find, letter.records)
             is_closed = any(each and is_closed_now(self._node, each, [patient]) for each in along)
@@ -305,7 +309,9 @@ class Referrals:
             return None
         letter, kind = found
         text = f"{letter.reason}; {letter.text}"
-        return sealed_category(kind, partial(hints_at, text)) or self._since(patient, letter)
+        return sealed_category(kind, partial(hinted_restriction, text)) or self._since(
+            patient, letter
+        )
 
     def _shared_categories(self, patient: bytes, referral: bytes) -> tuple[Category, ...]:
         """Internal: the categories that a referral shares whole."""
@@ -334,9 +340,13 @@ class Referrals:
         with (
             with_restriction_choices()
         ):  # a reason that is sensitive by itself was left open on purpose
-            words = RestrictedWords() if hints_at(letter.reason) else node.restricted.known(patient)
+            words = (
+                RestrictedWords()
+                if hinted_restriction(letter.reason)
+                else node.restricted.known(patient)
+            )
             named = words.hints_at(letter.reason) if words.words else None
-        return named or next((each for each in refiled if each in SENSITIVE), None)
+        return named or next((each for each in refiled if each in RESTRICTED_CATEGORIES), None)
 
     async def records(self, referral: bytes) -> list[Result]:
         """Decrypt the records that were attached to a referral, each in its newest version.
@@ -593,7 +603,7 @@ class Referrals:
         )
 
     async def _chart(self, patient: bytes) -> tuple[OpenedChart, Chart]:
-        with reads_to("select"), partly():
+        with reads_to("select"), skipping_unreachable():
             opened = await self._node.charts._open(patient)
         return opened, await self._node.charts._build(opened)
 
@@ -786,7 +796,7 @@ class Referrals:
             return []
         patient, parts = entry.envelope.subject, len(body.sealed.parts)
         earlier = list(islice(self._node.desk.logs.before(entry), parts, parts + len(body.wraps)))
-        given = {grant.row.entry: grant for grant in grants(self._node.state(), patient)}
+        given = {grant.row.entry: grant for grant in patient_grants(self._node.state(), patient)}
         for count in range(1, len(body.wraps)):  # the receivers are named first
             before = reversed(earlier[:count])
             found = [given.get(each.id) for each in before]
@@ -880,7 +890,7 @@ class Referrals:
             patient,
             hospital=name,
             words=words.strip(),
-            day=today(node).isoformat() if day is None else day_text(day),
+            day=clinic_today(node).isoformat() if day is None else day_text(day),
             referral=found.id if found else b"",
         )
         written = RecordBatch(node, patient)
@@ -895,7 +905,7 @@ class Referrals:
 
     # --- reading ------------------------------------------------------------------------------
 
-    @act(ANYBODY, name="list", words=listed, reads_to="list")
+    @act(ALL_STAFF, name="list", words=listed, reads_to="list")
     async def overview(
         self,
         *,
@@ -953,7 +963,7 @@ class Referrals:
                     patient: await node.people.brief(history) or b"{}"
                     for patient, history in histories.items()
                 }
-        day, counts = today(node).isoformat(), await self._answer_counts(several)
+        day, counts = clinic_today(node).isoformat(), await self._answer_counts(several)
         people = {patient: describe_person(raw, day) for patient, raw in known.items()}
         return [
             {

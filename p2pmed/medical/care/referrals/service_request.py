@@ -12,7 +12,7 @@ from p2pmed.medical.care.referrals.rules import Letter
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.record.referrals import PRIORITIES, ReferralRow
 from p2pmed.medical.record.typed.fields import ICD_10, coded, patient_reference
-from p2pmed.mesh.colleagues import places_of
+from p2pmed.mesh.colleagues import facility_places
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.referrals.service import Referrals
@@ -29,7 +29,9 @@ async def service_request(
         letter = await referrals._letter_now(entry.id)
         return found.patient, request_members(found.patient, row, entry, letter)
     # Its letter no longer opens, but both parties must learn that it has ended.
-    if entry.is_blank or {row.place, row.to}.isdisjoint(places_of(desk.state(), own_place(desk))):
+    if entry.is_blank or {row.place, row.to}.isdisjoint(
+        facility_places(desk.state(), own_place(desk))
+    ):
         return b"", {}
     members = request_members(found.patient, row, entry, None)
     return found.patient, members | ({} if row.closed else {"status": "revoked"})

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.aio.write_locks import hold_resource
-from p2pmed.functions.typed_lookups import day_at
+from p2pmed.functions.typed_lookups import clinic_day_at
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.record.access.record_batch import RecordBatch
@@ -15,9 +15,9 @@ from p2pmed.medical.supply.medicines import BOOKING, compared_lot
 from p2pmed.medical.supply.medicines.lots.stock_deductions import NUMBER_BYTES
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import (
-    SHELVES,
-    EndKind,
+    SHELF_ENDS,
     LotOnShelf,
+    MovementEndKind,
     lot_number,
     shelves_now,
     stock_items,
@@ -48,7 +48,7 @@ async def take_loose(
     records.local += loose.rows(
         *(number, shelf.item, ((shelf.lot, 1),)),
         source=shelf.end,
-        day=day_at(node.desk.days, at_ms),
+        day=clinic_day_at(node.desk.days, at_ms),
         moment=loose.moment_of(shelf.item, local_time(at_ms), None),
     )
     booking = {"system": BOOKING, "value": number.hex()}
@@ -60,7 +60,9 @@ def _shelf_with(node: SurgeryContext, codes: list[str], lot: str) -> LotOnShelf 
     found = (
         each
         for each in shelves_now(node.desk, store_place(node.desk))
-        if each.item in codes and each.end.kind in SHELVES and each.quantity > 0
+        if each.item in codes and each.end.kind in SHELF_ENDS and each.quantity > 0
         if compared_lot(lot_number(each.lot)) in (compared_lot(lot), "")
     )
-    return min(found, key=lambda each: (not each.lot, each.end.kind is EndKind.STORE), default=None)
+    return min(
+        found, key=lambda each: (not each.lot, each.end.kind is MovementEndKind.STORE), default=None
+    )

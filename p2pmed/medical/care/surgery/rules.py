@@ -41,7 +41,7 @@ from p2pmed.medical.care.surgery.checklist import (
 )
 from p2pmed.medical.record.operations import SURGERIES as SURGERIES
 from p2pmed.medical.record.operations import SurgeryRow as SurgeryRow
-from p2pmed.medical.record.patients import about_patient
+from p2pmed.medical.record.patients import check_about_patient
 from p2pmed.medical.record.records import add_record_row
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import PublicReason, SealedFor
@@ -212,7 +212,7 @@ def _digest(body: SurgeryChecklist | SurgeryClose, role: int) -> bytes:
 
 
 def _check_plan(act: Act[SurgeryPlan], view: View) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     return None if act.body.sealed.whole else Rejection.MALFORMED
 
@@ -243,7 +243,7 @@ def _plan_as_record(act: Act[SurgeryPlan], view: View) -> None:
 
 def _entry_fault(act: Act[Any], view: View) -> Rejection | None:
     """What every entry about an operation must keep."""
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     row = surgery_row(view, act.body.surgery)
     if row is None:

@@ -38,7 +38,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE, PRESCRIBER
 from p2pmed.functions.typed_lookups import (
-    day_at,
+    clinic_day_at,
     day_text,
     deciding_place,
     find_by_digits,
@@ -48,7 +48,7 @@ from p2pmed.functions.typed_lookups import (
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.identity.persons import Signer
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.ledger.state import VerdictStatus
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.surgery.answers import (
@@ -113,14 +113,14 @@ from p2pmed.medical.care.surgery.theatre import (
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.display.stored_summary import describe_resource
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.resources import read_resource, reread_resource
 from p2pmed.medical.patient.chart.day_visit import last_event_of
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.record_category import carrying
 from p2pmed.medical.record.access.returned_records import SENT_BACK
 from p2pmed.medical.record.implants import DEVICE_TYPES, Implant, implant_record
-from p2pmed.medical.record.origins import Origin, with_origin
+from p2pmed.medical.record.origins import EntryOrigin, with_origin
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import all_versions, record_row
@@ -441,7 +441,8 @@ class Surgery:
             if each.kind in DEVICE_TYPES
             and each.resource
             and not (each.retracted or each.superseded)
-            if record_named(surgery) in json_objects(members_of(each.resource).get("derivedFrom"))
+            if record_named(surgery)
+            in json_objects(json_members_of(each.resource).get("derivedFrom"))
         ]
 
     def _operated(self, surgery: bytes) -> bytes:
@@ -495,18 +496,18 @@ class Surgery:
             node.opener.lent_records.way_back(patient),
         )
         visit = await self._visit_at(patient, self._at(planned_ms))
-        origin = Origin(event=name, follows=visit.follows, referral=referral)
+        origin = EntryOrigin(event=name, follows=visit.follows, referral=referral)
         raw = await in_thread_if_large(len(raw), with_origin, raw, origin)
         decided = await decided_plan(node, patient, replace(plan, raw=raw))
         drafts = await text_drafts(node, patient, decided, body, actor=actor)
         return (await node.submit_drafts(drafts))[-1]
 
-    async def _visit_at(self, patient: bytes, moment_ms: int) -> Origin:
+    async def _visit_at(self, patient: bytes, moment_ms: int) -> EntryOrigin:
         """This facility's visit on the planned day, as far as the record opens here."""
-        with suppress(Denied, NotFound), reads_to("select"), partly():
+        with suppress(Denied, NotFound), reads_to("select"), skipping_unreachable():
             opened = await self._node.charts._open(patient)
             return last_event_of(self._node, opened, local_time(moment_ms)[:10])
-        return Origin()
+        return EntryOrigin()
 
     def _at(self, moment_ms: int | None) -> int:
         return self._node.desk.clock.wall_ms() if moment_ms is None else moment_ms
@@ -689,7 +690,11 @@ class Surgery:
         named = Implant(name=name.strip(), lot=lot.strip())
         implant = implant_of(node.state(), code, named.name) if code else named
         warnings = [RECALLED_IMPLANT] if is_recalled(node.desk, implant) else []
-        if warnings and not happened and day_at(node.desk.days, at) >= node.desk.days.this_day():
+        if (
+            warnings
+            and not happened
+            and clinic_day_at(node.desk.days, at) >= node.desk.days.this_day()
+        ):
             hint = (
                 "the implant was not recorded: use another one, or confirm that it is already "
                 "implanted (--happened)"
@@ -702,7 +707,7 @@ class Surgery:
         if code is None:
             warnings.append(say("Without its code, no recall will find this implant."))
         else:
-            if code.expiry is not None and code.expiry < day_at(node.desk.days, at):
+            if code.expiry is not None and code.expiry < clinic_day_at(node.desk.days, at):
                 warnings.append(say("Its last day of use was {0}.", day_text(code.expiry)))
             take_from_shelf(node, records, patient, code)
         step = SurgeryEvent(surgery, await self._next_number(surgery), "implant", at)
@@ -775,7 +780,9 @@ class Surgery:
         """With its day only if the record was closed on the day of the operation."""
         node, patient = self._node, self._patient(closing.surgery)
         performed = self.performed_ms(closing.surgery, closing.occurred_ms)
-        first, last = (day_at(node.desk.days, each) for each in (performed, closing.occurred_ms))
+        first, last = (
+            clinic_day_at(node.desk.days, each) for each in (performed, closing.occurred_ms)
+        )
         died = Correction(died=day_text(last) if first == last else DIED)
         # The operation is closed in any case; `outcomes due` shows a death that is not recorded.
         with suppress(*REQUEST_ERRORS):

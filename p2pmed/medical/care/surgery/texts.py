@@ -17,7 +17,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.surgery.rules import SurgeryNote, SurgeryPlan
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.resources import Resource
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.record.access.case_texts import Islands, sealed_drafts
 from p2pmed.medical.record.access.lookups import category_of, refs
 from p2pmed.medical.record.access.medicine_names import open_category_keys
@@ -34,7 +34,7 @@ from p2pmed.medical.record.access.record_category import (
 from p2pmed.medical.record.access.refiled_categories import current_category
 from p2pmed.medical.record.access.returned_records import going_back, sealed_result
 from p2pmed.medical.record.keys.keyring import CategoryKey
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, REFERRALS
 from p2pmed.medical.record.sealed_body import OpenedBody, SealedContent, body_key
 from p2pmed.values import replace
@@ -49,16 +49,22 @@ NOTE_TYPE: Final = "p2pmed/surgery-note"
 async def decided_plan(node: Records, patient: bytes, plan: Resource) -> Resource:
     """Give a surgery plan the privacy category "surgery", unless it needs a stricter one."""
     [decided] = await decide(node, patient, [plan])
-    return decided if decided.category in SENSITIVE else as_chosen(decided, Category.SURGERY)
+    return (
+        decided
+        if decided.category in RESTRICTED_CATEGORIES
+        else as_chosen(decided, Category.SURGERY)
+    )
 
 
 async def decided_note(
     node: Records, patient: bytes, plan: bytes, text: str, raw: bytes
 ) -> Resource:
     """Assign a surgery note's privacy category from its text, or else from its ``plan``."""
-    decided = await decide_entry(node, patient, text, typed=hints_at)
+    decided = await decide_entry(node, patient, text, typed=hinted_restriction)
     secret = decided.category or current_category(node, plan)
-    category = secret if secret is not None and secret in SENSITIVE else Category.SURGERY
+    category = (
+        secret if secret is not None and secret in RESTRICTED_CATEGORIES else Category.SURGERY
+    )
     note = Resource(
         raw=raw, type=NOTE_TYPE, id=None, category=category, occurred_ms=None, patient=None
     )
@@ -85,7 +91,7 @@ async def text_drafts(
     if referral := going_back(node, patient, category):
         sealed = await sealed_result(node, patient, referral, text)
     else:
-        is_told = category in SENSITIVE  # by its key
+        is_told = category in RESTRICTED_CATEGORIES  # by its key
         raw = text.raw if is_told else await in_thread_if_large(len(text.raw), with_category, text)
         filed = as_chosen(replace(text, raw=raw), category)
         sealed = (
@@ -123,7 +129,7 @@ def _key(node: Records, entry: Entry, sealed: SealedContent) -> CategoryKey:
 
 async def restriction_of(node: Records, entry: Entry, opened: OpenedBody) -> Category | None:
     """Return the restricted privacy category of a surgery plan or note, if it has one."""
-    if (category := category_of(node, entry)) in SENSITIVE:
+    if (category := category_of(node, entry)) in RESTRICTED_CATEGORIES:
         return category
     return await in_thread_if_large(len(opened.resource), carried_category, opened.resource)
 

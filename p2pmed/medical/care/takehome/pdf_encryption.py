@@ -11,7 +11,7 @@ from io import BytesIO
 from typing import Final
 
 from p2pmed.engine import Entropy
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 
 DIGITS: Final = 16
 GROUP: Final = 4
@@ -27,7 +27,7 @@ def seal(document: bytes, code: str) -> bytes:
     try:
         from pypdf import PdfWriter
     except ImportError:
-        raise Extra.SEALED.missing() from None
+        raise OptionalExtra.SEALED.missing() from None
     writer, sealed = PdfWriter(clone_from=BytesIO(document)), BytesIO()
     writer.pdf_header = "%PDF-2.0"
     # A PDF has two passwords, and either opens it.

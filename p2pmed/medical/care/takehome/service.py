@@ -22,7 +22,7 @@ from p2pmed.medical.care.takehome.answers import SealedCopy
 from p2pmed.medical.care.takehome.pdf_encryption import new_code, seal
 from p2pmed.medical.care.visits import NEEDS_NO_ANSWER, FactKind, last_plan, needed_plans
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.patient.summaries import notes, shown
 from p2pmed.medical.patient.timelines import for_paper
 from p2pmed.medical.record.access.record_batch import RecordBatch
@@ -36,7 +36,7 @@ from p2pmed.medical.runtime.printing.sheets import (
 )
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import local_path
-from p2pmed.storage.new_file import refuse_existing, write_new
+from p2pmed.storage.new_file import refuse_existing, write_new_file
 from p2pmed.values import asdict
 
 if TYPE_CHECKING:
@@ -86,7 +86,7 @@ class TakeHome:
         written = RecordBatch(node, patient)
         written.add(_given(patient, local_time(node.desk.now_ms())))
         if file is not None:
-            await asyncio.to_thread(write_new, Path(file), document)
+            await asyncio.to_thread(write_new_file, Path(file), document)
         [receipt] = await written.write()
         return SealedCopy(
             receipt=receipt,
@@ -121,7 +121,9 @@ class TakeHome:
             headings.append(
                 (say(each.section.title), lines or [say("nothing in the available records")])
             )
-        delicate = tuple(str(line) for _, lines in headings for line in lines if hints_at(line))
+        delicate = tuple(
+            str(line) for _, lines in headings for line in lines if hinted_restriction(line)
+        )
         headings.append((say("Advice"), [*advice_lines(_plain(advice)), REQUEST_FIRST]))
         left_out = {"closed": printed.summary.closed, "without_closed": chosen.without_closed}
         remarks = notes({**left_out, "is_practice": node.is_practice})

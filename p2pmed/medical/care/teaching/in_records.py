@@ -10,7 +10,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.teaching.rules import CASES, TeachingConsent, consent_holds
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.record.typed.fields import (
-    TERMINOLOGY,
+    HL7_CODE_SYSTEMS,
     Coding,
     codeable_concept,
     fhir_json,
@@ -34,13 +34,13 @@ async def _consents(node: Records, patient: bytes, entries: Sequence[Entry]) -> 
         resource = fhir_json(
             resourceType="Consent",
             status="active" if holds else "inactive",
-            scope=codeable_concept(Coding("patient-privacy", TERMINOLOGY + "consentscope")),
+            scope=codeable_concept(Coding("patient-privacy", HL7_CODE_SYSTEMS + "consentscope")),
             category=[{"text": f"{what}; cases made: {made.count(terms.number)}"}],
             patient=patient_reference(patient),
             dateTime=instant_of(terms.at),
-            policyRule=codeable_concept(Coding("OPTIN", TERMINOLOGY + "v3-ActCode")),
+            policyRule=codeable_concept(Coding("OPTIN", HL7_CODE_SYSTEMS + "v3-ActCode")),
             provision={
-                "purpose": codeable_concept(Coding("TRAIN", TERMINOLOGY + "v3-ActReason"))[
+                "purpose": codeable_concept(Coding("TRAIN", HL7_CODE_SYSTEMS + "v3-ActReason"))[
                     "coding"
                 ],
                 **({"period": {"end": instant_of(terms.until)}} if terms.until else {}),

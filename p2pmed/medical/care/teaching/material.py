@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import Denied, Invalid, NotFound
-from p2pmed.functions.calendars import EPOCH
-from p2pmed.functions.typed_lookups import day_at
+from p2pmed.functions.calendars import DAY_ZERO
+from p2pmed.functions.typed_lookups import clinic_day_at
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.consultations import OLDEST_YEARS, Consultation, attachments_of
 from p2pmed.medical.care.teaching.pictures import Box, Cleaned, cleaned
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display import resource_description
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.json import parse_json
@@ -26,7 +26,7 @@ from p2pmed.medical.record.access.refiled_categories import refilings
 from p2pmed.medical.record.attachments import Link, attached_in
 from p2pmed.medical.record.keys.case_keys import Attachment
 from p2pmed.medical.record.names.anonymiser import Names, of_name, of_person, of_place
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import later_versions
 from p2pmed.mesh.membership import member
 from p2pmed.values import Redacted
@@ -72,10 +72,10 @@ async def material_of(node: TeachingContext, found: Consultation) -> Material:
     terms += (each.name for each in node.consultations.specialists(found))
     terms += _of_carers(node, found.row.place, [found.row.author, *(e.author for e in answers)])
     born, requested = text_or_empty(patient.get("birthDate")), node.find(found.id)
-    then = day_at(node.desk.days, requested.envelope.hlc >> 16) if requested else None
-    age = spoken_age(born, today(node) if then is None else EPOCH + timedelta(days=then))
+    then = clinic_day_at(node.desk.days, requested.envelope.hlc >> 16) if requested else None
+    age = spoken_age(born, clinic_today(node) if then is None else DAY_ZERO + timedelta(days=then))
     old = "{} {}".format(*age).replace("about", "years (about)") if age else ""
-    if (now := spoken_age(born, today(node))) and now[0] > OLDEST_YEARS:
+    if (now := spoken_age(born, clinic_today(node))) and now[0] > OLDEST_YEARS:
         terms.append(born[:4])
     old = f"over {OLDEST_YEARS} years" if age and age[0] > OLDEST_YEARS else old
     who = ", ".join(
@@ -88,7 +88,7 @@ async def material_of(node: TeachingContext, found: Consultation) -> Material:
     parts = (who, question.words, "\n".join(findings), *replies)
     is_closed = await node.consultations.is_confidential(found.id, question) or any(
         node.patients._category_of(node.find(later_versions(node.state(), each.id)[-1]))
-        in (None, *SENSITIVE)
+        in (None, *RESTRICTED_CATEGORIES)
         for each in refiled_in(node, found.id)
     )
     return Material(

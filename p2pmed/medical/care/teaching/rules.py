@@ -25,7 +25,7 @@ from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.case_keys import Attachment
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.patients import about_patient, patient_keys, wraps_fault
+from p2pmed.medical.record.patients import check_about_patient, patient_keys, wraps_fault
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import ReadersChange, SealedFor
@@ -151,7 +151,7 @@ def case_stands(state: Readable, patient: bytes, case: bytes, at_ms: int) -> boo
 
 
 def _about(act: Act[Any], view: View, consult: bytes) -> Rejection | None:
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     if consult_row(view, act.entry.envelope.subject, consult) is None:
         return Rejection.CONSULT_UNKNOWN

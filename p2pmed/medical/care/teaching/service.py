@@ -62,7 +62,7 @@ from p2pmed.medical.care.teaching.rules import (
     consent_holds,
     is_person_erased,
 )
-from p2pmed.medical.fhir.labels import NARROWEST
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.patient.attachments import FHIR_TYPE, SHORT_BYTES_MAX, write_attached
 from p2pmed.medical.record.access.case_texts import Islands, is_of_this_place, sealed_drafts
 from p2pmed.medical.record.access.patient_keys import speaking_for
@@ -327,7 +327,7 @@ class Teaching:
         title, text = [await in_thread(material.names.without, each) for each in (title, text)]
         decided = await self._island.decide(found.patient, title.encode(), f"{title}; {text}")
         if material.is_confidential:
-            decided = replace(decided, category=decided.category or NARROWEST)
+            decided = replace(decided, category=decided.category or NARROWEST_CATEGORY)
         is_closed = decided.category is not None
         if is_closed and readers:
             hint = "do not choose other readers, and show the case on this computer"

@@ -14,7 +14,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.cells import cannot_be
 from p2pmed.functions.importing.published_loads import in_transactions, write_table
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import IgnoredContent, table_lines
 from p2pmed.functions.typed_lookups import own_place
@@ -129,7 +129,7 @@ class LocalCatalogue:
                 await self._desk.by_size(1_000 * len(found.rows), lambda: found.index)
         return found
 
-    @act(ANYBODY, example="cholera", words=formatters.rows)
+    @act(ALL_STAFF, example="cholera", words=formatters.rows)
     async def rows(
         self,
         text: Annotated[str, Says(help="words to search for, in any language", limit=256)] = "",

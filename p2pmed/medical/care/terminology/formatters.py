@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import TableLine, columns, line_for_each
+from p2pmed.functions.columns import TableLine, column_lines, line_for_each
 from p2pmed.sentences import join_sentences, say, say_as, say_instead, say_key
 
 
@@ -22,7 +22,7 @@ def loaded(answer: Mapping[str, Any]) -> list[str]:
     ]
     left = answer["left"]
     more = [say("{0} resources of other types were left out", f"{left:,}")] if left else []
-    return [*columns(rows, empty=say("the file contained nothing to load")), *more]
+    return [*column_lines(rows, empty=say("the file contained nothing to load")), *more]
 
 
 def _called(row: Mapping[str, Any]) -> str:
@@ -52,7 +52,7 @@ def found(answer: Mapping[str, Any]) -> list[str]:
         for row in answer["codes"]
     ]
     head = [say("nothing matches all these words; similar entries:")] if answer["corrected"] else []
-    return [*head, *columns(rows, empty=say("no code has that name"))]
+    return [*head, *column_lines(rows, empty=say("no code has that name"))]
 
 
 def _mark(row: Mapping[str, Any]) -> str:
@@ -70,7 +70,7 @@ def looked_up(answer: Mapping[str, Any]) -> list[str]:
         *((say("below"), say("{0} {1}", row["code"], row["display"])) for row in answer["below"]),
     ]
     more = [line for line in (answer["definition"], _mark(answer)) if line]
-    return [head, *more, *(columns(rows, empty="") if rows else [])]
+    return [head, *more, *(column_lines(rows, empty="") if rows else [])]
 
 
 def expanded(answer: Mapping[str, Any]) -> list[str]:
@@ -80,7 +80,7 @@ def expanded(answer: Mapping[str, Any]) -> list[str]:
     more = (
         [say("{0} of {1}", f"{shown:,}", f"{answer['total']:,}")] if shown < answer["total"] else []
     )
-    return [*columns(rows, empty=say("no codes")), *more]
+    return [*column_lines(rows, empty=say("no codes")), *more]
 
 
 def validated(answer: Mapping[str, Any]) -> list[str]:
@@ -118,4 +118,4 @@ def rows(answer: Mapping[str, Any]) -> list[str]:
     )
     if not all(each["confirmed_by"] for each in found):
         credits[say("An entry that no clinician has signed is unconfirmed.")] = None
-    return [*columns(lines, empty=say("the catalogue has no such entry")), *credits]
+    return [*column_lines(lines, empty=say("the catalogue has no such entry")), *credits]

@@ -6,10 +6,10 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.declarations import no_patient, transaction
+from p2pmed.kinds.declarations import refuse_named_patient, transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.catalogue.local_rows import AUTHORS, ROWS, key_of, new_version
 from p2pmed.medical.catalogue.local_rows import ROWS_MAX as ROWS_MAX
@@ -30,7 +30,7 @@ class CatalogueSeal(Wire):
     wraps: Annotated[tuple[WrappedKeys, ...], msgspec.Meta(min_length=1, max_length=WRAPS_MAX)]
 
 
-class SealedRow(Newest):
+class SealedRow(NewestWinsRow):
     """State of one ``catalogue.seal``."""
 
     author: Bytes32
@@ -73,7 +73,7 @@ def _define(act: Act[CatalogueDefine], view: View) -> None:
 @transaction(
     "catalogue.seal",
     CatalogueSeal,
-    no_patient,
+    refuse_named_patient,
     ordered=False,
     roles=AUTHORS,
     since=8,

@@ -12,7 +12,7 @@ from p2pmed.errors import DecodeError, Locked
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.care.terminology import rules
 from p2pmed.medical.record.access.clinic import clinic_of
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.mesh.membership import member
 from p2pmed.wire import codec
 
@@ -31,8 +31,8 @@ class SealedNames:
         self._opened: dict[bytes, rules.CatalogueDefine] = {}
 
     @property
-    def _envelope(self) -> Envelope:
-        return Envelope("catalogue", (self._desk.network,), padding=PADDING)
+    def _envelope(self) -> ReaderEnvelope:
+        return ReaderEnvelope("catalogue", (self._desk.network,), padding=PADDING)
 
     @property
     def is_possible(self) -> bool:

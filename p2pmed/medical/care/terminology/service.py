@@ -13,7 +13,7 @@ import msgspec
 from p2pmed.errors import INPUT_ERRORS, Invalid, InvalidTransaction, NotFound
 from p2pmed.functions.desk import Desk, Rows
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.medical.care.terminology import formatters
 from p2pmed.medical.care.terminology.answers import (
     Expanded,
@@ -59,7 +59,7 @@ from p2pmed.medical.care.terminology.work_loader import (
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.parts import delegate
-from p2pmed.sentences import sentence_of
+from p2pmed.sentences import error_sentence
 from p2pmed.system.paths import basename
 from p2pmed.values import Moment
 
@@ -123,7 +123,7 @@ class Terminology:
 
         return Loaded(package=package.name, works=await self._desk.library.write(work), left=left)
 
-    @act(ANYBODY, words=formatters.shelf)
+    @act(ALL_STAFF, words=formatters.shelf)
     async def list(self) -> Shelf:
         """Code systems, value sets and maps that are loaded."""
         return Shelf(
@@ -164,7 +164,7 @@ class Terminology:
 
         return Shelf(await self._desk.library.write(drop))
 
-    @act(ANYBODY, example="'fever three days'", words=formatters.found)
+    @act(ALL_STAFF, example="'fever three days'", words=formatters.found)
     async def find(
         self,
         text: Annotated[
@@ -185,13 +185,13 @@ class Terminology:
             lambda rows: find_codes(rows, text, _within(rows, within), count)
         )
 
-    @act(ANYBODY, example="E11.9", words=formatters.looked_up)
+    @act(ALL_STAFF, example="E11.9", words=formatters.looked_up)
     async def lookup(self, code: TypedCode, *, system: System = "") -> LookedUp:
         """What a code means."""
         return await self._desk.library.read(lambda rows: look_up(rows, code, system))
 
     @act(
-        ANYBODY,
+        ALL_STAFF,
         example="http://hl7.org/fhir/ValueSet/administrative-gender",
         words=formatters.expanded,
     )
@@ -240,7 +240,7 @@ class Terminology:
         return await self._desk.library.read(lambda rows: weights_of(rows, codes, within, beside))
 
     @act(
-        ANYBODY,
+        ALL_STAFF,
         command="validate",
         example="E11.9 --system icd-10",
         words=formatters.validated,
@@ -262,7 +262,7 @@ class Terminology:
         )
 
     @act(
-        ANYBODY,
+        ALL_STAFF,
         example="E11.9 http://hl7.org/fhir/sid/icd-10",
         words=formatters.translated,
         good="result",
@@ -285,7 +285,7 @@ def _put(rows: Rows, package: str, now_ms: int, file: str, raw: bytes) -> Loaded
     try:
         resource: Resource = read(raw, file)
     except InvalidTransaction as error:
-        raise Invalid(sentence_of(error), hint=error.hint) from None
+        raise Invalid(error_sentence(error), hint=error.hint) from None
     outcome = put(rows, resource, raw, package=package, now_ms=now_ms)
     name = (resource.resource_type, resource.url, resource.version)
     (work,) = works(rows, "type = ? AND url = ? AND version = ?", name)

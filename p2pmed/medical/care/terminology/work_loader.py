@@ -32,7 +32,7 @@ from p2pmed.medical.care.terminology.resources import (
 from p2pmed.medical.care.terminology.rows import WORK, Work, name_id
 from p2pmed.medical.catalogue.name_spelling import keys, searchable
 from p2pmed.medical.fhir.json import decode_json_as
-from p2pmed.sentences import say, sentence_of
+from p2pmed.sentences import error_sentence, say
 from p2pmed.values import Value, replace
 from p2pmed.wire.saved_text import saved_text
 
@@ -387,7 +387,7 @@ def open_package(raw: bytes, file: str) -> Package:
             "", [(f"{file}: entry[{at}]", each) for at, each in enumerate(entries) if each]
         )
     except InvalidTransaction as error:
-        raise Invalid(sentence_of(error), hint=error.hint) from None
+        raise Invalid(error_sentence(error), hint=error.hint) from None
 
 
 def _package(name: str, files: Iterable[tuple[str, bytes]]) -> Package:

@@ -14,10 +14,10 @@ from p2pmed.medical.care.traditional.typed_formulas import Diagnosis, amount_of
 from p2pmed.medical.care.visits import VisitSubject, is_suspected
 from p2pmed.medical.catalogue.uncoded_words import TRADITIONAL
 from p2pmed.medical.fhir.display.parts import join_parts
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.record.typed.fields import (
-    TERMINOLOGY,
+    HL7_CODE_SYSTEMS,
     Coding,
     codeable_concept,
     fhir_json,
@@ -33,9 +33,11 @@ def condition(about: VisitSubject, diagnosis: Diagnosis) -> bytes:
     sure = "provisional" if is_suspected(diagnosis.text) else "confirmed"
     return fhir_json(
         resourceType="Condition",
-        meta=meta_of(secret_of(diagnosis.text)),
-        clinicalStatus=codeable_concept(Coding("active", TERMINOLOGY + "condition-clinical")),
-        verificationStatus=codeable_concept(Coding(sure, TERMINOLOGY + "condition-ver-status")),
+        meta=category_meta(secret_of(diagnosis.text)),
+        clinicalStatus=codeable_concept(Coding("active", HL7_CODE_SYSTEMS + "condition-clinical")),
+        verificationStatus=codeable_concept(
+            Coding(sure, HL7_CODE_SYSTEMS + "condition-ver-status")
+        ),
         category=[codeable_concept(Coding("diagnosis", TRADITIONAL, "Traditional medicine"))],
         code={**coded, "text": text},
         subject=patient_reference(about.patient),
@@ -55,7 +57,7 @@ def formula(
     daily = say("{0} a day", join_sentences(", ", lines))
     return fhir_json(
         resourceType="CarePlan",
-        meta=meta_of(secret_of(f"{name}; {how}")),
+        meta=category_meta(secret_of(f"{name}; {how}")),
         status="active",
         intent="order",
         category=[codeable_concept(Coding("formula", TRADITIONAL, "Traditional formula"))],

@@ -14,7 +14,7 @@ from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import CARE_ROLES
-from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import digest
@@ -43,7 +43,7 @@ class FormulaSet(Wire):
     """None: it is taken out of the book."""
 
 
-class _Row(Newest):
+class _Row(NewestWinsRow):
     formula: FormulaSet
 
 

@@ -14,7 +14,7 @@ from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.argument_types import Patient, When
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ANYBODY, CARE
+from p2pmed.functions.roles import ALL_STAFF, CARE
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.medical.care.traditional import formatters, resources
@@ -106,7 +106,7 @@ class Traditional:
     def __init__(self, node: TraditionalContext) -> None:
         self._node = node
 
-    @act(ANYBODY, name="list", words=formatters.book)
+    @act(ALL_STAFF, name="list", words=formatters.book)
     def book(self) -> FormulaBook:
         """List the traditional formulas saved at this facility."""
         return FormulaBook(

@@ -15,14 +15,14 @@ import msgspec
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Denied, NotFound
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.referrals import ANSWERS
 from p2pmed.medical.care.vaccines.doses import Child, Dose, dose_of
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.stored_summary import describe_person, is_directory
 from p2pmed.medical.fhir.json import parse_json
@@ -34,7 +34,7 @@ from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.names.search_terms import birth_as_written
 from p2pmed.medical.record.patients import patient_row
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import first_version, record_row
 from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.medical.record.timeline import rivals_of
@@ -57,7 +57,9 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     if record.type == "Patient":
         yield "vaccine_person", birth_as_written(record.raw) or None, without_files(record.raw)
     elif dose := dose_of(record.raw, record=record.id, by_device=record.author, told=reported):
-        first = EPOCH + timedelta(days=reported // DAY_MS - NEW_DOSE_DAYS - 2)  # in any time zone
+        first = DAY_ZERO + timedelta(
+            days=reported // DAY_MS - NEW_DOSE_DAYS - 2
+        )  # in any time zone
         is_new = dose.day is not None and dose.day >= first
         normalised: Any = replace(dose, products=sorted(dose.products))  # equal in every process
         yield "vaccine_dose", reported, is_new, msgspec.msgpack.encode(normalised)
@@ -71,7 +73,10 @@ DOSES: Final = View(
     },
     indexes=("vaccine_person (birth)", "vaccine_dose (is_new, written_ms)"),
     record=_rows,
-    categories=(Category.IMMUNIZATION, *sorted(SENSITIVE)),  # a dose may be closed by hand
+    categories=(
+        Category.IMMUNIZATION,
+        *sorted(RESTRICTED_CATEGORIES),
+    ),  # a dose may be closed by hand
 )
 
 
@@ -121,7 +126,7 @@ class VaccineBook:
         if not doses:
             return child
         every = sorted((*child.doses, *doses), key=lambda each: each.told)
-        return replace(child, doses=tuple(every)).seen_on(today(node))
+        return replace(child, doses=tuple(every)).seen_on(clinic_today(node))
 
     async def _sent_back(self, patient: bytes) -> list[Dose]:
         results = []
@@ -143,7 +148,7 @@ class VaccineBook:
         return await self._those("vaccine_dose", f"{which} AND written_ms >= ?", since_ms)
 
     async def _those(self, table: str, where: str, value: object) -> Sequence[Child]:
-        views, day = self._node.views, today(self._node)
+        views, day = self._node.views, clinic_today(self._node)
         await views.refresh(DOSES)
         sql = f"""SELECT DISTINCT person FROM {table} CROSS JOIN registration USING (patient)
             WHERE ours AND {where}"""
@@ -193,7 +198,7 @@ class VaccineBook:
             raw = await node.people.brief(history)
             if raw is None or is_directory(raw):
                 return None
-            child = self._child(patient, raw, await self._read(doses)).seen_on(today(node))
+            child = self._child(patient, raw, await self._read(doses)).seen_on(clinic_today(node))
         if not any(
             any(REFERRALS.scan(node.state(), e)) for e in linked_pseudonyms(node.state(), patient)
         ):
@@ -216,7 +221,7 @@ class VaccineBook:
                 row = record_row(state, entry.id)
                 stands = row is not None and not row.retracted and not rivals_of(state, entry.id)
                 category = opener.category_of(entry, ring) if stands else None
-                if category in SENSITIVE:  # it may be a dose that was closed by hand
+                if category in RESTRICTED_CATEGORIES:  # it may be a dose that was closed by hand
                     first = self._node.find(first_version(state, entry.id))
                     category = opener.category_of(first, ring) if first else None
                 if category is Category.IMMUNIZATION:
@@ -239,7 +244,7 @@ class VaccineBook:
     def _child(self, patient: bytes, raw: bytes, doses: tuple[Dose, ...]) -> Child:
         members, who = (
             parse_json(raw, "Patient"),
-            describe_person(raw, today(self._node).isoformat()),
+            describe_person(raw, clinic_today(self._node).isoformat()),
         )
         address = next(iter(json_objects(members.get("address"))), {})
         phones = [
@@ -256,7 +261,7 @@ class VaccineBook:
             patient=patient,
             name=who["name"],
             birth_date=who["birth_date"] if born else "",
-            born=(born[0], max(born[0], min(born[1], today(self._node)))) if born else None,
+            born=(born[0], max(born[0], min(born[1], clinic_today(self._node)))) if born else None,
             gender=who["gender"],
             phone=", ".join(filter(None, phones)),
             address=text,

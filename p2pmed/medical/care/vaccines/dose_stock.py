@@ -10,10 +10,10 @@ import json
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.typed_lookups import day_at
+from p2pmed.functions.typed_lookups import clinic_day_at
 from p2pmed.medical.care.vaccines.doses import Dose, dose_of
 from p2pmed.medical.care.vaccines.outreach import SINGLE
 from p2pmed.medical.care.vaccines.products import line_for, product_in
@@ -27,10 +27,10 @@ from p2pmed.medical.supply.medicines import BOOKING
 from p2pmed.medical.supply.stockbook import (
     DOSE_BYTES,
     NO_VIAL,
-    SHELVES,
-    EndKind,
+    SHELF_ENDS,
     LotOnShelf,
     MovementEnd,
+    MovementEndKind,
     MovementReason,
     handed_at,
     is_dose,
@@ -119,20 +119,22 @@ class DoseStock:
         if dose.day is None or self._deducted_numbers(dose):
             return False
         vials = [row.vial for _, row in self._vials.numbered(dose.vial)]
-        item, day = vials[0].item if vials else None, (dose.day - EPOCH).days
+        item, day = vials[0].item if vials else None, (dose.day - DAY_ZERO).days
         written = self._first_hlc(dose)
         return any(
             move.reason == MovementReason.USED if vials else (move.reason, row.day) == (SINGLE, day)
             for row in moves_of_lot(self._desk, self._store.place, dose.lot, item)
             for move in row.moves
-            if row.hlc > written and move.target.kind is EndKind.PATIENT and not move.evidence
+            if row.hlc > written
+            and move.target.kind is MovementEndKind.PATIENT
+            and not move.evidence
         )
 
     def _rows(self, dose: Dose, number: bytes) -> list[tuple[bytes, bytes]]:
         """What waits for the book; nothing for a dose that no shelf here gave."""
         if dose.day is None or dose.source or dose.not_given:
             return []
-        day = (dose.day - EPOCH).days
+        day = (dose.day - DAY_ZERO).days
         if (source := self._source(dose, day)) is None:
             return []
         (shelf, item, lot), loose = source, self._node.medicines.loose
@@ -176,7 +178,7 @@ class DoseStock:
     def _moment(self, dose: Dose, day: int) -> int:
         """A corrected dose keeps its time; one that is entered late was given at noon."""
         hlc, days = self._first_hlc(dose), self._desk.days
-        if day_at(days, hlc >> 16) > day:
+        if clinic_day_at(days, hlc >> 16) > day:
             return days.clock_ms(day, 12 * 60) << 16
         return hlc if dose.record else 0  # now
 
@@ -188,7 +190,7 @@ class DoseStock:
         if (line := line_for(self._node.vaccines.schedule, dose.products)) is None:
             return None
         store = self._store
-        here = (e for e in shelves_now(self._desk, store.place) if e.end.kind in SHELVES)
+        here = (e for e in shelves_now(self._desk, store.place) if e.end.kind in SHELF_ENDS)
         lots = [e for e in here if self._vials.vaccine_in(e.item) == line]
         lots = [e for e in lots if self._may_be_from(dose, line, e, day)]
         first = min(lots, key=lambda e: (e.at_hand <= 0, e.end != store, e.item), default=None)

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.function import act
-from p2pmed.functions.roles import STOCK
+from p2pmed.functions.roles import STOCK_ROLES
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.vaccines import formatters
 from p2pmed.medical.care.vaccines.answers import AdverseEvents
@@ -21,7 +21,7 @@ from p2pmed.medical.care.vaccines.reactions import reported, revoked
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.supply.stockbook import own_place
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.vaccines.context import VaccinesContext
@@ -40,7 +40,7 @@ class EventReaders:
         node.sessions._at_lock.append(self._owners.clear)
         node.erasure.at_erasure.append(self._owners.clear)
 
-    @act(STOCK, words=formatters.events, reads_to="list")
+    @act(STOCK_ROLES, words=formatters.events, reads_to="list")
     def events(self) -> AdverseEvents:
         """List the reported reactions after vaccinations, here and at the facilities overseen.
 
@@ -55,7 +55,9 @@ class EventReaders:
         def shows(entry: Entry, category: Category | None) -> bool:
             if desk.describe(entry.author).place != own_place(desk):
                 return True
-            is_closed = category is not None and not acts_as(desk.state(), desk.key, entry.author)
+            is_closed = category is not None and not acts_as_device(
+                desk.state(), desk.key, entry.author
+            )
             if is_closed or (dose := self._dose(entry)) in ended:
                 return False
             shown.append(dose)

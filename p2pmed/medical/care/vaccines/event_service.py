@@ -16,7 +16,7 @@ from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_lookups import day_text, find_one, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.identity.credentials import place_covers
-from p2pmed.kinds.roles import SUPERVISORS
+from p2pmed.kinds.roles import SUPERVISOR_ROLES
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.vaccines.answers import AdverseEvent, AdverseEvents
 from p2pmed.medical.care.vaccines.events import (
@@ -30,8 +30,8 @@ from p2pmed.medical.care.vaccines.events import (
     voided_by,
 )
 from p2pmed.medical.care.vaccines.schedule_service import VaccineStore
-from p2pmed.medical.fhir.labels import NARROWEST
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.record.decided_entries import (
     DecidedEntry,
     contents_of,
@@ -174,7 +174,7 @@ class EventDesk:
         ``closed``, or whose words name a secret.
         """
         # Without a patient there are no restricted words: the report's own words decide.
-        category = secret_in_reaction(reaction) or (NARROWEST if closed else None)
+        category = secret_in_reaction(reaction) or (NARROWEST_CATEGORY if closed else None)
         decided = DecidedEntry(contents=reaction, category=category, key=None, is_typed=False)
         return await self.send(decided, vaccine, day, serious, under, secret=secret, dose=dose)
 
@@ -263,7 +263,7 @@ class EventDesk:
         """Keys of the devices of the nearest office that oversees this place."""
         own, found = own_place(self._desk), dict[tuple[int, str, bytes], bytes]()
         for device, row in MEMBERS.scan(self._desk.state()):
-            oversees = not SUPERVISORS.isdisjoint(row.roles) and not row.revoked
+            oversees = not SUPERVISOR_ROLES.isdisjoint(row.roles) and not row.revoked
             if oversees and place_covers(row.place, own):
                 found[-len(row.place), row.place, device] = row.box_key
         nearest = min(found, default=None)
@@ -311,7 +311,10 @@ class EventDesk:
 def secret_in_reaction(reported: Reaction) -> Category | None:
     """The restricted privacy category that a vaccine reaction's free text implies, if any."""
     return next(
-        filter(None, map(hints_at, (reported.symptoms, reported.began, reported.diluent))), None
+        filter(
+            None, map(hinted_restriction, (reported.symptoms, reported.began, reported.diluent))
+        ),
+        None,
     )
 
 

@@ -14,12 +14,12 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.kinds.concerns import Concerns, EntryReach
-from p2pmed.kinds.declarations import Family, no_patient
+from p2pmed.kinds.declarations import Family, refuse_named_patient
 from p2pmed.kinds.entry_ids import EntryId, UndoneEntryId
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import OVERSEERS, STAFF
+from p2pmed.kinds.roles import OVERSEER_ROLES, STAFF
 from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
@@ -27,7 +27,7 @@ from p2pmed.medical.care.vaccines.vials import LotText
 from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
-from p2pmed.mesh.colleagues import places_of
+from p2pmed.mesh.colleagues import facility_places
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
 
@@ -83,7 +83,7 @@ class Reaction(Wire):
 class VaccineEvent(Wire):
     """``vaccine.event``: somebody fell ill after a vaccination."""
 
-    vaccine: Code
+    vaccine: CodeText
     lot: LotText
     day: Day
     serious: Annotated[str, msgspec.Meta(pattern=r"\A[a-z-]{0,32}\Z")]
@@ -106,7 +106,7 @@ class VaccineFinding(Wire):
     event: EntryId
     classified: bool
     """By a committee; else it was investigated."""
-    result: Code
+    result: CodeText
     usable: bool
     """Whether the lot may be given again."""
 
@@ -126,7 +126,7 @@ class _WithdrawnRow(Wire):
 class EventRow(Wire):
     """An event, and how far it has come."""
 
-    vaccine: Code
+    vaccine: CodeText
     lot: LotText
     place: Text
     by: Bytes32
@@ -187,10 +187,10 @@ def _is_serious(body: VaccineEvent) -> bool:
 @_transaction(
     "vaccine.event",
     VaccineEvent,
-    no_patient,
+    refuse_named_patient,
     urgent=_is_serious,
     concerns=Concerns(reach=EntryReach.INVOLVED, to=_county),
-    roles=STAFF | OVERSEERS,
+    roles=STAFF | OVERSEER_ROLES,
     since=5,
     title="report of a reaction to a vaccine",
     traits=(SealedFor.ADMITTED,),
@@ -237,7 +237,7 @@ def _check_finding(act: Act[VaccineFinding], view: View) -> Checked:
     VaccineFinding,
     _check_finding,
     follows=_event,
-    roles=OVERSEERS,
+    roles=OVERSEER_ROLES,
     refusals=EventRefusal,
     since=5,
     title="finding on a reaction to a vaccine",
@@ -266,7 +266,7 @@ def _check_withdrawal(act: Act[EventWithdrawal], view: View) -> Checked:
         return EventRefusal.UNKNOWN
     if act.entry.envelope.subject:
         return Rejection.MALFORMED
-    return None if row.place in places_of(view, act.member.place) else Rejection.NOT_THE_PARTY
+    return None if row.place in facility_places(view, act.member.place) else Rejection.NOT_THE_PARTY
 
 
 @_transaction(
@@ -274,7 +274,7 @@ def _check_withdrawal(act: Act[EventWithdrawal], view: View) -> Checked:
     EventWithdrawal,
     _check_withdrawal,
     follows=lambda body, _: (body.event,),
-    roles=STAFF | OVERSEERS,
+    roles=STAFF | OVERSEER_ROLES,
     refusals=EventRefusal,
     since=6,
 )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.functions.columns import TableLine, columns, line_for_each, verdict_lines
+from p2pmed.functions.columns import TableLine, column_lines, line_for_each, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.sentences import join_sentences, say, say_as, say_check, say_count, say_stop
 
@@ -66,7 +66,7 @@ def card(answer: Mapping[str, Any]) -> list[str]:
         for each in answer["lines"]
     ]
     rows += [(each["name"], "", _dose(each)) for each in answer["others"]]
-    return lines + columns(rows, empty=say("no vaccination is known"))
+    return lines + column_lines(rows, empty=say("no vaccination is known"))
 
 
 def _stands(line: Mapping[str, Any]) -> str:
@@ -122,7 +122,7 @@ def due(answer: Mapping[str, Any]) -> list[str]:
         )
         for each in answer["people"]
     ]
-    lines = columns(rows, empty=say("nobody"))
+    lines = column_lines(rows, empty=say("nobody"))
     lines += [say("and {0} more: --limit", answer["more"])] if answer["more"] else []
     return [*lines, "", *_villages(answer["villages"])]
 
@@ -144,7 +144,7 @@ def _villages(villages: Sequence[Mapping[str, Any]]) -> list[str]:
         )
         for each in villages
     ]
-    return columns(rows, empty=say("no children are being followed up here"))
+    return column_lines(rows, empty=say("no children are being followed up here"))
 
 
 def opened(answer: Mapping[str, Any]) -> list[str]:
@@ -252,7 +252,7 @@ def _sums(lines: Sequence[Mapping[str, Any]], sums: Sequence[Mapping[str, Any]])
     heads = (say("at"), say("vaccine"), *vials, *doses, say("wastage"))
     rows = [_team(each, each["team"] or say("clinic")) for each in lines]
     rows += [_team(each, say("all")) for each in sums]
-    return columns([heads, *rows] if rows else [], empty=say("no vial was opened"))
+    return column_lines([heads, *rows] if rows else [], empty=say("no vial was opened"))
 
 
 def _team(line: Mapping[str, Any], team: str) -> Sequence[Any]:

@@ -17,8 +17,8 @@ from p2pmed.medical.care.vaccines.vials import vial_number
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import (
     NO_VIAL,
-    EndKind,
     MovementEnd,
+    MovementEndKind,
     MovementReason,
     StockMovement,
     WaitingMove,
@@ -130,7 +130,7 @@ def _moves(
     """The book's movements by day, and those that it lacks yet, whose quantity may be negative."""
     for _, entry in history(desk.state(), place, since):
         yield from ((entry.day, move) for move in (() if entry.undone else entry.moves))
-    patients = MovementEnd(place=place, kind=EndKind.PATIENT)
+    patients = MovementEnd(place=place, kind=MovementEndKind.PATIENT)
     for day, (shelf, item, lot), many, number, _ in waiting:
         if is_dose(number):
             yield (
@@ -153,17 +153,17 @@ def _is_single(move: StockMovement) -> bool:
 def _figures(move: StockMovement, *, is_vaccine: bool) -> Iterator[tuple[MovementEnd, str, int]]:
     """Whose figures a movement adds to, or takes from."""
     team, to, is_single = move.source, move.target.kind, _is_single(move)
-    if to is EndKind.TEAM and team.kind is EndKind.STORE:
+    if to is MovementEndKind.TEAM and team.kind is MovementEndKind.STORE:
         yield move.target, "out", 1
-    elif team.kind in (EndKind.PATIENT, EndKind.WASTE):  # a dose was put right
-        yield move.target, "given" if team.kind is EndKind.PATIENT else "wasted", -1
+    elif team.kind in (MovementEndKind.PATIENT, MovementEndKind.WASTE):  # a dose was put right
+        yield move.target, "given" if team.kind is MovementEndKind.PATIENT else "wasted", -1
         yield move.target, "opened", -is_single
-    elif to is EndKind.PATIENT and is_vaccine:
+    elif to is MovementEndKind.PATIENT and is_vaccine:
         yield team, "given", 1
         yield team, "opened", is_single
-    elif to is EndKind.WASTE and is_vaccine:
+    elif to is MovementEndKind.WASTE and is_vaccine:
         yield team, "wasted" if move.reason == MovementReason.OPENED else "broken", 1
-    elif to is EndKind.STORE and team.kind is EndKind.TEAM:
+    elif to is MovementEndKind.STORE and team.kind is MovementEndKind.TEAM:
         yield team, "left" if move.reason == LEFT_OPEN else "back", 1
 
 

@@ -10,7 +10,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.supply.coldchain import ColdItem, ColdOutside, outside_until
 from p2pmed.medical.supply.products import HEAT_MARKED, product_of
-from p2pmed.medical.supply.stockbook import EndKind, MovementEnd, balance, coded
+from p2pmed.medical.supply.stockbook import MovementEnd, MovementEndKind, balance, coded
 
 SEE_LABEL: Final = "a health authority must publish what the label allows: `p2pmed product publish`"
 
@@ -18,7 +18,7 @@ SEE_LABEL: Final = "a health authority must publish what the label allows: `p2pm
 def until_of(desk: Desk, code: str, lot: str, holder: MovementEnd) -> int:
     """Until when a team may use a lot that it took out of the cold chain; 0 if it did not."""
     state = desk.state()
-    items = coded(state, code, lot) if holder.kind is EndKind.TEAM else iter(())
+    items = coded(state, code, lot) if holder.kind is MovementEndKind.TEAM else iter(())
     found = (outside_until(state, each, holder.place, holder.name) for each in items)
     return min(filter(None, found), default=0)
 
@@ -28,7 +28,7 @@ def leaving(desk: Desk, code: str, lot: str, holder: MovementEnd) -> ColdOutside
 
     Raises ``Invalid`` or ``NotFound`` if it must not.
     """
-    if holder.kind is not EndKind.TEAM or balance(desk.state(), holder, code, lot) <= 0:
+    if holder.kind is not MovementEndKind.TEAM or balance(desk.state(), holder, code, lot) <= 0:
         raise NotFound.of(
             "team",
             "this team has no vials of that lot",

@@ -31,7 +31,7 @@ from p2pmed.medical.care.vaccines.doubts import CheckFirst
 from p2pmed.medical.care.vaccines.events import SeriousReaction
 from p2pmed.medical.care.vaccines.printed_card import ADULT_YEARS, given_doses, next_doses
 from p2pmed.medical.care.vaccines.products import named, others_of
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
 from p2pmed.medical.pages.person import OpenedPatient
@@ -41,7 +41,7 @@ from p2pmed.medical.pages.today import choice, picked_day
 from p2pmed.medical.patient.chart import age_of
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.supply.shops import store_place
-from p2pmed.medical.supply.stockbook import EndKind, item_of, shelves_now, warm_percent
+from p2pmed.medical.supply.stockbook import MovementEndKind, item_of, shelves_now, warm_percent
 from p2pmed.values import Redacted, Value
 
 NOW: Final = frozenset({Stand.POSSIBLE, Stand.DUE, Stand.LATE})
@@ -109,14 +109,14 @@ async def _card(page: FormPage, paper: Issued) -> web.StreamResponse:
         person=person,
         paper=paper,
         code=drawn(paper.code),
-        today=today(page.node),
+        today=clinic_today(page.node),
         doses=given_doses(card),
         coming=next_doses(card, is_adult=_is_adult(page.node, person)),
     )
 
 
 def _is_adult(node: Node, person: OpenedPatient) -> bool:
-    return age_of(person.birth_date, today(node)).youngest >= 12 * ADULT_YEARS
+    return age_of(person.birth_date, clinic_today(node)).youngest >= 12 * ADULT_YEARS
 
 
 async def _session(page: FormPage) -> web.StreamResponse:
@@ -171,7 +171,7 @@ async def _child(page: FormPage) -> web.StreamResponse:
         offered=offered,
         products={one.word: one.name for line in offered for one in others_of(line)},
         given=given_doses(card),
-        last_day=today(page.node).isoformat(),
+        last_day=clinic_today(page.node).isoformat(),
     )
 
 
@@ -183,7 +183,7 @@ async def _for_adult(
     lines = [each for each in possible if each.doses or (each.product or each.vaccine) in wanted]
     words = {each.vaccine: each.product or each.vaccine for each in lines}
     orders = [named(e, words[e.code]).order for e in node.vaccines.schedule if e.code in words]
-    found = await node.medicines.survey(person.patient, orders, day=today(node))
+    found = await node.medicines.survey(person.patient, orders, day=clinic_today(node))
     return lines, tuple(dict.fromkeys(gap for each in found for gap in each.to_check))
 
 
@@ -201,7 +201,7 @@ def _sealed(node: Node) -> list[Sealed]:
     state, found = node.state(), []
     for each in shelves_now(node.desk, store_place(node.desk)):
         item = item_of(state, each.item)
-        here = each.end.kind in (EndKind.STORE, EndKind.TEAM) and each.quantity > 0
+        here = each.end.kind in (MovementEndKind.STORE, MovementEndKind.TEAM) and each.quantity > 0
         if item is not None and here and node.vaccines.vaccine_in(each.item):
             found.append(
                 Sealed(

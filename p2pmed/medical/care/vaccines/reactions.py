@@ -19,7 +19,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.vaccines.event_service import open_reaction, secret_in_reaction
 from p2pmed.medical.care.vaccines.events import Reaction, VaccineEvent, events_in, voided_by
 from p2pmed.medical.care.vaccines.schedule_service import VaccineStore, usual_vaccines
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.patient.chart import event_texts
 from p2pmed.medical.record.access.ended_access import revoking, under_no
 from p2pmed.medical.record.access.medicine_names import closed_keys, open_category_keys
@@ -27,7 +27,7 @@ from p2pmed.medical.record.access.record_category import decide_entry
 from p2pmed.medical.record.access.refiled_categories import filing_of, is_shut, opening_key
 from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of
 from p2pmed.medical.record.keys.keyring import Category, CategoryKey
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import first_version
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference
 from p2pmed.sentences import say
@@ -103,7 +103,9 @@ def closed_before(node: Records, patient: bytes, dose: bytes) -> Category | None
     for entry in _entries(node, patient):
         if _dose_of(node, entry) == dose and (report := _opened(node, patient, entry)):
             filing = filing_of(node, patient, entry)
-            if (category := filing.category if filing else report.closed_as) in SENSITIVE:
+            if (
+                category := filing.category if filing else report.closed_as
+            ) in RESTRICTED_CATEGORIES:
                 return category
     return None
 
@@ -141,7 +143,7 @@ def _opened(node: Records, patient: bytes, entry: Entry) -> Report | None:
     for category, key in tried:
         with suppress(DecodeError):
             reported, _ = open_reaction(body, key, network=node.network, author=entry.author)
-            closed_as = category if category in SENSITIVE else None
+            closed_as = category if category in RESTRICTED_CATEGORIES else None
             return Report(entry=entry, body=body, told=reported, key=key, closed_as=closed_as)
     return None
 
@@ -231,7 +233,7 @@ def _adverse(node: Records, patient: bytes, body: VaccineEvent, report: Report |
         symptoms = say("Serious reaction")
     return fhir_json(
         resourceType="AdverseEvent",
-        meta=meta_of(report.closed_as if report else None),
+        meta=category_meta(report.closed_as if report else None),
         actuality="actual",
         event={"text": event_texts(symptoms, vaccine, body.lot)},
         subject=patient_reference(patient),

@@ -14,12 +14,12 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.kinds.declarations import transaction
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.kinds.published_tables import PublishedTable
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.kinds.tables import Newest, put_newest
+from p2pmed.kinds.roles import OVERSEER_ROLES
+from p2pmed.kinds.tables import NewestWinsRow, put_newest
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.traits import MedicalTrait
@@ -71,7 +71,7 @@ class Course(Wire):
 class Vaccine(Wire):
     """One line of a vaccination card."""
 
-    code: Code
+    code: CodeText
     name: Word
     products: Annotated[tuple[Word, ...], msgspec.Meta(min_length=1, max_length=60)]
     """What counts for it: CVX codes and names, in small letters. The first is the usual one."""
@@ -103,7 +103,7 @@ class VaccineSchedule(Wire):
         return "vaccines: one stands there twice" if len(set(codes)) < len(codes) else ""
 
 
-class _Row(Newest):
+class _Row(NewestWinsRow):
     since: Day
     place: Annotated[int, msgspec.Meta(ge=0, le=60)]
     """Its line on the card."""
@@ -133,7 +133,7 @@ def _check(act: Act[VaccineSchedule], view: View) -> Rejection | None:
     VaccineSchedule,
     _check,
     ordered=False,
-    roles=OVERSEERS,
+    roles=OVERSEER_ROLES,
     since=5,
     traits=(EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS),
 )

@@ -15,7 +15,7 @@ from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.functions.typed_lookups import day_text
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.medical.care.vaccines import formatters
 from p2pmed.medical.care.vaccines.answers import Published
 from p2pmed.medical.care.vaccines.products import Product, line_for, named
@@ -121,7 +121,7 @@ class VaccineStore:
         leaves open is a country's decision.
         """
         me = member(self._desk.state(), self._desk.key)
-        if me is not None and OVERSEERS.isdisjoint(me.roles):
+        if me is not None and OVERSEER_ROLES.isdisjoint(me.roles):
             raise Invalid(
                 "only a health authority, a county or a regulator can publish a vaccination "
                 "schedule",

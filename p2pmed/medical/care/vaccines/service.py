@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 from p2pmed.errors import Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Day, Patient, Record
 from p2pmed.functions.as_of import OWN
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.columns import minute_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
@@ -71,7 +71,7 @@ from p2pmed.medical.care.vaccines.vaccination_status import (
 from p2pmed.medical.care.vaccines.vial_counts import deducts_each_dose
 from p2pmed.medical.care.vaccines.vial_service import VialDesk
 from p2pmed.medical.care.vaccines.vials import vial_number
-from p2pmed.medical.clinic_time import local_time, today
+from p2pmed.medical.clinic_time import clinic_today, local_time
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.parts import join_parts, stripped
 from p2pmed.medical.parts import delegate
@@ -80,7 +80,7 @@ from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.medicine_names import free_name, open_category_keys
 from p2pmed.medical.record.decided_entries import DecidedEntry
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.named_things import NameUse, names_for
+from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
 from p2pmed.medical.record.typed.resources import Immunization
 from p2pmed.medical.supply.medicines import (
     CheckedOrder,
@@ -133,7 +133,7 @@ class Vaccines:
         self._stock = DoseStock(node, self._vials)
         self._sums = VaccineSums(node.desk, self._vials)
         self.book = VaccineBook(node)
-        self._today = Judged((), today(node))
+        self._today = Judged((), clinic_today(node))
         self._reading: asyncio.Task[None] | None = None
         node.sessions._at_lock.append(self._forget)
         node.erasure.at_erasure.append(self._erased)
@@ -207,7 +207,7 @@ class Vaccines:
 
         If not, the computation starts in the background.
         """
-        reading, now = self._reading, today(self._node)
+        reading, now = self._reading, clinic_today(self._node)
         if reading is None or (reading.done() and not self._today.holds(self.schedule, now)):
             reading = self._reading = asyncio.create_task(self._read(now))
         return reading.done()
@@ -228,7 +228,7 @@ class Vaccines:
         if self._today.holds(self.schedule, day):
             return self._today
         judged = Judged(self.schedule, day)
-        if day == today(self._node):
+        if day == clinic_today(self._node):
             self._today = judged
         return judged
 
@@ -241,7 +241,7 @@ class Vaccines:
         """Count today's doses at this facility that came from no opened vial, by vaccine
         and lot.
         """
-        now, agenda = today(self._node), self._node.visits._agenda
+        now, agenda = clinic_today(self._node), self._node.visits._agenda
         doses = [
             dose
             for child in await self._vaccinated_today()
@@ -259,7 +259,7 @@ class Vaccines:
         """Enter this computer's doses in the stock book, together and in no order."""
         if not deducts_each_dose(self._desk):
             return
-        now, days, agenda = today(self._node), self._desk.days, self._node.visits._agenda
+        now, days, agenda = clinic_today(self._node), self._desk.days, self._node.visits._agenda
         vials = {vial_number(vial): row.vial.at for vial, row in self._vials.still_open()}
         children = await self.book.vaccinated_since(
             min((days.begins_ms(days.this_day()), *vials.values()))
@@ -287,7 +287,7 @@ class Vaccines:
         ] = LISTED,
     ) -> DueList:
         """List who is due for vaccination, with telephone and village; most overdue first."""
-        day = today(self._node) if on is None else EPOCH + timedelta(days=on)
+        day = clinic_today(self._node) if on is None else DAY_ZERO + timedelta(days=on)
         found = await self._due(day, village, late, years, limit)
         await self._audit([each.patient for each in found.people])
         return await self._dated(found, late=late)
@@ -327,7 +327,7 @@ class Vaccines:
         """
         if not self.schedule or not self.is_read():
             return None
-        found = await self._due(today(self._node), "", True, CHILD_YEARS, LISTED)
+        found = await self._due(clinic_today(self._node), "", True, CHILD_YEARS, LISTED)
         found = await self._dated(found, late=True)
         return len(found.people) + found.more
 
@@ -337,7 +337,7 @@ class Vaccines:
         """
         if await self._node.views.refresh(DOSES, patience_s=0):
             return {}
-        now, found = today(self._node), dict[str, str]()
+        now, found = clinic_today(self._node), dict[str, str]()
         doses = [
             dose
             for child in await self._vaccinated_today()
@@ -354,7 +354,7 @@ class Vaccines:
     async def day(self, *, on: On = None) -> VaccineDay:
         """Show a day's totals: each team's vials and doses, wastage, and who got a dose twice."""
         when = await self._day(on)
-        number = (when - EPOCH).days
+        number = (when - DAY_ZERO).days
         # A dose is written down on its day or later.
         children = await self.book.vaccinated_since(self._desk.days.begins_ms(number))
         teams = team_days(self._desk, store_place(self._desk), number, _drawn(children))
@@ -399,7 +399,7 @@ class Vaccines:
 
     async def _day(self, day: int | None, patient: bytes = b"") -> date:
         """Checked before the schedule is asked about it."""
-        found = today(self._node) if day is None else EPOCH + timedelta(days=day)
+        found = clinic_today(self._node) if day is None else DAY_ZERO + timedelta(days=day)
         await check_dates(self._node, [("on", found.isoformat())], patient)
         return found
 
@@ -478,7 +478,7 @@ class Vaccines:
         with self._node.reader.nameless():
             child, given = await self._dose(dose)
             number = await self.number_of(child.patient, dose, given.series) or given.number
-        vaccine, day = self._vaccine_of(given), given.day or today(self._node)
+        vaccine, day = self._vaccine_of(given), given.day or clinic_today(self._node)
         opened = next((row for _, row in self._vials.numbered(given.vial)), None)
         reported = Reaction(
             vaccine=self._name_of(given),
@@ -497,14 +497,14 @@ class Vaccines:
             contact=self._place(),
         )
         key = next(open_category_keys(self._node, child.patient, NameUse.REACTION.category), None)
-        names = partial(names_for, NameUse.REACTION)
+        names = partial(next_unlinkable_names, NameUse.REACTION)
         under = free_name(self._node, key, child.patient, names) if key else b""
         return (
             child.patient,
             reported,
             {
                 "vaccine": vaccine.code,
-                "day": (day - EPOCH).days,
+                "day": (day - DAY_ZERO).days,
                 "under": under,
                 "dose": dose_id(self._node, child.patient, dose),
             },
@@ -519,7 +519,7 @@ class Vaccines:
             for each in given_in(child.doses)
             if each.day is not None
         ]
-        day = (today(self._node) - EPOCH).days
+        day = (clinic_today(self._node) - DAY_ZERO).days
         reported, records = vaccination_card(doses, day), [e.record for e in given_in(child.doses)]
         return await self._node.certificates.issue(patient, day, reported, of=records)
 
@@ -573,7 +573,9 @@ class Vaccines:
         """A dose's number within ``series``; 0 if it does not count, ``None`` if the schedule has
         no such series.
         """
-        for line in card_of(self.schedule, await self._child(patient), today(self._node)).lines:
+        for line in card_of(
+            self.schedule, await self._child(patient), clinic_today(self._node)
+        ).lines:
             for dose in line.doses if line.vaccine == series else ():
                 if dose.record == record:
                     return (dose.number or 0) if dose.verdict is Verdict.VALID else 0
@@ -615,7 +617,7 @@ class Vaccines:
         of_vial = product.is_usual or vial or lot
         source = await self._vial(found, vial, lot, day) if of_vial else None
         item, used = (source.item, source.lot) if source else (found.code, lot.strip())
-        of_lot = self.lot_doubts(item, used, (day - EPOCH).days) if used else ()
+        of_lot = self.lot_doubts(item, used, (day - DAY_ZERO).days) if used else ()
         of_timing = (
             *against(self.schedule, product, child, day),
             *_worn(source),
@@ -625,7 +627,7 @@ class Vaccines:
         gate = await self._node.medicines.screen(patient, product.order, day=day, found=own)
         doubts, found_all = gate.against, gate.whole.found
         # A dose of an earlier day has happened, and a reason answers for a lot.
-        grave = day == today(self._node) and any(
+        grave = day == clinic_today(self._node) and any(
             each.level is FindingLevel.STOP and each not in own for each in found_all
         )
         if doubts and not (happened or (because.strip() and (second or not grave))):
@@ -649,7 +651,7 @@ class Vaccines:
 
     async def had_today(self, patient: bytes, vaccine: str, on: date | None = None) -> bool:
         """Whether a dose of today, or ``on`` a day, counts towards the series of ``vaccine``."""
-        line, now = self.product(vaccine, unlisted=True).line, on or today(self._node)
+        line, now = self.product(vaccine, unlisted=True).line, on or clinic_today(self._node)
         doses = given_in((await self._child(patient)).doses)
         return any(each.day == now and accepts(line, each.products) for each in doses)
 
@@ -730,7 +732,7 @@ class Vaccines:
                 hint="`p2pmed vaccines show`",
             )
         found = self.product(vaccine) if vaccine else product_in(self._vaccine_of(before), before)
-        day = await self._day(on) if on is not None else before.day or today(self._node)
+        day = await self._day(on) if on is not None else before.day or clinic_today(self._node)
         others = replace(child, doses=tuple(each for each in child.doses if each is not before))
         dose, _ = judged(self.schedule, found, others, day)
         not_so = not_given.value if not_given else "" if given else before.not_given
@@ -829,13 +831,13 @@ class Vaccines:
         single = _single(dose)
         if single is not None and self._node.visits._agenda.is_ours(dose.by_device):
             lot, day = single
-            await self.rebook(self._vaccine_of(dose).code, lot, (day - EPOCH).days, change)
+            await self.rebook(self._vaccine_of(dose).code, lot, (day - DAY_ZERO).days, change)
 
     # --- how --------------------------------------------------------------------------------
 
     async def _vial(self, vaccine: Vaccine, number: str, lot: str, day: date) -> OpenVial | None:
         """The open vial that a dose came out of: the one that is named, or the only one here."""
-        if day != today(self._node) and not number:
+        if day != clinic_today(self._node) and not number:
             return None
         fitting = [
             each
@@ -899,7 +901,7 @@ class Vaccines:
         after = replace(child, doses=(*child.doses, new))
         mine, following = None, None
         if child.birth is not None:
-            day = max(new.day or today(self._node), today(self._node))
+            day = max(new.day or clinic_today(self._node), clinic_today(self._node))
             for each in schedule_progress(self.schedule, child.birth, after.shots, day):
                 if each.vaccine.code == product.line.code:
                     own = [one for one in each.judged if one.shot.record == receipt.id]

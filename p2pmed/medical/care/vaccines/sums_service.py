@@ -8,7 +8,7 @@ from typing import Annotated, Final
 from p2pmed.functions.argument_types import Day
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ANYBODY
+from p2pmed.functions.roles import ALL_STAFF
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.identity.credentials import place_covers
 from p2pmed.medical.care.vaccines import formatters
@@ -38,7 +38,7 @@ class VaccineSums:
         self._desk = desk
         self._vials = vials
 
-    @act(ANYBODY, example="penta 900 --doses 3", words=formatters.needed)
+    @act(ALL_STAFF, example="penta 900 --doses 3", words=formatters.needed)
     def need(
         self,
         item: Item,
@@ -82,7 +82,7 @@ class VaccineSums:
             smaller=size > 1 and 2 * given < opened,
         )
 
-    @act(ANYBODY, example="--since 2027-03-01 --until 2027-03-31", words=formatters.use)
+    @act(ALL_STAFF, example="--since 2027-03-01 --until 2027-03-31", words=formatters.use)
     def use(
         self,
         *,

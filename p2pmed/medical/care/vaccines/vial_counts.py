@@ -17,8 +17,8 @@ from p2pmed.medical.care.vaccines.vials import VialCount, VialRow
 from p2pmed.medical.supply.stockbook import (
     EXTRA_DOSE,
     NO_VIAL,
-    EndKind,
     MovementEnd,
+    MovementEndKind,
     MovementReason,
     Rest,
     StockMove,
@@ -61,7 +61,7 @@ def doses_of(desk: Desk, vial: bytes, row: VialRow) -> int:
 
 def unrecorded(state: Readable, row: VialRow, doses: int) -> tuple[StockMovement, ...]:
     """The moves of the doses that somebody states beyond the records; negative if fewer."""
-    ends = row.holder, MovementEnd(place=row.holder.place, kind=EndKind.PATIENT)
+    ends = row.holder, MovementEnd(place=row.holder.place, kind=MovementEndKind.PATIENT)
     source, target = ends if doses > 0 else reversed(ends)
     return moves_of(
         state,
@@ -113,7 +113,7 @@ def _moved(
     size, here = row.vial.doses, row.holder
     patients, waste, found = (
         MovementEnd(place=here.place, kind=kind)
-        for kind in (EndKind.PATIENT, EndKind.WASTE, EndKind.LOSS)
+        for kind in (MovementEndKind.PATIENT, MovementEndKind.WASTE, MovementEndKind.LOSS)
     )
     extra = max(0, given + wasted - size) - max(0, row.given + row.wasted - size)
     changes = [
@@ -163,7 +163,8 @@ def moves_of_singles(
     """
     booked = booked_singles(state, place, day)
     store, patients = (
-        MovementEnd(place=place, kind=kind) for kind in (EndKind.STORE, EndKind.PATIENT)
+        MovementEnd(place=place, kind=kind)
+        for kind in (MovementEndKind.STORE, MovementEndKind.PATIENT)
     )
     for (item, lot), count in given.items():
         more = count - booked[item, lot]
@@ -185,6 +186,6 @@ def booked_singles(state: Readable, place: str, day: Day) -> Counter[tuple[str, 
     for _, row in history(state, place, day):
         for move in row.moves if row.day == day and not row.undone else ():
             if move.reason == SINGLE:
-                given = move.target.kind is EndKind.PATIENT
+                given = move.target.kind is MovementEndKind.PATIENT
                 booked[move.item, move.lot] += move.quantity if given else -move.quantity
     return booked

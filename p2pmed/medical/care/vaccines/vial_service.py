@@ -12,7 +12,7 @@ from p2pmed.functions.argument_types import When
 from p2pmed.functions.columns import minute_text
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ANYBODY, CARE
+from p2pmed.functions.roles import ALL_STAFF, CARE
 from p2pmed.functions.typed_lookups import day_text, find_one, validated_body
 from p2pmed.medical.care.vaccines import formatters
 from p2pmed.medical.care.vaccines.answers import Evening, OpenedVial, OpenVial, OpenVials, TakenOut
@@ -38,8 +38,8 @@ from p2pmed.medical.care.vaccines.vials import VialCount, VialOpen, VialRow, via
 from p2pmed.medical.record.access.guard import has_named
 from p2pmed.medical.supply.shops import facility_of, store_place
 from p2pmed.medical.supply.stockbook import (
-    EndKind,
     MovementEnd,
+    MovementEndKind,
     StockMove,
     StockMovement,
     expiry_of,
@@ -203,7 +203,7 @@ class VialDesk:
         if last and last < day:
             yield error_text(say("Lot {0} expired on {1}.", lot, day_text(last)))
 
-    @act(ANYBODY, words=formatters.vials)
+    @act(ALL_STAFF, words=formatters.vials)
     async def vials(self) -> OpenVials:
         """List open vials, with the doses left in each."""
         drawn, now = await self._drawn(), self._desk.now_ms()
@@ -417,5 +417,5 @@ def _is_of(item: str, vaccine: Vaccine) -> bool:
 
 def _holder(place: str, team: str) -> MovementEnd:
     if team.strip():
-        return MovementEnd(place=place, kind=EndKind.TEAM, name=team.strip())
-    return MovementEnd(place=place, kind=EndKind.STORE)
+        return MovementEnd(place=place, kind=MovementEndKind.TEAM, name=team.strip())
+    return MovementEnd(place=place, kind=MovementEndKind.STORE)

@@ -15,7 +15,7 @@ import msgspec
 from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
@@ -24,7 +24,7 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.traits import MedicalTrait
 from p2pmed.medical.supply.stockbook import (
     KEEPERS,
-    SHELVES,
+    SHELF_ENDS,
     MovementEnd,
     StockMovement,
     book,
@@ -57,7 +57,7 @@ class VialRefusal(RefusalReason):
 class VialOpen(Wire):
     """``vaccine.open``: a vial was opened. The id names it."""
 
-    item: Code
+    item: CodeText
     lot: LotText
     doses: Annotated[int, msgspec.Meta(ge=1, le=SIZE_MAX)]
     day: Day
@@ -69,7 +69,7 @@ class VialOpen(Wire):
     @property
     def fault(self) -> str:
         """See ``Wire.fault``."""
-        if self.holder.kind not in SHELVES:
+        if self.holder.kind not in SHELF_ENDS:
             return "holder: nobody opens a vial there"
         return "until: before it was opened" if self.until < self.at else ""
 

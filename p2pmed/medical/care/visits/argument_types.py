@@ -15,7 +15,7 @@ from p2pmed.functions.function import Says
 from p2pmed.functions.typed_lookups import calendar_day
 from p2pmed.functions.wide_parameters import IntOrDate, TextOrNumber
 from p2pmed.medical.record import origins
-from p2pmed.sentences import say, sentence_of
+from p2pmed.sentences import error_sentence, say
 from p2pmed.values import replace
 
 _AFTER: Final = re.compile(r"(\d{1,3}) ?(d|days?|w|weeks?|m|months?)?", re.IGNORECASE)
@@ -96,7 +96,7 @@ def _later(desk: Desk, text: str) -> int:
             raise Invalid(say("{0}: not a date", "date"), code="not-a-date")
         return day
     except INPUT_ERRORS as error:
-        raise Invalid(sentence_of(error), hint="write 4w, 28, or 2027-03-31") from None
+        raise Invalid(error_sentence(error), hint="write 4w, 28, or 2027-03-31") from None
 
 
 def coming_day(desk: Desk, given: Any) -> int:

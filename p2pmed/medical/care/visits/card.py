@@ -19,12 +19,12 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.record_status import is_of_another
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.fhir.meals import Meal
 from p2pmed.medical.fhir.observations import observations_in
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import ChartItem, SourceRecord, measured_codes
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.values import Redacted, replace
 
 DAYS: Final = 3
@@ -137,7 +137,10 @@ def stops(
     for item in ended:
         members = parse_json(stopped(about.patient, item, about.at, "", ended), "record")
         kept = category_of(item.record)
-        meta = {**(members.get("meta") or {}), **(meta_of(kept) or {} if kept in SENSITIVE else {})}
+        meta = {
+            **(members.get("meta") or {}),
+            **(category_meta(kept) or {} if kept in RESTRICTED_CATEGORIES else {}),
+        }
         yield encode_json(
             {**members, **({"meta": meta} if meta else {}), "context": about.encounter}
         )

@@ -15,7 +15,7 @@ from fractions import Fraction
 from math import ceil
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from p2pmed.functions.typed_lookups import day_of
+from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.medical.care.visits.resources import is_called_in
 from p2pmed.medical.catalogue import Catalogue, LabResult, is_test, result_in, result_of
 from p2pmed.medical.catalogue.results import key_of_test
@@ -35,7 +35,7 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.record.attendance import attendance_in
 from p2pmed.medical.record.implants import implants_in
-from p2pmed.medical.record.origins import event_in, origin_in
+from p2pmed.medical.record.origins import origin_event_in, origin_in
 from p2pmed.medical.supply.drugs import GTIN_SYSTEM
 from p2pmed.medical.supply.medicines import is_from_its_order, order_in
 from p2pmed.values import Redacted, replace
@@ -296,12 +296,12 @@ def _sorted_out(
     loose: dict[int, list[SourceRecord]] = {}
     current = dict(records)
     # A result may come days after an imported visit.
-    by_id = {event_in(current[record]): record for record in visits}
+    by_id = {origin_event_in(current[record]): record for record in visits}
     for record, members in (each for each in records if each[0] not in visits):
         head = _charged_with(origins, current, record)
         owner = origins.visit.get(head)
         if owner or current[head].get("encounter") or current[head].get("context"):
-            parts.get(owner or by_id.get(event_in(current[head]), b""), []).append(
+            parts.get(owner or by_id.get(origin_event_in(current[head]), b""), []).append(
                 (record, members)
             )
         elif (
@@ -321,7 +321,7 @@ def _charged_with(origins: Origins, current: Mapping[bytes, Members], record: by
     kind = current[record].get("resourceType")
     if kind == "DeviceUseStatement":
         operation = origins.operation.get(record, b"")
-        return operation if operation in current and event_in(current[operation]) else record
+        return operation if operation in current and origin_event_in(current[operation]) else record
     order = origins.order.get(record, b"") if fills_order(current[record]) else b""
     visit = origins.visit.get(order, b"")
     is_same_day = visit in current and day_of_care(current[visit]) == day_of_care(current[record])
@@ -336,7 +336,8 @@ def _encounter(source: SourceRecord) -> ChargedVisit | None:
         return None
     kind = next(codes_in(members.get("class")), "")
     ends = [
-        day_of(text_or_empty(each.get("end"))) for each in json_objects([members.get("period")])
+        day_number_of(text_or_empty(each.get("end")))
+        for each in json_objects([members.get("period")])
     ]
     last = (ends[0] if ends and kind in _INPATIENT else None) or first
     return ChargedVisit(
@@ -367,7 +368,7 @@ def day_of_care(members: Mapping[str, Any]) -> int | None:
         text_or_empty(each.get("start"))[:10]
         for each in json_objects([members.get("timingPeriod")])
     )
-    return day_of(occurred_day(members) or next(starts, ""))
+    return day_number_of(occurred_day(members) or next(starts, ""))
 
 
 def _is_given(members: Mapping[str, Any]) -> bool:

@@ -20,7 +20,7 @@ from p2pmed.medical.fhir.common_elements import own_codes, status_of
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import OpenedChart, SourceRecord, origins_of
-from p2pmed.medical.record.origins import event_in
+from p2pmed.medical.record.origins import origin_event_in
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -38,8 +38,10 @@ def found_at_check_in(opened: OpenedChart, day: str) -> list[SourceRecord]:
     if not (begun := [each for each in begun if occurred_day(each[1]) == day]):
         return []
     visit_of = origins_of(opened).visit
-    names = {event_in(each) for at, each in begun if visit_of.get(at, at) in dict(begun)} - {""}
-    return [each for each in records if event_in(each[1]) in names and _subject(each[1])]
+    names = {origin_event_in(each) for at, each in begun if visit_of.get(at, at) in dict(begun)} - {
+        ""
+    }
+    return [each for each in records if origin_event_in(each[1]) in names and _subject(each[1])]
 
 
 def caller_name(node: VisitsContext) -> str:
@@ -79,7 +81,11 @@ async def _earlier(
         return []
     with reads_to("select"):
         records = (opened or await node.charts._open(now.about.patient)).records
-    return [each for each in records if event_in(each[1]) == now.about.visit and _subject(each[1])]
+    return [
+        each
+        for each in records
+        if origin_event_in(each[1]) == now.about.visit and _subject(each[1])
+    ]
 
 
 def _values(members: Mapping[str, Any]) -> list[object]:

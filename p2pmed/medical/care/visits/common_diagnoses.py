@@ -15,7 +15,7 @@ from p2pmed.medical.catalogue import Catalogue, ConceptRow, diagnosis_in, shippe
 from p2pmed.medical.catalogue.suitability import Who
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 
 OFFERED: Final = 8
 HEAD_START: Final = 3
@@ -38,7 +38,9 @@ def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
     if record.type == "Patient":
         year = text_or_empty(parse_json(record.raw, "record").get("birthDate"))[:4]
         yield from [("day_born", int(year))] if year.isdecimal() else ()
-    elif record.type == "Condition" and record.ours and record.category not in SENSITIVE:
+    elif (
+        record.type == "Condition" and record.ours and record.category not in RESTRICTED_CATEGORIES
+    ):
         meant = diagnosis_in(shipped_catalogue(), parse_json(record.raw, "record"))
         code = f"#{meant.row.id}" if meant.row else next(iter(meant.codes), "")
         if code and meant.certainty != "ruled-out":

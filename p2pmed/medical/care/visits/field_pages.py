@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 from aiohttp import web
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.care.visits.argument_types import Ended
 from p2pmed.medical.care.visits.follow_up import next_contact
 from p2pmed.medical.care.visits.lab_fields import entered_tests, fields_of_tests
@@ -28,7 +28,7 @@ from p2pmed.medical.care.visits.value import (
     confirmed_names,
 )
 from p2pmed.medical.catalogue.choices import without_choice
-from p2pmed.medical.clinic_time import clock_time, local_time, today
+from p2pmed.medical.clinic_time import clinic_today, clock_time, local_time
 from p2pmed.medical.pages.counts_as import with_choice
 from p2pmed.medical.pages.today import choice, picked_day, picked_moment
 
@@ -166,7 +166,7 @@ def _left_as_shown(texts: Mapping[str, str], before: Measurements) -> dict[str, 
 
 def _date(text: str) -> date | None:
     day = picked_day(text)
-    return None if day is None else EPOCH + timedelta(days=day)
+    return None if day is None else DAY_ZERO + timedelta(days=day)
 
 
 def typed_moment(node: Records, typed: Typed) -> str:
@@ -174,7 +174,7 @@ def typed_moment(node: Records, typed: Typed) -> str:
 
     A time alone is today's. A day alone stands for its beginning, but today alone is now.
     """
-    day, time, this_day = one_of(typed, "at"), one_of(typed, "at_time"), str(today(node))
+    day, time, this_day = one_of(typed, "at"), one_of(typed, "at_time"), str(clinic_today(node))
     if "T" in day:  # a draft of 0.9 has both in one field
         return day
     return f"{day or this_day}T{time or '00:00'}" if time or day not in ("", this_day) else ""
@@ -195,5 +195,5 @@ def _next_visit(node: Records, typed: Typed, period: date | None) -> date | None
     if period is None:
         hint = "enter the first day of the last period"
         raise Invalid.of("next", "antenatal visits are calculated from the last period", hint=hint)
-    day = next_contact((period - EPOCH).days, node.desk.days.this_day())
-    return EPOCH + timedelta(days=day) if day else None
+    day = next_contact((period - DAY_ZERO).days, node.desk.days.this_day())
+    return DAY_ZERO + timedelta(days=day) if day else None

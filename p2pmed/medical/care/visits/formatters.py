@@ -6,7 +6,14 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.functions.columns import TableLine, columns, day, death, line_for_each, local_iso_time
+from p2pmed.functions.columns import (
+    TableLine,
+    column_lines,
+    day,
+    death,
+    line_for_each,
+    local_iso_time,
+)
 from p2pmed.medical.care.visits.privacy import IN_THE_RECORD
 from p2pmed.medical.clinic_time import day_before
 from p2pmed.medical.patient.closing import still_pregnant
@@ -41,7 +48,7 @@ def today(answer: Mapping[str, Any]) -> list[str]:
         count = answer["counts"].get(name, len(rows))
         if count:
             lines += ["", say("{0}: {1}", title, count)]
-            lines += columns([_row(name, each) for each in rows], empty="")
+            lines += column_lines([_row(name, each) for each in rows], empty="")
     if answer["unread"]:
         lines += [
             "",
@@ -65,7 +72,7 @@ def due(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["patients"]
     ]
-    return columns(rows, empty=say("no patient was found")) + page_lines(answer)
+    return column_lines(rows, empty=say("no patient was found")) + page_lines(answer)
 
 
 def _row(name: str, row: Mapping[str, Any]) -> Sequence[str]:

@@ -24,8 +24,8 @@ from p2pmed.medical.patient.chart import (
     without_reasons,
 )
 from p2pmed.medical.patient.timelines import order_history
-from p2pmed.medical.record.origins import event_in, with_origin
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.origins import origin_event_in, with_origin
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -70,7 +70,9 @@ async def _split(
     raw = fhir.encounter(about, status="finished", start=about.at, reasons=why)
     made = (fhir.condition(about, each) for each in draft.said.diagnoses)
     diagnoses = [
-        parse_json(e, "record") for e in made if read_resource(e).category not in SENSITIVE
+        parse_json(e, "record")
+        for e in made
+        if read_resource(e).category not in RESTRICTED_CATEGORIES
     ]
     revealing = await _take_complaints(written, about, opened, raw, diagnoses)
     return replace(draft, telling=revealing, appointment=without(draft.appointment, revealing))
@@ -114,7 +116,7 @@ async def _take_complaints(
         len(public), open_illnesses, about.catalogue, public, about.visit
     )
     revealing = revealing_reasons(about.catalogue, members, known)
-    saved = (each for _, each in opened.records if event_in(each) == about.visit)
+    saved = (each for _, each in opened.records if origin_event_in(each) == about.visit)
     written.apart += not_among([complaint_entry(members, each) for each in revealing], saved)
     return tuple(revealing)
 

@@ -12,7 +12,7 @@ from p2pmed.medical.care.visits.value import ClinicVisit
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.patient.chart import origins_of
 from p2pmed.medical.patient.closing import diagnosed_on
-from p2pmed.medical.record.origins import Origin, event_in
+from p2pmed.medical.record.origins import EntryOrigin, origin_event_in
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -21,16 +21,20 @@ if TYPE_CHECKING:
 
 def visit_followed(opened: OpenedChart, record: bytes) -> str:
     """The id of the visit that a treatment after the event ``record`` follows."""
-    return event_in(opened.said.members[origins_of(opened).visit[record]])
+    return origin_event_in(opened.said.members[origins_of(opened).visit[record]])
 
 
 def restriction_of(opened: OpenedChart, visit: str) -> Category | None:
     """The category of a restricted diagnosis of the visit with this id; ``None`` if it has none."""
-    ill = {at for at, e in opened.records if event_in(e) == visit and diagnosed_on(e) is not None}
+    ill = {
+        at
+        for at, e in opened.records
+        if origin_event_in(e) == visit and diagnosed_on(e) is not None
+    }
     return next((e.restriction for e in opened.items if e.id in ill and e.restriction), None)
 
 
-def as_treatment(origin: Origin, visit: ClinicVisit, own_id: str) -> Origin:
+def as_treatment(origin: EntryOrigin, visit: ClinicVisit, own_id: str) -> EntryOrigin:
     """Doses of a course alone are no consultation. Without a visit to follow, they follow their
     own Encounter: it has a sheet and a bill, and no fee.
     """

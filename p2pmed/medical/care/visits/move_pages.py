@@ -11,7 +11,7 @@ from p2pmed.medical.pages.find import TYPED_CHARS_MAX, rows_found
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.chart import moment_of
-from p2pmed.medical.record.origins import event_in
+from p2pmed.medical.record.origins import origin_event_in
 
 
 def add_move(site: Site) -> None:
@@ -39,7 +39,7 @@ async def _move(page: FormPage) -> None:
 async def _page(page: FormPage) -> web.StreamResponse:
     person = await page.site.person(page.request, strip=True)
     members = person.opened.said.members
-    visit = event_in(members.get(page.named("entry"), {}))
+    visit = origin_event_in(members.get(page.named("entry"), {}))
     later = [
         moment_of(members[e.id]) or e.recorded_ms
         for e in events_after(person.opened, visit)

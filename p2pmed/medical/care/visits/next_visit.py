@@ -7,9 +7,9 @@ from datetime import date
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.typed_lookups import day_of
+from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.medical.care.visits.day_lists.facts import Fact, facts_of
 from p2pmed.medical.care.visits.follow_up import (
     days_until_next,
@@ -23,7 +23,7 @@ from p2pmed.medical.care.visits.patient_context import PatientContext
 from p2pmed.medical.care.visits.visit_draft import VisitDraft
 from p2pmed.medical.catalogue import Certainty, typed_diagnosis
 from p2pmed.medical.catalogue.medicines import ProductCode
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.patient.chart import age_of, could_bear, may_last
 
@@ -55,7 +55,7 @@ def sure_codes(draft: VisitDraft) -> list[str]:
 def supplies_end(now: PatientContext, given: Sequence[CheckedMedicine]) -> dict[str, int]:
     """By medicine that goes on, the day after the last dose of what is given."""
     return {
-        each.text: max(now.day, day_of(each.order.start) or 0) + days
+        each.text: max(now.day, day_number_of(each.order.start) or 0) + days
         for each in given
         if (days := each.order.supply_days) and not _is_course(now, each, days)
     }
@@ -124,8 +124,8 @@ async def _record_adds_nothing(
 
 def _mentions_of_today(node: VisitsContext, now: PatientContext) -> bool:
     """Whether the chart of a visit's day has any pregnancy that today's has."""
-    day, person = today(node), now.person
-    is_today = (day - EPOCH).days == now.day
+    day, person = clinic_today(node), now.person
+    is_today = (day - DAY_ZERO).days == now.day
     return is_today or not could_bear(person.gender, age_of(person.birth_date, day))
 
 
@@ -147,4 +147,4 @@ def _with_typed(node: VisitsContext, draft: VisitDraft) -> list[Fact]:
 def _days_until_contact(begun: date | None, day: int) -> int:
     if begun is None:
         return UNDATED_DAYS
-    return (next_contact((begun - EPOCH).days, day) or day) - day
+    return (next_contact((begun - DAY_ZERO).days, day) or day) - day

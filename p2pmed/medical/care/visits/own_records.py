@@ -14,7 +14,7 @@ import msgspec
 from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.medical.patient.chart import KINDS_OF_A_PLAN
 from p2pmed.medical.record.access.role_limit import role_limit
-from p2pmed.medical.record.origins import VISIT_ID, event_in
+from p2pmed.medical.record.origins import VISIT_ID, origin_event_in
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
     """Yield an index row for a record that was saved here with a visit, and never corrected."""
     if record.ours and record.first == record.id:
         try:
-            visit = event_in(_JSON.decode(record.raw))
+            visit = origin_event_in(_JSON.decode(record.raw))
         except ValueError:  # such as half a surrogate pair; without a row it is always opened
             return
         if VISIT_ID.fullmatch(visit):
@@ -62,9 +62,9 @@ async def open_visit(node: VisitsContext, view: View, patient: bytes, record: by
 def _needed(opened: OpenedChart, record: bytes, noted: list[tuple[bytes, str, str]]) -> list[bytes]:
     """The noted entries on which the visit depends, now that its name is known for certain."""
     members = opened.said.members
-    name = event_in(members.get(record, {}))
+    name = origin_event_in(members.get(record, {}))
     is_guessed = any(
-        e.get("resourceType") in _GUESSED and not event_in(e) for e in members.values()
+        e.get("resourceType") in _GUESSED and not origin_event_in(e) for e in members.values()
     )
     kinds = KINDS_OF_A_PLAN if is_guessed else ()
     return [each for each, visit, kind in noted if visit == name or kind in kinds]

@@ -60,7 +60,7 @@ from p2pmed.medical.care.visits.visit_form_pages import (
     tests_for,
     word_boxes,
 )
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.pages.form_page import Fields
 from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.record_translation import ClinicLanguage
@@ -283,7 +283,9 @@ def _only_news(saved: Recorded, typed: Typed, before: Recorded | None) -> Record
     is_answered = one_of(typed, "because") and not saved.is_grave
     seen = texts_of(typed, "seen") if is_answered else ()
     unseen = tuple(each for each in saved.allergies if not each.endswith(seen))
-    return replace(saved, allergies=unseen, left_open=tuple(filter(hints_at, saved.left_open)))
+    return replace(
+        saved, allergies=unseen, left_open=tuple(filter(hinted_restriction, saved.left_open))
+    )
 
 
 def _asks_about_pregnancy(site: Site, typed: Typed, visit: ClinicVisit) -> bool:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.care.visits.answers import Person
@@ -32,7 +32,7 @@ from p2pmed.medical.patient.chart import EARLY_DAYS, Age, age_of
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.record_category import answers_restricted
 from p2pmed.medical.record.attendance import Attendance, writer_name
-from p2pmed.medical.record.origins import NO_ORIGIN, Origin
+from p2pmed.medical.record.origins import NO_ORIGIN, EntryOrigin
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ class PatientContext(Redacted, kw_only=True):
     """Danger signs of that day that put nobody first by themselves."""
     growth: GrowthTables | None
     """For a child that may be under five, where they are loaded."""
-    origin: Origin = NO_ORIGIN
+    origin: EntryOrigin = NO_ORIGIN
     """What the visit's Encounter follows from."""
     attendance: Attendance | None = None
     """What that Encounter stores of its writer and its form."""
@@ -151,7 +151,7 @@ async def patient_context_of(
     if person is None:
         raise lookups.unreadable(node, patient)
     text = local_time(moment)
-    day = (date.fromisoformat(text[:10]) - EPOCH).days
+    day = (date.fromisoformat(text[:10]) - DAY_ZERO).days
     text = text[:10] if at_ms == days.begins_ms(day) else text  # a date was typed, and no hour
     every = until(noted, days.this_day())
     facts = tuple(fact for fact in every if fact.record not in without)
@@ -162,7 +162,7 @@ async def patient_context_of(
     known = [f for f in facts if f.what is FactKind.MEASURED and f.value is not None]
     known.sort(key=when)
     restricted = await node.restricted.with_others(patient)
-    age = age_of(person.birth_date, EPOCH + timedelta(days=day))
+    age = age_of(person.birth_date, DAY_ZERO + timedelta(days=day))
     return PatientContext(
         person=person,
         age=age,

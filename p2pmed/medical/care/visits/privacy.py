@@ -16,7 +16,12 @@ from p2pmed.medical.catalogue import Catalogue, Diagnosis, LabResult
 from p2pmed.medical.catalogue.choices import as_written, without_choice
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.fhir.display.parts import join_parts
-from p2pmed.medical.fhir.secrecy import RestrictedWords, hints_at, is_of_pregnancy, names_any
+from p2pmed.medical.fhir.secrecy import (
+    RestrictedWords,
+    hinted_restriction,
+    is_of_pregnancy,
+    names_any,
+)
 from p2pmed.sentences import Sentence, first_term, say_as, terms_of
 
 IN_THE_RECORD: Final = "Read it in the record"
@@ -58,13 +63,15 @@ def closed_and_open(
     secret_signs = filter(lambda each: is_secret_sign(each, restricted), signs)
     closed = _each_once((*named, *by_hand, *secret_signs, *filter(restricted.secret_of, medicines)))
     others = (each for each in _each_once((*texts, *signs, *medicines)) if each not in closed)
-    return closed, tuple(each for each in others if hints_at(each) or is_of_pregnancy(each))
+    return closed, tuple(
+        each for each in others if hinted_restriction(each) or is_of_pregnancy(each)
+    )
 
 
 def is_private(text: str) -> bool:
     """Whether words tell what stands on no list that others may see."""
     private = ",".join(usual_clinic_values().private_words)
-    return bool(hints_at(text)) or is_of_pregnancy(text) or names_any(text, private)
+    return bool(hinted_restriction(text)) or is_of_pregnancy(text) or names_any(text, private)
 
 
 def is_usual_reason(text: str) -> bool:

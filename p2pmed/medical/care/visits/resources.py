@@ -38,8 +38,8 @@ from p2pmed.medical.fhir.observations import IMPOSSIBLE, number_in, observations
 from p2pmed.medical.fhir.secrecy import RestrictedWords
 from p2pmed.medical.patient.chart import NEXT_VISIT, PERIOD_WORDS, is_impossible, measured_codes
 from p2pmed.medical.record.typed.fields import (
+    HL7_CODE_SYSTEMS,
     LOINC,
-    TERMINOLOGY,
     Coding,
     Quantity,
     check_text,
@@ -56,7 +56,7 @@ PRESSURE: Final = "85354-9"
 SATURATION: Final = "2708-6"
 """LOINC: FHIR's profile of vital signs asks for it beside that of a pulse oximeter."""
 PRESSURES: Final = frozenset({"upper", "lower"})
-RESTRICTED: Final = Coding("R", f"{TERMINOLOGY}v3-Confidentiality")
+RESTRICTED: Final = Coding("R", f"{HL7_CODE_SYSTEMS}v3-Confidentiality")
 LABORATORY: Final = ("sugar", "hba1c")
 DANGER: Final = "urn:p2pmed:danger"
 SIGNS: Final = "urn:p2pmed:sign"
@@ -168,7 +168,7 @@ def encounter(
         resourceType="Encounter",
         id=about.visit,
         status=status,
-        **{"class": {"system": TERMINOLOGY + "v3-ActCode", "code": "AMB", "display": "Visit"}},
+        **{"class": {"system": HL7_CODE_SYSTEMS + "v3-ActCode", "code": "AMB", "display": "Visit"}},
         subject=patient_reference(about.patient),
         period={"start": start, **({"end": end} if end else {})},
         reasonCode=_public_reasons(about, reasons),
@@ -220,7 +220,7 @@ def _value(reading: MeasuredValue) -> dict[str, Any]:
     if reading.word:
         return {"valueString": reading.word}
     if reading.value is None:
-        absent = Coding("error", TERMINOLOGY + "data-absent-reason")
+        absent = Coding("error", HL7_CODE_SYSTEMS + "data-absent-reason")
         return {"dataAbsentReason": {**codeable_concept(absent), "text": reading.text}}
     unit = usual_clinic_values().measurement(reading.name)
     quantity = measured(Quantity(value=reading.value, unit=unit.unit))
@@ -236,7 +236,7 @@ def _observation(about: VisitSubject, readings: Sequence[MeasuredValue], **membe
     return fhir_json(
         resourceType="Observation",
         status="final" if sure else "preliminary",
-        category=[codeable_concept(Coding(kind, TERMINOLOGY + "observation-category"))],
+        category=[codeable_concept(Coding(kind, HL7_CODE_SYSTEMS + "observation-category"))],
         subject=patient_reference(about.patient),
         encounter=about.encounter if about.visit else None,
         effectiveDateTime=about.at,
@@ -284,7 +284,7 @@ def about_of(members: Mapping[str, Any], patient: bytes) -> VisitSubject:
 def condition(about: VisitSubject, meant: Diagnosis) -> bytes:
     """A diagnosis, or what is suspected. What was ruled out is not active."""
     _must_fit(meant)
-    active = codeable_concept(Coding("active", TERMINOLOGY + "condition-clinical"))
+    active = codeable_concept(Coding("active", HL7_CODE_SYSTEMS + "condition-clinical"))
     return fhir_json(
         resourceType="Condition",
         meta=_labelled(about, meant, None),
@@ -302,7 +302,7 @@ def _labelled(
 ) -> dict[str, Any] | None:
     """What closes a resource to others: its own label if its words name a secret."""
     if secret := about.secret_of(name):
-        label = Coding(secret, f"{TERMINOLOGY}v3-ActCode")
+        label = Coding(secret, f"{HL7_CODE_SYSTEMS}v3-ActCode")
     return {"security": codeable_concept(label)["coding"]} if label else None
 
 
@@ -318,7 +318,9 @@ def lab_test(about: VisitSubject, meant: LabResult, *, closed: bool = False) -> 
         resourceType="Observation",
         meta=_labelled(about, meant, RESTRICTED if closed else None),
         status="final" if is_done else "registered",
-        category=[codeable_concept(Coding("laboratory", TERMINOLOGY + "observation-category"))],
+        category=[
+            codeable_concept(Coding("laboratory", HL7_CODE_SYSTEMS + "observation-category"))
+        ],
         subject=patient_reference(about.patient),
         encounter=about.encounter,
         effectiveDateTime=about.at,
@@ -404,7 +406,7 @@ def danger_flag(about: VisitSubject, danger: Danger, *, ended: str = "", start: 
     return fhir_json(
         resourceType="Flag",
         status="inactive" if ended else "active",
-        category=[codeable_concept(Coding("safety", TERMINOLOGY + "flag-category"))],
+        category=[codeable_concept(Coding("safety", HL7_CODE_SYSTEMS + "flag-category"))],
         code={**codeable_concept(Coding(level, DANGER)), "text": text},
         subject=patient_reference(about.patient),
         encounter=about.encounter if about.visit else None,

@@ -15,12 +15,12 @@ import msgspec
 
 from p2pmed.errors import Conflict, Denied, Invalid, InvalidArgument, NotFound
 from p2pmed.functions.argument_types import Day, Patient, PatientRecord, Record, When
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, CARE, DESK
+from p2pmed.functions.roles import ADMINISTRATOR, CARE, FRONT_DESK_ROLES
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.medical.care.inbox import is_pending
@@ -114,7 +114,7 @@ from p2pmed.medical.care.visits.visit_draft import (
 from p2pmed.medical.care.visits.visit_writer import as_measured, must_fit, verdicts_of
 from p2pmed.medical.care.visits.withheld_findings import VisitRecords, WithheldEntries
 from p2pmed.medical.catalogue import Certainty, is_test, result_in
-from p2pmed.medical.clinic_time import local_time, today
+from p2pmed.medical.clinic_time import clinic_today, local_time
 from p2pmed.medical.fhir.common_elements import own_codes
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.meals import Meal
@@ -137,7 +137,7 @@ from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.returned_records import going_back
 from p2pmed.medical.record.attendance import with_attendance
 from p2pmed.medical.record.keys.category_keys import Category
-from p2pmed.medical.record.origins import Origin
+from p2pmed.medical.record.origins import EntryOrigin
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.medicines import Because, CheckedMedicine, Happened, Second, orders_from
 from p2pmed.sentences import say
@@ -240,15 +240,15 @@ class Visits:
         now = await patient_context_of(self._node, patient, None)
         if chart is None:
             who = {"gender": now.person.gender, "birthDate": now.person.birth_date}
-            chart = chart_of(who, ((b"", e) for e in record), EPOCH + timedelta(days=now.day))
-        known = known_of(chart, EPOCH + timedelta(days=now.day))
+            chart = chart_of(who, ((b"", e) for e in record), DAY_ZERO + timedelta(days=now.day))
+        known = known_of(chart, DAY_ZERO + timedelta(days=now.day))
         came = next((fact for fact in now.facts if fact.record == now.arrived), None)
         pregnancy = chart.pregnancy
         ticked = TICK_WORDS in now.told and not pregnancy.after
         pregnant = pregnancy.is_likely or ticked
         youngest = now.age.youngest if now.age.is_known else None
         days = days_until_next(known.codes, now.facts, pressure_goal(self._node, now))
-        begun = (pregnancy.begun - EPOCH).days if pregnancy.begun else 0
+        begun = (pregnancy.begun - DAY_ZERO).days if pregnancy.begun else 0
         if begun and (contact := next_contact(begun, now.day)):
             days = min(filter(None, (days, contact - now.day)))
         return BeforeVisit(
@@ -276,7 +276,7 @@ class Visits:
     async def _dangers(self, patient: bytes) -> tuple[str, ...]:
         """The danger signs for which a patient is urgent, or was sent to hospital today."""
         records = (await self._node.charts._open(patient)).records
-        day = EPOCH + timedelta(days=self._node.desk.days.this_day())
+        day = DAY_ZERO + timedelta(days=self._node.desk.days.this_day())
         return danger_signs((members for _, members in records), day)
 
     async def _follow_readings(self, records: Iterable[bytes]) -> None:
@@ -314,7 +314,7 @@ class Visits:
             )
         return entry.envelope.subject, await parse_record(opened[1])
 
-    @act(DESK, example="3f2a 'May I take the tablets before food?'",
+    @act(FRONT_DESK_ROLES, example="3f2a 'May I take the tablets before food?'",
          within=by_hand, partly=True, reads_to="decide")  # fmt: skip
     async def question(
         self,
@@ -343,7 +343,7 @@ class Visits:
             raise NotFound("no such record is here")
         return await self._write_note(entry.envelope.subject, words, answers=question)
 
-    @act(DESK, example="3f2a comes --until 2027-03-31", partly=True, reads_to="decide")
+    @act(FRONT_DESK_ROLES, example="3f2a comes --until 2027-03-31", partly=True, reads_to="decide")
     async def call(
         self,
         patient: Patient,
@@ -437,7 +437,7 @@ class Visits:
 
     # --- the waiting list -------------------------------------------------------------------
 
-    @act(DESK, example="3f2a --reason Fever --sign 'Breathes fast'",
+    @act(FRONT_DESK_ROLES, example="3f2a --reason Fever --sign 'Breathes fast'",
          within=by_hand, partly=True, reads_to="decide")  # fmt: skip
     async def arrive(
         self,
@@ -516,7 +516,7 @@ class Visits:
             return "in-progress", now.taken_by
         return "arrived", ""
 
-    @act(DESK, example="3f2a", partly=True, reads_to="decide")
+    @act(FRONT_DESK_ROLES, example="3f2a", partly=True, reads_to="decide")
     async def leave(self, patient: Patient) -> Receipt:
         """Cancel the check-in of a patient who left without being seen.
 
@@ -557,7 +557,7 @@ class Visits:
             raise Invalid("this patient has no danger sign", hint="`p2pmed visits today`")
         return (await written.write())[-1]
 
-    @act(DESK, example="3f2a 4w", partly=True, reads_to="decide")
+    @act(FRONT_DESK_ROLES, example="3f2a 4w", partly=True, reads_to="decide")
     async def plan(self, patient: Patient, day: ComingDay) -> Receipt:
         """Schedule a follow-up without recording a visit."""
         day = coming_day(self._node.desk, day)
@@ -618,14 +618,14 @@ class Visits:
             patient, visit, overrides, more, sure=sure, follows=follows, shown=shown
         )
 
-    async def _origin(self, patient: bytes, follows: bytes | None) -> Origin:
+    async def _origin(self, patient: bytes, follows: bytes | None) -> EntryOrigin:
         """The origin of a new Encounter. Raises ``NotFound`` if ``follows`` is no visit here."""
         referral = self._node.opener.lent_records.way_back(patient)
         if not follows:
-            return Origin(referral=referral)
+            return EntryOrigin(referral=referral)
         opened = await self._node.charts._open(patient)
         visit = visit_followed(opened, self._whole_visits.newest(opened, follows).id)
-        return Origin(follows=visit, referral=referral)
+        return EntryOrigin(follows=visit, referral=referral)
 
     async def _save(
         self,
@@ -815,7 +815,7 @@ class Visits:
         must_be_few(reasons, *(e for _, e in stated), signs, tests, closed, takes, gives=gives)
         typed = numbers_given(numbers)
         if isinstance(next_visit, After) and at:
-            next_visit += (date.fromisoformat(local_time(at)[:10]) - today(self._node)).days
+            next_visit += (date.fromisoformat(local_time(at)[:10]) - clinic_today(self._node)).days
         visit = ClinicVisit(
             complaints=reasons,
             measurements=Measurements.typed({**typed, "meal": meal}),
@@ -826,9 +826,9 @@ class Visits:
             danger_signs=signs,
             danger_handled=done,
             pregnant=pregnant,
-            last_period=None if last_period is None else EPOCH + timedelta(last_period),
+            last_period=None if last_period is None else DAY_ZERO + timedelta(last_period),
             note=note,
-            next_visit=None if next_visit is None else EPOCH + timedelta(next_visit),
+            next_visit=None if next_visit is None else DAY_ZERO + timedelta(next_visit),
             at=utc_at(at) if at else None,
         )
         overrides = Overrides(because, second, happened, seen)
@@ -907,7 +907,7 @@ class Visits:
         """What a visit that is ``moved`` means for ``patient``; its Encounter is the last."""
         resources = [parse_json(raw, "record") for raw in moved]
         start, days = resources[-1]["period"]["start"], self._node.desk.days
-        day = (date.fromisoformat(start[:10]) - EPOCH).days
+        day = (date.fromisoformat(start[:10]) - DAY_ZERO).days
         now = await patient_context_of(
             self._node, patient, occurred_ms(start, "at") if "T" in start else days.begins_ms(day)
         )

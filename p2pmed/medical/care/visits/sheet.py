@@ -7,8 +7,8 @@ from datetime import timedelta
 from functools import cache
 from typing import TYPE_CHECKING, Any
 
-from p2pmed.functions.calendars import EPOCH
-from p2pmed.functions.typed_lookups import day_of
+from p2pmed.functions.calendars import DAY_ZERO
+from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.medical.care.prescriptions import PaperLine, line_of
 from p2pmed.medical.care.visits.charges import Charge, ChargeKind, charges_of_parts
 from p2pmed.medical.care.visits.corrections.whole_visit import saved_versions
@@ -17,7 +17,7 @@ from p2pmed.medical.care.visits.resources import readings_of
 from p2pmed.medical.care.visits.typed_texts import is_suspected
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.catalogue import Diagnosis
-from p2pmed.medical.clinic_time import clock_time, if_timed, today
+from p2pmed.medical.clinic_time import clinic_today, clock_time, if_timed
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.codes import concept_sentence, concept_text
@@ -36,7 +36,7 @@ from p2pmed.medical.patient.chart import (
     moment_of,
     origins_of,
 )
-from p2pmed.medical.record.origins import VISIT_ID, event_in
+from p2pmed.medical.record.origins import VISIT_ID, origin_event_in
 from p2pmed.medical.supply.medicines import (
     is_dispense_done,
     is_from_its_order,
@@ -113,7 +113,11 @@ def own_visits(node: VisitsContext, opened: OpenedChart) -> list[TimelineItem]:
 
 def visit_of_day(node: VisitsContext, opened: OpenedChart, day: str = "") -> bytes:
     """The Encounter that this facility saved last for a day, or today; empty if there is none."""
-    visits, members, day = own_visits(node, opened), opened.said.members, day or str(today(node))
+    visits, members, day = (
+        own_visits(node, opened),
+        opened.said.members,
+        day or str(clinic_today(node)),
+    )
     return next((e.id for e in reversed(visits) if occurred_day(members[e.id]) == day), b"")
 
 
@@ -190,7 +194,7 @@ def _events(opened: OpenedChart, records: Iterable[bytes]) -> Iterator[SheetEven
         members = opened.said.members[record]
         period = next(iter(json_objects([members.get("period")])), {})
         at_ms = moment_of({"effectiveDateTime": period.get("end") or period.get("start")})
-        yield SheetEvent(record=record, encounter=event_in(members), at_ms=at_ms)
+        yield SheetEvent(record=record, encounter=origin_event_in(members), at_ms=at_ms)
 
 
 async def pregnancy_at(
@@ -200,9 +204,9 @@ async def pregnancy_at(
 
     One that rests on a restricted record is left out, as a restricted diagnosis is.
     """
-    if (day := day_of(sheet.day)) is None:
+    if (day := day_number_of(sheet.day)) is None:
         return None
-    found = (await node.charts._build(opened, day=EPOCH + timedelta(day))).pregnancy
+    found = (await node.charts._build(opened, day=DAY_ZERO + timedelta(day))).pregnancy
     if found.state is not FactState.KNOWN or found.weeks is None:
         return None
     visit_of = origins_of(opened).visit

@@ -19,10 +19,10 @@ from aiohttp import web
 from p2pmed.app.web.pages.rights import is_of_here, place_named
 from p2pmed.app.web.pages.square_codes import drawn, drawn_to_scale
 from p2pmed.errors import Denied, NotFound
-from p2pmed.functions.calendars import EPOCH
-from p2pmed.functions.columns import money
+from p2pmed.functions.calendars import DAY_ZERO
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.roles import PRESCRIBER, StaffRole
-from p2pmed.functions.typed_lookups import day_of, day_text
+from p2pmed.functions.typed_lookups import day_number_of, day_text
 from p2pmed.medical.care.prescriptions import (
     Line,
     Paper,
@@ -66,7 +66,7 @@ from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import second_person, staff_of
 from p2pmed.medical.pages.today import Saved, coming
 from p2pmed.medical.patient.chart import ChartItems, OpenedChart, origins_of, visit_before
-from p2pmed.medical.record.origins import event_in
+from p2pmed.medical.record.origins import origin_event_in
 from p2pmed.values import replace
 
 NEVER: Final = 2**62
@@ -151,7 +151,7 @@ async def _sheet(page: FormPage, request: web.Request) -> web.StreamResponse:
         unused=[*unused_goods(node, person.opened, person.chart, visit)],
         coming=coming(node, saved),
         rules=rules,
-        money=money,
+        money=money_text,
         drawn=drawn_to_scale,
         square=drawn,
         **written,
@@ -168,7 +168,7 @@ async def _next_visit(
     own = str(site.node.visits._stored(person.opened, visit.record).visit.next_visit or "")
     if is_last and not own:  # an earlier visit's date stays when it has come, or was missed
         now = await patient_context_of(site.node, person.patient, None)
-        planned = replace(now, day=day_of(visit.day) or now.day).coming
+        planned = replace(now, day=day_number_of(visit.day) or now.day).coming
         return day_text(planned) if planned else ""
     return coming if coming and own > today else own
 
@@ -218,11 +218,11 @@ def _courses_until(person: OpenedPatient, day: str) -> list[Progress]:
 
 def _sent_for(person: OpenedPatient, visit: VisitSheet) -> tuple[str, ...]:
     """The danger signs for which the patient was sent to hospital on a visit's day."""
-    opened, day = person.opened, day_of(visit.day)
+    opened, day = person.opened, day_number_of(visit.day)
     ended = (
         e for at, e in opened.records if at in opened.unrestricted and status_of(e) != "active"
     )
-    return danger_signs(ended, EPOCH + timedelta(day)) if day else ()
+    return danger_signs(ended, DAY_ZERO + timedelta(day)) if day else ()
 
 
 def _just_saved(site: Site, person: OpenedPatient, visit: VisitSheet) -> Recorded | None:
@@ -310,7 +310,7 @@ def _prescriber(site: Site, event: bytes) -> str:
 
 def _is_of_no_visit(opened: OpenedChart, visit_of: Container[bytes], record: bytes) -> bool:
     """Whether a prescription says that it was written outside any visit."""
-    return record not in visit_of and bool(event_in(opened.said.members.get(record, {})))
+    return record not in visit_of and bool(origin_event_in(opened.said.members.get(record, {})))
 
 
 def _is_next(written_ms: int, times: Sequence[int], at: int) -> bool:

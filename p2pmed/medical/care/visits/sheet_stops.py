@@ -7,7 +7,7 @@ from datetime import date
 from enum import StrEnum
 
 from p2pmed.medical.care.visits.orders.course_doses import first_dose
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.patient.chart import (
     ChartItems,
     EndReason,
@@ -72,4 +72,6 @@ def still_taken(medicines: ChartItems, day: date, may_print: Callable[[bytes], b
     """The names of the treatments that surely go on at home, but for those that tell a secret."""
     sure = (e for e in medicines.items if e.state is FactState.KNOWN and not is_refill_late(e, day))
     at_home = (e for e in sure if not (is_single_dose(e.resource) or first_dose(e)))
-    return sorted({e.name for e in at_home if may_print(e.record) and not hints_at(e.name)})
+    return sorted(
+        {e.name for e in at_home if may_print(e.record) and not hinted_restriction(e.name)}
+    )

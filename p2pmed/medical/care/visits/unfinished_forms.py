@@ -15,7 +15,7 @@ import msgspec
 
 from p2pmed.functions.form_rows import NOBODY, PREFIX
 from p2pmed.functions.local import LocalTable, put_rows
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.patients import patient_row
 
@@ -52,7 +52,7 @@ class Unfinished:
     def row(self, patient: bytes, fields: Fields, form: bytes = b"") -> tuple[bytes, bytes]:
         """Build the encrypted local database row that stores a partly filled form as a draft."""
         typed = {name: [*values] for name, values in fields.items() if any(values)}
-        envelope = Envelope(DOMAIN, (self._node.network, patient + form))
+        envelope = ReaderEnvelope(DOMAIN, (self._node.network, patient + form))
         sealed = envelope.wrap(self._node.keys.box_public, msgspec.json.encode(typed))
         now = self._node.desk.clock.wall_ms().to_bytes(8, "big")
         return FORMS.prefix + patient + form, now + sealed
@@ -92,6 +92,6 @@ class Unfinished:
         raw = FORMS.get(self._node.desk.disk, patient + form)
         if raw is None:
             return {}
-        envelope = Envelope(DOMAIN, (self._node.network, patient + form))
+        envelope = ReaderEnvelope(DOMAIN, (self._node.network, patient + form))
         typed = envelope.unwrap(raw[8:], self._node.sessions._boxes().values())
         return msgspec.json.decode(typed, type=dict[str, list[str]]) if typed else {}

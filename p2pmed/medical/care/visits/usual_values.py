@@ -25,7 +25,7 @@ from p2pmed.medical.catalogue import (
 from p2pmed.medical.catalogue.choices import as_written, without_choice
 from p2pmed.medical.catalogue.results import named_test
 from p2pmed.medical.fhir.labels import KEPT
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.patient.chart import Age
 from p2pmed.values import Value, field
 
@@ -169,7 +169,7 @@ class Usual(Value, kw_only=True):
             read(catalogue or shipped_catalogue(), text) for read in (typed_diagnosis, named_test)
         ]
         codes = [c for e in (*own, *meant) for c in (*e.codes, e.row.secret if e.row else "")]
-        category = hints_at(without_choice(text), filter(None, codes))
+        category = hinted_restriction(without_choice(text), filter(None, codes))
         return KEPT[category] if category else ""
 
     def codes_of(self, text: str) -> list[str]:

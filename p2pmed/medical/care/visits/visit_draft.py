@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Invalid, InvalidArgument
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits.argument_types import NEVER
@@ -134,7 +134,7 @@ class VisitDraft(Redacted, kw_only=True):
     @property
     def next_day(self) -> int | None:
         """The date of the follow-up visit as days since 1970; ``None`` if none is planned."""
-        return (self.visit.next_visit - EPOCH).days if self.visit.next_visit else None
+        return (self.visit.next_visit - DAY_ZERO).days if self.visit.next_visit else None
 
     @property
     def questions(self) -> tuple[Question, ...]:
@@ -151,7 +151,7 @@ def moment_of(node: Records, at: datetime | date | None) -> int | None:
         raise InvalidArgument.of("at", say("a date is needed, such as 2027-03-31"))
     if isinstance(at, datetime):
         return round(at.timestamp() * 1_000)
-    return None if at is None else node.desk.days.begins_ms((at - EPOCH).days)
+    return None if at is None else node.desk.days.begins_ms((at - DAY_ZERO).days)
 
 
 def readings_in(
@@ -190,7 +190,7 @@ async def draft_of(
     Raises ``Invalid`` for a wrong date.
     """
     for start in filter(None, (each.start for each in visit.orders)):
-        if abs((start - EPOCH).days - now.day) > START_DAYS_MAX:
+        if abs((start - DAY_ZERO).days - now.day) > START_DAYS_MAX:
             raise InvalidArgument.of("start", say("that is more than a year from the visit"))
     await _read_rules(node, now, visit)
     coded = partial(_as_coded, node, now, whole or opened)
@@ -226,7 +226,7 @@ async def draft_of(
         numbers=tuple(fhir.numbers(now.about, readings)),
         entries=tuple(entries),
         findings=tuple(findings),
-        appointment=next_appointment(node, now, (day - EPOCH).days, problems, pregnant=expects)
+        appointment=next_appointment(node, now, (day - DAY_ZERO).days, problems, pregnant=expects)
         if day
         else b"",
         opened=opened,

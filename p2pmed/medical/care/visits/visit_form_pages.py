@@ -13,7 +13,7 @@ from aiohttp import web
 from msgspec.structs import asdict
 
 from p2pmed.errors import INPUT_ERRORS, P2pmedError
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.roles import PRESCRIBER
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.kinds.roles import Role
@@ -59,7 +59,7 @@ from p2pmed.medical.care.visits.sheet import line_of_given, visit_sheet
 from p2pmed.medical.care.visits.typed_texts import TEXTS_MAX
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.catalogue import shipped_catalogue, typed_diagnosis, typed_result
-from p2pmed.medical.clinic_time import clock_time, today
+from p2pmed.medical.clinic_time import clinic_today, clock_time
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.record_status import is_empty
 from p2pmed.medical.fhir.repeats import remembering
@@ -232,7 +232,7 @@ async def show_visit_form(
     offered = {words.usual_words(each): each for each in before.problems}
     if "reason" in typed:  # as they were read, or stored, they are in English
         typed = {**typed, "reason": [offered.get(each, each) for each in typed["reason"]]}
-    is_of_today = not stored or str(visit.at or today(node))[:10] == str(today(node))
+    is_of_today = not stored or str(visit.at or clinic_today(node))[:10] == str(clinic_today(node))
     ordered, earlier = {each.medicine for each in visit.orders}, () if stored else before.measured
     variables = {
         **door_variables(person, before, typed),
@@ -252,7 +252,7 @@ async def show_visit_form(
         "saved": None,
         "stored": stored,
         "is_of_today": is_of_today,
-        "this_day": today(node),
+        "this_day": clinic_today(node),
         "action": f"{at}/saved" if stored else at,
         "check_at": f"{at}/check",
         "catalogue": shipped_catalogue(),
@@ -289,7 +289,7 @@ def _chosen_day(typed: Typed) -> str:
 
 def _contact(chart: Chart, day: int) -> dict[str, int]:
     """The week of the first antenatal contact after ``day``, by its ISO date; empty if none."""
-    begun = (chart.pregnancy.begun - EPOCH).days if chart.pregnancy.begun else 0
+    begun = (chart.pregnancy.begun - DAY_ZERO).days if chart.pregnancy.begun else 0
     contact = next_contact(begun, day) if begun else None
     return {day_text(contact): (contact - begun) // 7} if contact else {}
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import INPUT_ERRORS, Invalid, InvalidArgument, NotFound, OutOfReach
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.function import is_on_page
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
@@ -59,8 +59,8 @@ from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.chart import MEDICINE, could_bear, is_stop, medicines_named
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.attendance import with_attendance
-from p2pmed.medical.record.origins import Origin, with_origin
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.origins import EntryOrigin, with_origin
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.supply.medicines import (
     NOTHING_TO_PRESCRIBE,
     STEPS_MAX,
@@ -183,7 +183,7 @@ def keep_negative_tests(
 def appointment_of(draft: VisitDraft) -> bytes:
     """A visit's next date, with the visit as its origin; empty if it has none."""
     raw = draft.appointment
-    return raw and with_origin(raw, Origin(event=draft.now.about.visit))
+    return raw and with_origin(raw, EntryOrigin(event=draft.now.about.visit))
 
 
 async def stops_in(
@@ -289,7 +289,7 @@ async def verdicts_of(
         return [OrderVerdict(order=each) for each in orders]
     ends = (await earlier_orders(node, about, products, draft.opened))[0]
     extra = [*draft.facts, *(await stops_in(node, draft))[0], *chain(*ends.values())]
-    day = EPOCH + timedelta(draft.now.day)
+    day = DAY_ZERO + timedelta(draft.now.day)
     judged = await node.medicines.judge(
         about.patient, products, extra=extra, day=day, opened=draft.opened, returned=returned
     )
@@ -372,7 +372,11 @@ def _inherited(
     if written.restricted:
         names = {each.ordered.medicine: each.text for each in given}
         return note, *(e for e in medicines if not _is_open(written, names.get(e, e)))
-    filed = [parse_json(each.raw, "record") for each in written.filed if each.category in SENSITIVE]
+    filed = [
+        parse_json(each.raw, "record")
+        for each in written.filed
+        if each.category in RESTRICTED_CATEGORIES
+    ]
     restricted = {concept_text(each.get(MEDICINE)) for each in filed}
     found = [each.ordered.medicine for each in given if each.text in restricted]
     has_note = any(each["resourceType"] == "ClinicalImpression" for each in filed)
@@ -391,7 +395,9 @@ def _perhaps_refills(written: VisitRecords, draft: VisitDraft) -> list[str]:
 def _is_open(written: VisitRecords, medicine: str) -> bool:
     """Whether a medicine was filed openly. The name in a pack's record goes on with its lot."""
     filed = (
-        parse_json(each.raw, "record") for each in written.filed if each.category not in SENSITIVE
+        parse_json(each.raw, "record")
+        for each in written.filed
+        if each.category not in RESTRICTED_CATEGORIES
     )
     return any(concept_text(e.get(MEDICINE)).startswith(medicine) and not is_stop(e) for e in filed)
 

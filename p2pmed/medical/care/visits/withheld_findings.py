@@ -23,7 +23,7 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display import resource_description
 from p2pmed.medical.fhir.display.parts import stripped
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.fhir.resources import occurred_day, read_resource
 from p2pmed.medical.patient.chart import (
     NOTES,
@@ -37,7 +37,7 @@ from p2pmed.medical.record.access.ended_access import has_ended
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.origins import NO_ORIGIN, with_origin
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.mesh.membership import is_distrusted
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -123,7 +123,7 @@ class VisitRecords(RecordBatch):
     def restrict_by(self, findings: Iterable[bytes]) -> None:
         """Restrict the note and the medicines if a Condition among ``findings`` is restricted."""
         kept = (each.category for each in map(read_resource, findings) if each.type == "Condition")
-        self.restricted = next((each for each in kept if each in SENSITIVE), None)
+        self.restricted = next((each for each in kept if each in RESTRICTED_CATEGORIES), None)
 
     def offer_words(
         self, about: VisitSubject, make: Callable[[VisitSubject, str], bytes], texts: Iterable[str]
@@ -231,7 +231,7 @@ class WithheldEntries:
 
 
 def _with_label(members: Mapping[str, Any], category: Category | None) -> bytes:
-    return encode_json({**members, "meta": members.get("meta") or meta_of(category)})
+    return encode_json({**members, "meta": members.get("meta") or category_meta(category)})
 
 
 def _described(patient: bytes, raws: Sequence[bytes]) -> tuple[Withheld, ...]:

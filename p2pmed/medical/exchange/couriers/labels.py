@@ -21,7 +21,16 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import AUTHOR_LOGS_MAX
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Labelled, OptionalId, Text, TimeMs, Wire
+from p2pmed.wire.codec import (
+    Bytes16,
+    Bytes32,
+    Labelled,
+    NonNegativeInt,
+    OptionalId,
+    Text,
+    TimeMs,
+    Wire,
+)
 from p2pmed.world import Disk
 
 PARCELS_MAX: Final = 64
@@ -36,7 +45,7 @@ class Reach(Wire):
 
     author: Bytes32
     incarnation: Bytes16
-    end: Count
+    end: NonNegativeInt
 
     @property
     def log_key(self) -> LogKey:
@@ -62,13 +71,15 @@ class Label(Labelled):
     ledger: OptionalId
     """In which it lives."""
     logs: Reaches
-    ledgers: Annotated[tuple[tuple[Bytes32, Count], ...], msgspec.Meta(max_length=AUTHOR_LOGS_MAX)]
+    ledgers: Annotated[
+        tuple[tuple[Bytes32, NonNegativeInt], ...], msgspec.Meta(max_length=AUTHOR_LOGS_MAX)
+    ]
     files: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=FILES_MAX)]
-    carried: Annotated[tuple[Count, ...], msgspec.Meta(max_length=AUTHOR_LOGS_MAX)]
+    carried: Annotated[tuple[NonNegativeInt, ...], msgspec.Meta(max_length=AUTHOR_LOGS_MAX)]
     """Which of ``logs`` the receiver should then have up to their ends, by their positions."""
     took: Annotated[tuple[Bytes16, ...], msgspec.Meta(max_length=PARCELS_MAX)]
     """The last parcels from the receiver's place that came whole."""
-    no_room: Count = 0
+    no_room: NonNegativeInt = 0
     """Attachments from the receiver's place for which it had no room, and that it still lacks."""
 
     @property
@@ -83,7 +94,7 @@ class Packed(Wire):
 
     id: Bytes16
     made_ms: TimeMs
-    entries: Count
+    entries: NonNegativeInt
     own: Reaches
     """This device's logs at that time."""
 

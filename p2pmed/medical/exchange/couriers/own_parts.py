@@ -26,7 +26,7 @@ from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.exchange.couriers.labels import LISTINGS, Label, Route
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.places import listed
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.county_sync.copies.copy_messages import ExtractsFrom
 from p2pmed.replica.county_sync.copies.need_mode import listings_thing
 from p2pmed.replica.county_sync.scope import VILLAGE_ROLES
@@ -137,7 +137,9 @@ def _is_village_of_county(node: OperatorPort, place: str) -> bool:
     """Whether this device's county lists the place as a village, and it is in another ledger."""
     desk, home = node.desk, node.desk.local_ledger
     row = listed(node.state(), desk.logs).get(place)
-    validators = (desk.describe(each).place for each in (nodes_of(home.epoch) if home else ()))
+    validators = (
+        desk.describe(each).place for each in (validator_keys(home.epoch) if home else ())
+    )
     return row is not None and VILLAGE_ROLES.issuperset(row.roles) and place not in validators
 
 

@@ -27,9 +27,9 @@ from p2pmed.app.drives.space import SHARE_MAX, SPARE
 from p2pmed.errors import INPUT_ERRORS, Conflict, CredentialError, Invalid, NotFound
 from p2pmed.functions.argument_types import Facility
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, FRONT_DESK_ROLES
 from p2pmed.identity.credentials import place_covers
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.author_log import is_anchor_log
@@ -74,7 +74,7 @@ from p2pmed.medical.record.facilities import facility_of_key
 from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.mesh.files import FILES
 from p2pmed.mesh.membership import MEMBERS, is_revoked, member
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 from p2pmed.replica.county_sync.scope import EVERYWHERE, is_for_all
 from p2pmed.replica.transfer.bundle_frames import FileFrame
@@ -114,7 +114,7 @@ class Couriers:
     # --- packing ------------------------------------------------------------------------------
 
     @act(
-        DESK | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMINISTRATOR,
         example="shan/county /media/stick",
         words=formatters.packed,
         does="Make the records file",
@@ -269,7 +269,8 @@ class Couriers:
         here = desk.describe(node.key).place or ""
         epochs = filter(None, map(desk.chains.epoch, desk.counties))
         validators = (
-            [desk.describe(validator).place for validator in nodes_of(each)] for each in epochs
+            [desk.describe(validator).place for validator in validator_keys(each)]
+            for each in epochs
         )
         counties = [[at for at in voters if at is not None] for voters in validators]
         ours = [
@@ -364,7 +365,7 @@ class Couriers:
     # --- taking in ----------------------------------------------------------------------------
 
     @act(
-        DESK | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMINISTRATOR,
         example="/media/stick",
         words=formatters.taken,
         good="whole",
@@ -518,7 +519,7 @@ class Couriers:
 
     # --- the road -----------------------------------------------------------------------------
 
-    @act(ANYBODY, words=formatters.roads)
+    @act(ALL_STAFF, words=formatters.roads)
     def road(self) -> Roads:
         """List the records files that are still on their way, from here and to here."""
         return Roads(tuple(self._roads()))
@@ -563,7 +564,7 @@ class Couriers:
             desk.describe(validator).place
             for each in epochs
             if each
-            for validator in nodes_of(each)
+            for validator in validator_keys(each)
         )
         last = (desk.logs.entry(each.log_key, each.end - 1) for each in parcel.own)
         return place in validators and all(each and node.is_anchored(each) for each in last)
@@ -638,7 +639,7 @@ async def staying(
     """The logs and attachments that do not go to ``to``, whose logs reach as far as ``there``."""
     members = dict(MEMBERS.scan(node.state()))
     homes = {key: row.place for key, row in members.items()}
-    homes |= {box_id(row.box_key): row.place for row in members.values()}
+    homes |= {public_key_id(row.box_key): row.place for row in members.values()}
     places, ending = await _concerned(node, to, there, homes)
     places |= {
         homes.get(node.key, ""),

@@ -46,9 +46,9 @@ from p2pmed.medical.supply.drugs import (
     Receive,
     Ship,
     UnpackBox,
+    pack_key,
     shelf_of,
     under_way,
-    unit_key,
 )
 from p2pmed.medical.transaction_types import medical_registry
 from p2pmed.mesh.machine import MedicalMachine
@@ -243,7 +243,7 @@ class Movements:
             self._tally.note_stayed(packs, ELSEWHERE)
 
     def _warn_of_other_lot(self, packs: Iterable[Pack], said: Lot | None) -> None:
-        rows = (UNITS.get(self._view, unit_key(each.gtin, each.serial)) for each in packs)
+        rows = (UNITS.get(self._view, pack_key(each.gtin, each.serial)) for each in packs)
         for lot, number in Counter((row.lot, row.expiry) for row in rows if row).items():
             if said and lot != said:
                 self._tally.other_lots[lot, said] += number
@@ -308,7 +308,7 @@ class Movements:
     # --- what is known ------------------------------------------------------------------------
 
     def _is_known(self, pack: Pack) -> bool:
-        return UNITS.get(self._view, unit_key(pack.gtin, pack.serial)) is not None
+        return UNITS.get(self._view, pack_key(pack.gtin, pack.serial)) is not None
 
     def _known_of(self, packs: Sequence[Pack]) -> list[Pack]:
         self._tally.note_stayed(packs, say("they were never taken in"))

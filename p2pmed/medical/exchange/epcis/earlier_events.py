@@ -16,7 +16,7 @@ from p2pmed.medical.exchange.epcis.identifiers import canonical, pack_uri
 from p2pmed.medical.exchange.epcis.index import CODES_AT_ONCE, Index
 from p2pmed.medical.exchange.epcis.query_language import read_query
 from p2pmed.medical.exchange.epcis.times import written
-from p2pmed.medical.supply.drugs import UNITS, Pack, shelf_of, unit_key
+from p2pmed.medical.supply.drugs import UNITS, Pack, pack_key, shelf_of
 
 EXPECTED_MS: Final = 180 * 86_400_000
 """For how long after its capture an announcement is looked at."""
@@ -99,7 +99,7 @@ async def expected_lots(desk: Desk, index: Index) -> list[ExpectedLot]:
         is_for_us |= dict.fromkeys(packs, is_ours)
     lots = Counter[tuple[str, str]]()
     async for pack in desk.paced((pack for pack, is_ours in is_for_us.items() if is_ours), 32):
-        if UNITS.get(desk.state(), unit_key(pack.gtin, pack.serial)) is None:
+        if UNITS.get(desk.state(), pack_key(pack.gtin, pack.serial)) is None:
             lot = earlier.lot(canonical(pack_uri(pack.gtin, pack.serial)))
             lots[pack.gtin, lot[0] if lot else ""] += 1
     return [

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns
+from p2pmed.functions.columns import column_lines
 from p2pmed.medical.exchange.epcis.answers import Seen
 from p2pmed.sentences import join_sentences, say, say_count
 
@@ -59,7 +59,7 @@ def expected(answer: Mapping[str, Any]) -> list[str]:
     rows = [
         (each["gtin"], each["lot"], say_count(each["packs"], "pack")) for each in answer["lots"]
     ]
-    return [*columns(rows, empty=say("no announced packs are outstanding"))]
+    return [*column_lines(rows, empty=say("no announced packs are outstanding"))]
 
 
 def found(answer: Mapping[str, Any]) -> list[str]:

@@ -19,7 +19,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.references import references
-from p2pmed.functions.roles import ANYBODY, STOCK
+from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.ledger.drafts import Draft
@@ -91,7 +91,7 @@ class Epcis:
         """The search index of events; call its ``catch_up`` before a query."""
         return Index(self._node)
 
-    @act(STOCK, example="shipment.json", words=formatters.captured, does="Save")
+    @act(STOCK_ROLES, example="shipment.json", words=formatters.captured, does="Save")
     async def capture(
         self,
         file: Annotated[str, Says(help="a document or an event, in JSON or XML", form="path")],
@@ -117,14 +117,14 @@ class Epcis:
             moved=tally.result(),
         )
 
-    @act(ANYBODY, words=formatters.expected)
+    @act(ALL_STAFF, words=formatters.expected)
     async def expected(self) -> ExpectedPacks:
         """List the packs that suppliers have announced in the last 180 days, and have not come."""
         await self.index.catch_up()
         return ExpectedPacks(lots=tuple(await expected_lots(self._desk, self.index)))
 
     @act(
-        ANYBODY,
+        ALL_STAFF,
         example="EQ_bizStep=shipping GE_eventTime=2026-12-01T00:00:00Z",
         words=formatters.found,
     )
@@ -156,7 +156,7 @@ class Epcis:
                 break
         return FoundEvents(events=tuple(found), more=more)
 
-    @act(STOCK, example="0614141000005")
+    @act(STOCK_ROLES, example="0614141000005")
     async def place(
         self, gln: Annotated[str, Says(help="GS1's Global Location Number, 13 digits")]
     ) -> Written:

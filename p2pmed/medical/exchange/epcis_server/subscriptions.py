@@ -42,7 +42,7 @@ from p2pmed.medical.exchange.epcis_server.answers import (
 from p2pmed.medical.exchange.epcis_server.event_queries import EventQueries
 from p2pmed.medical.exchange.epcis_server.pages import Pages
 from p2pmed.medical.fhir.rest.subscription_request import check_endpoint
-from p2pmed.values import Mutable, replace
+from p2pmed.values import MutableStruct, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.node_types import Node
@@ -70,7 +70,7 @@ class KeptSubscription(Lasting, kw_only=True):
     frontier: tuple[tuple[bytes, int], ...]
 
 
-class Subscription(Mutable, kw_only=True):
+class Subscription(MutableStruct, kw_only=True):
     """One of them."""
 
     query: str

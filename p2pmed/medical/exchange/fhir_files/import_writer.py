@@ -47,11 +47,11 @@ from p2pmed.medical.record.access.returned_records import (
 )
 from p2pmed.medical.record.arriving_resources import Arriving
 from p2pmed.medical.record.drafts import record_drafts
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import RecordDraft
 from p2pmed.medical.record.retractions import amendment, retraction, sealed_ahead
 from p2pmed.medical.supply.medicines.imported_orders import may_be_current
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 if TYPE_CHECKING:
     from p2pmed.functions.receipts import Receipt
@@ -87,7 +87,7 @@ Notes = dict[bytes, list[bytes]]
 Sealing = tuple[Resource, Callable[[Resource], RecordDraft]]
 
 
-class Counts(Mutable):
+class Counts(MutableStruct):
     """What an import did."""
 
     files: int = 0
@@ -163,7 +163,7 @@ class Writer:
         found, now_ms = dict[bytes, list[bytes]](), self._node.desk.now_ms()
         async for at in self._node.desk.paced(plan.places):
             resource = plan.resources[at]
-            if resource.category in SENSITIVE or may_be_current(resource, now_ms):
+            if resource.category in RESTRICTED_CATEGORIES or may_be_current(resource, now_ms):
                 found[plan.subjects[at]] = []
         for patient, record in _gone(plan):
             found.setdefault(patient, []).append(record)
@@ -204,7 +204,9 @@ class Writer:
     async def _close_pregnancies(self, plan: Plan, new: Sequence[int]) -> None:
         """``_decide`` has restricted what it could; this counts what stays open."""
         secrets: dict[bytes, list[Resource]] = {}
-        for index in (each for each in new if plan.resources[each].category in SENSITIVE):
+        for index in (
+            each for each in new if plan.resources[each].category in RESTRICTED_CATEGORIES
+        ):
             secrets.setdefault(plan.subjects[index], []).append(plan.resources[index])
         for patient, written in secrets.items():
             stay = await self._node.closing.close_pregnancies(patient, written, only_recent=True)

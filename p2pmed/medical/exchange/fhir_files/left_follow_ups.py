@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Protocol
 from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.errors import INPUT_ERRORS, Denied
 from p2pmed.functions.purposes import reads_to
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.medical.fhir.resources import Resource, reread_resource
 from p2pmed.medical.patient.importing import FollowUp, holding, left_behind
 from p2pmed.medical.record.access.refiled_categories import current_category
@@ -45,7 +45,12 @@ async def finish_follow_ups(node: _FollowingContext, only: Container[bytes] | No
 
 
 async def _finish(node: _FollowingContext, left: FollowUp) -> int:
-    with node.sessions.unattended(), node.reader.nameless(), reads_to("select"), partly():
+    with (
+        node.sessions.unattended(),
+        node.reader.nameless(),
+        reads_to("select"),
+        skipping_unreachable(),
+    ):
         written = await _written(node, left)
         patient, resources = left.patient, [*written.values()]
         await node.closing.close_pregnancies(patient, resources, only_recent=left.is_file)

@@ -24,7 +24,7 @@ from p2pmed.medical.fhir.rest.search_parser import parse_search_pairs
 from p2pmed.medical.fhir.rest.served_resources import instant
 from p2pmed.medical.fhir.rest.tables import record
 from p2pmed.node.roles import require
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 
 if TYPE_CHECKING:
     from p2pmed.medical.exchange.fhir_server.store import Store
@@ -37,7 +37,7 @@ AGAIN_S: Final = "5"
 NDJSON: Final = "application/fhir+ndjson"
 
 
-class Job(Mutable):
+class Job(MutableStruct):
     """One export."""
 
     reader: str

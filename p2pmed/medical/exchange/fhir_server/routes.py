@@ -26,7 +26,7 @@ from p2pmed.app.web.idempotency import Idempotent
 from p2pmed.errors import P2pmedError
 from p2pmed.exports import running_version
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import ANYBODY, CARE, COUNTER, StaffRoles
+from p2pmed.functions.roles import ALL_STAFF, CARE, COUNTER, StaffRoles
 from p2pmed.medical.exchange.fhir_server.definitions import Definitions
 from p2pmed.medical.exchange.fhir_server.documents import (
     is_document,
@@ -118,14 +118,14 @@ log = logging.getLogger("p2pmed.web")
 def _readers(call: FhirRequest, method: str, path: tuple[str, ...]) -> StaffRoles:
     """The roles that may be shown the answer. What reaches beyond one type is for ``CARE``."""
     if path[0] in DEFINITIONS or path[-1] == "$validate":
-        return ANYBODY
+        return ALL_STAFF
     pairs = (*call.pairs, *pairs_of(call.headers.get("If-None-Exist", "")))
     is_within = any(step.startswith("$") or is_resource_type(step) for step in path[1:])
     if is_within or any(BEYOND.search(name) for name, _ in pairs):
         return CARE
     is_new = method == "POST" and len(path) == 1 and path[0] != SUBSCRIPTION
     if path[0] in FOR_ANYBODY or (is_new and not pairs):
-        return ANYBODY
+        return ALL_STAFF
     return COUNTER if path[0].startswith(("Medication", "Allergy")) else CARE
 
 

@@ -35,7 +35,7 @@ from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.access.refiled_categories import current_category, filing_of
 from p2pmed.medical.record.access.returned_records import SENT_BACK, returned_entry
 from p2pmed.medical.record.records import all_versions, record_row
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.request import changed_request, current_request
 from p2pmed.values import Redacted, replace
 
@@ -268,7 +268,11 @@ class Store:
         """Without the names that this node added; elsewhere nothing else says what is meant."""
         bare = await self._node.desk.by_size(len(raw), without_names, raw)
         kept = record_row(self._node.state(), row.record) if bare is not raw else None
-        return bare if kept and acts_as(self._node.state(), self._node.key, kept.author) else raw
+        return (
+            bare
+            if kept and acts_as_device(self._node.state(), self._node.key, kept.author)
+            else raw
+        )
 
     async def history(self, kind: str, name: str) -> list[Given]:
         """All versions of a resource, the newest first. Raises ``RestError``."""

@@ -34,7 +34,7 @@ from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.rest.search_parser import Condition, Search
 from p2pmed.medical.fhir.rest.subscription_request import Wanted, as_resource, read_subscription
 from p2pmed.node.roles import require_role
-from p2pmed.values import Mutable, field, replace
+from p2pmed.values import MutableStruct, field, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.exchange.fhir_server.store import Store
@@ -75,7 +75,7 @@ class KeptSubscription(Lasting, kw_only=True):
     called: int = 0
 
 
-class Subscription(Mutable):
+class Subscription(MutableStruct):
     """A subscription, and what it has not told yet."""
 
     id: str

@@ -25,7 +25,7 @@ from p2pmed.medical.exchange.fhir_server.resource_writes import CHANGED, Writing
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Store
 from p2pmed.medical.exchange.fhir_server.tasks import check_task
 from p2pmed.medical.exchange.resources import Row, directory_of
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.references import Links, Place, read_search
 from p2pmed.medical.fhir.resources import Bundle, BundleEntry, Resource
 from p2pmed.medical.fhir.rest.changes import Change, frame, in_order, refuse_doubles
@@ -56,7 +56,7 @@ from p2pmed.medical.record.keys.keyring import KeyRing
 from p2pmed.medical.record.records import RecordAdd, RecordDraft
 from p2pmed.medical.record.retractions import amendment, sealed_ahead
 from p2pmed.sentences import say
-from p2pmed.values import Mutable, Redacted, field, replace
+from p2pmed.values import MutableStruct, Redacted, field, replace
 
 if TYPE_CHECKING:
     from p2pmed.functions.receipts import Receipt
@@ -81,7 +81,7 @@ class Step(Redacted, kw_only=True):
     """A referral's Task as it shall be; it is written after the rest."""
 
 
-class Plan(Mutable):
+class Plan(MutableStruct):
     """A submission being put together."""
 
     steps: dict[int, Step]
@@ -339,7 +339,7 @@ class Transactions:
                 if to not in people:
                     raw = listed[to].change.raw or b"{}"
                     people[to] = sent_person(
-                        await in_thread_if_large(len(raw), members_of, raw), now.subject
+                        await in_thread_if_large(len(raw), json_members_of, raw), now.subject
                     )
                 person = people[to]
             else:

@@ -18,7 +18,7 @@ from p2pmed.errors import CredentialError, DecodeError, Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.partly_saved import note_saved_so_far
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.exchange.health_cards import (
     ForeignCard,
     Issuers,
@@ -115,7 +115,7 @@ async def keep_card(
         signer=card.signer,
         issuer_known=card.issuer_known,
         expired=card.expired,
-        holder=describe_person(card.patient, today(node).isoformat()),
+        holder=describe_person(card.patient, clinic_today(node).isoformat()),
         records=tuple(map(_line, card.resources)),
         patient=patient,
         kept=tuple(kept),

@@ -35,7 +35,7 @@ from p2pmed.medical.exchange.hl7.values import (
 )
 from p2pmed.medical.fhir.whole_reports import UNREAD_FIELDS
 from p2pmed.medical.record.typed.fields import without_empty
-from p2pmed.values import Mutable, Redacted, field
+from p2pmed.values import MutableStruct, Redacted, field
 
 LABORATORY: Final = ("", "LAB", "CH", "HM", "MB", "SR", "TX", "VR", "BG", "BLB", "IMM", "UR")
 """Of OBR-24."""
@@ -84,7 +84,7 @@ class SentOrder(Redacted, kw_only=True):
     digest: str
 
 
-class _ResultSegments(Mutable, kw_only=True):
+class _ResultSegments(MutableStruct, kw_only=True):
     obx: list[Segment]
     """The result's OBX segments: several for the lines of one text, or the pieces of files."""
     rest: list[Segment] = field(default_factory=list)
@@ -104,7 +104,7 @@ class _ResultSegments(Mutable, kw_only=True):
         return self.obx[0].words(4) if len(self.parts) < 2 else ""
 
 
-class _OrderSegments(Mutable, kw_only=True):
+class _OrderSegments(MutableStruct, kw_only=True):
     own: list[Segment] = field(default_factory=list)
     results: list[_ResultSegments] = field(default_factory=list)
 

@@ -15,11 +15,11 @@ from typing import Any, Final, TypeAlias
 
 from p2pmed.medical.fhir.display.record import resource_description
 from p2pmed.medical.fhir.display.record_status import EARLIER
-from p2pmed.medical.fhir.json import encode_json, members_of
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.json import encode_json, json_members_of
+from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.fhir.secrecy import secret_in
 from p2pmed.medical.fhir.whole_reports import ENTRY_NAMES, NOT_REPEATED, WHOLE_REPORT, is_earlier
-from p2pmed.medical.record.typed.fields import TERMINOLOGY, without_empty
+from p2pmed.medical.record.typed.fields import HL7_CODE_SYSTEMS, without_empty
 from p2pmed.values import Redacted, replace
 
 Members: TypeAlias = dict[str, Any]
@@ -27,7 +27,7 @@ Members: TypeAlias = dict[str, Any]
 WITHDRAWN: Final = "entered-in-error"
 ENDED: Final = ("cancelled", WITHDRAWN)
 UNFINISHED: Final = ("registered", "preliminary")
-RESTRICTED: Final = {"security": [{"system": f"{TERMINOLOGY}v3-Confidentiality", "code": "R"}]}
+RESTRICTED: Final = {"security": [{"system": f"{HL7_CODE_SYSTEMS}v3-Confidentiality", "code": "R"}]}
 REPORTS_MAX: Final = 256
 """Remembered under one number."""
 DIGESTS_MAX: Final = 64
@@ -63,7 +63,7 @@ class ReportEntry(Redacted, kw_only=True):
     @property
     def members(self) -> Members:
         """The entry's FHIR resource, parsed into a new dict."""
-        return members_of(self.resource) if self.resource else {}
+        return json_members_of(self.resource) if self.resource else {}
 
     @property
     def is_ended(self) -> bool:
@@ -235,7 +235,11 @@ def listing(lines: Sequence[ReportEntry], time: str = "") -> tuple[list[Members]
         )
         # The words may not tell what the code does. Results restrict their report at the import.
         is_diagnosis = members["resourceType"] == "Condition"
-        meta = meta or members.get("meta") or meta_of(secret_in(members) if is_diagnosis else None)
+        meta = (
+            meta
+            or members.get("meta")
+            or category_meta(secret_in(members) if is_diagnosis else None)
+        )
         listed.append(
             {
                 "reference": f"{members['resourceType']}/{each.id}",
@@ -274,7 +278,7 @@ def _entries(reports: Iterable[SentReport], patient: bytes, source: str) -> Iter
 
 def coded(system: str, code: str) -> Members:
     """Build a FHIR CodeableConcept from a code and the name of its HL7 code system."""
-    return {"coding": [{"system": TERMINOLOGY + system, "code": code}]}
+    return {"coding": [{"system": HL7_CODE_SYSTEMS + system, "code": code}]}
 
 
 def notes_of(words: Iterable[str]) -> list[Members]:

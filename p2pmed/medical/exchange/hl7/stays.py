@@ -22,7 +22,7 @@ from p2pmed.medical.exchange.hl7.reports import (
 )
 from p2pmed.medical.exchange.hl7.values import SYSTEMS, Sender, concept
 from p2pmed.medical.patient.importing import death_finding
-from p2pmed.medical.record.typed.fields import TERMINOLOGY, without_empty
+from p2pmed.medical.record.typed.fields import HL7_CODE_SYSTEMS, without_empty
 from p2pmed.values import replace
 
 VISITS: Final = {
@@ -147,11 +147,14 @@ class StayReader:
         if how := DIED if self.has_died else how:
             left = {"dischargeDisposition": how}
         kind, reason, ward = CLASSES.get(pv1.get(2)), concept(pv2.repeats(3)[0]), pv1.words(3)
-        unknown = known.get("class") or {"system": f"{TERMINOLOGY}v3-NullFlavor", "code": "UNK"}
+        unknown = known.get("class") or {
+            "system": f"{HL7_CODE_SYSTEMS}v3-NullFlavor",
+            "code": "UNK",
+        }
         return {
             "resourceType": "Encounter",
             "status": status,
-            "class": {"system": f"{TERMINOLOGY}v3-ActCode", "code": kind} if kind else unknown,
+            "class": {"system": f"{HL7_CODE_SYSTEMS}v3-ActCode", "code": kind} if kind else unknown,
             "period": without_empty(start=start if not end or (start or "") <= end else "", end=end)
             or None,
             "reasonCode": [reason] if reason else kept(pv2, 3, known.get("reasonCode")),

@@ -12,7 +12,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.exchange.hl7.message import Segment, time_of
 from p2pmed.medical.fhir.display.specimens import specimen_name
 from p2pmed.medical.fhir.json import Number
-from p2pmed.medical.record.typed.fields import ICD_10, LOINC, TERMINOLOGY, without_empty
+from p2pmed.medical.record.typed.fields import HL7_CODE_SYSTEMS, ICD_10, LOINC, without_empty
 from p2pmed.values import Value, field
 
 SYSTEMS: Final = {
@@ -168,7 +168,7 @@ def _unit(obx: Segment) -> dict[str, Any]:
 
 def flags_of(obx: Segment) -> list[dict[str, Any]]:
     """``interpretation``; a flag that the standard lacks stays its text."""
-    system = f"{TERMINOLOGY}v3-ObservationInterpretation"
+    system = f"{HL7_CODE_SYSTEMS}v3-ObservationInterpretation"
     return [
         {"coding": [{"system": system, "code": code.upper()}]}
         if code.upper() in FLAGS

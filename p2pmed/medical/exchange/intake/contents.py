@@ -14,9 +14,9 @@ from p2pmed.medical.exchange.intake.store import Message, Source
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.display.record import resource_description
-from p2pmed.medical.fhir.json import encode_json, members_of
+from p2pmed.medical.fhir.json import encode_json, json_members_of
 from p2pmed.medical.patient.importing import read_document
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.supply.medicines import RuleBook
 
 LINES_MAX: Final = 6
@@ -64,18 +64,18 @@ def _resources(message: Message, source: Source) -> Iterator[tuple[dict[str, Any
 
 
 def _bundle(resources: Sequence[bytes]) -> bytes:
-    entries = [{"resource": members_of(each)} for each in resources]
+    entries = [{"resource": json_members_of(each)} for each in resources]
     whole = {"resourceType": "Bundle", "type": "collection", "entry": entries}
     return encode_json(whole) if entries else b""
 
 
 def _entries(raw: bytes) -> Iterator[tuple[dict[str, Any], Category]]:
     for entry in read_document(raw, partly=True).bundle.entries if raw else ():
-        yield dict(members_of(entry.resource.raw)), entry.resource.category
+        yield dict(json_members_of(entry.resource.raw)), entry.resource.category
 
 
 def _line(members: dict[str, Any], category: Category) -> str:
     with suppress(P2pmedError):
-        if category not in SENSITIVE:
+        if category not in RESTRICTED_CATEGORIES:
             return str(reported_first(members, resource_description(members).line()))
     return HIDDEN

@@ -13,7 +13,7 @@ from uuid import UUID
 from p2pmed.functions.local import put_rows
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.fhir.display.parts import text_or_empty
-from p2pmed.medical.fhir.json import encode_json, members_of
+from p2pmed.medical.fhir.json import encode_json, json_members_of
 from p2pmed.medical.fhir.labels import kept_as
 from p2pmed.medical.fhir.references import is_everywhere
 from p2pmed.medical.fhir.resources import read_resource
@@ -65,7 +65,7 @@ class FiledResource(Redacted, kw_only=True):
     @property
     def names(self) -> list[str]:
         """The references by which other resources may point to this record."""
-        filed, stored = self.filed, members_of(self.raw or b"{}").get("id")
+        filed, stored = self.filed, json_members_of(self.raw or b"{}").get("id")
         ids = filter(None, (filed.id, stored, filed.first.hex()))
         return [*filter(None, [filed.url]), *(f"{filed.type}/{each}" for each in ids)]
 
@@ -104,12 +104,12 @@ class FhirMover:
             items = await node.timelines.held_items(patient, only=own) if own else []
         notes = [self._note(patient, e) async for e in node.desk.paced(items, 16) if e.id in own]
         found = await self._read(patient, filter(None, notes))
-        return [each for each in found if not entry_name(members_of(each.raw or b"{}"))]
+        return [each for each in found if not entry_name(json_members_of(each.raw or b"{}"))]
 
     def _note(self, patient: bytes, item: TimelineItem) -> FiledRecord | None:
         """Describe a record that came by the way back, or that has a sender's name for her."""
         raw, kinds = item.resource or b"{}", [item.kind] if item.resource else resource_types()
-        members = members_of(raw)
+        members = json_members_of(raw)
         subjects = [e.reference for e in subjects_of(members) if e.type in ("", "Patient")]
         kind = next((e for e in kinds if self._way_back.written(patient, e, item.id)), "")
         if not kind and (not subjects or patient in map(own_name, subjects)):
@@ -158,7 +158,7 @@ class FhirMover:
 
     def _labelled(self, record: bytes, raw: bytes) -> bytes:
         category = current_category(self._node, record)
-        return encode_json(kept_as(members_of(raw), category)) if category else raw
+        return encode_json(kept_as(json_members_of(raw), category)) if category else raw
 
     def forget_names(self, patient: bytes, notes: Iterable[FiledRecord]) -> None:
         """Unlink the sending system's FHIR Patient references from a local patient.
@@ -224,7 +224,7 @@ class FhirMover:
         """
         filed, journal = one.filed, self._journal
         whose = f"urn:uuid:{UUID(bytes=to)}" if filed.is_imported else f"Patient/{to.hex()}"
-        members = about(members_of(led_to(one.raw, led)), whose)
+        members = about(json_members_of(led_to(one.raw, led)), whose)
         members.pop("id", None)
         raw = encode_json(members | ({"id": filed.id} if filed.id else {}))
         resource = await self._node.desk.by_size(len(raw), read_resource, raw)

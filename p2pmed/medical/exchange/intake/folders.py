@@ -30,7 +30,7 @@ from p2pmed.medical.exchange.intake.sealed_files import SEALED, RefusedFile
 from p2pmed.medical.exchange.intake.store import Source
 from p2pmed.sentences import say
 from p2pmed.storage.files import WRITABLE_FOLDERS
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 
 LOOK_S: Final = 2.0
 """A file is read once it has not changed between two looks."""
@@ -48,7 +48,7 @@ _State: TypeAlias = tuple[int, int]
 """When a file last changed, and its size."""
 
 
-class _Watched(Mutable):
+class _Watched(MutableStruct):
     state: _State
     since: float
     """The time since which the file has not changed, by the monotonic clock."""

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from p2pmed.medical.exchange.hl7 import Part
 from p2pmed.medical.exchange.intake.ties import Ties
 from p2pmed.medical.fhir.json import encode_json
-from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.patient.importing import Question, identifier_of, keep_numbers, tied_numbers
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.sentences import say
@@ -110,4 +110,4 @@ class Merges:
 
 
 def _former_numbers(part: Part) -> list[str]:
-    return numbers_of({"identifier": part.former_numbers()})
+    return patient_identifiers({"identifier": part.former_numbers()})

@@ -19,7 +19,7 @@ from p2pmed.medical.exchange.intake.ties import Ties
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.fhir.same_person import agreement
-from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.patient.importing import (
     Question,
     by_value,
@@ -55,7 +55,11 @@ class Router:
         ``settled`` has people's answers by FHIR Patient; ``place`` remembers one for this message.
         """
         person = part.person()
-        raw, numbers, named = encode_json(person), numbers_of(person), self._named(part, person)
+        raw, numbers, named = (
+            encode_json(person),
+            patient_identifiers(person),
+            self._named(part, person),
+        )
         is_lasting = numbers and not part.former_numbers()  # then the tie holds, which may change
         if not is_lasting and (answered := self._journal.referred(place)):
             return answered[0]
@@ -76,7 +80,7 @@ class Router:
         self, part: Part, named: Sequence[bytes], owners: Sequence[bytes], fitting: Sequence[bytes]
     ) -> bytes:
         person = part.person()
-        raw, numbers = encode_json(person), numbers_of(person)
+        raw, numbers = encode_json(person), patient_identifiers(person)
         if not (numbers or fitting):
             raise _match_question(raw, say("PID-3: it has no patient's number"), named)
         await self._merges.must_be_none(part, fitting)
@@ -142,7 +146,7 @@ class Router:
         self, person: Members, owners: Sequence[bytes], named: Sequence[bytes]
     ) -> list[bytes]:
         """The owners of a number whose details do not contradict the message's."""
-        numbers, confirmed = numbers_of(person), self._own.confirmed(person)
+        numbers, confirmed = patient_identifiers(person), self._own.confirmed(person)
         known = {each: await self._own.details(each) for each in owners}
         tied = [*named, *tied_to(self._node, self._journal, numbers)]
         same = [e for e in owners if e in confirmed or agreement(person, known[e] or {}) == "same"]
@@ -162,7 +166,7 @@ class Router:
 
     async def _offered(self, person: Members, fitting: Sequence[bytes]) -> list[bytes]:
         """The referred patients who may be lacking this number; the surest, if there are any."""
-        numbers = numbers_of(person)
+        numbers = patient_identifiers(person)
         systems, ruled_out = (
             {each.partition("|")[0] for each in numbers},
             self._own.ruled_out(numbers),
@@ -186,7 +190,7 @@ class Router:
     ) -> bytes:
         """Remember a user's choice of patient, for this message and later ones by number."""
         person, journal = part.person(), self._journal
-        numbers = numbers_of(person)
+        numbers = patient_identifiers(person)
         others = [*await self._offered(person, fitting), *filter(self._way_back, owners)]
         patient = answer or next((each for each in fitting if not self._way_back(each)), b"")
         if not patient and "name" not in person:
@@ -206,7 +210,11 @@ class Router:
     def _missing_numbers(self, patient: bytes, person: Members) -> list[str]:
         """The numbers of a message that its patient's tie does not have."""
         tied = tied_numbers(self._node, patient)
-        return [e for e in numbers_of(person) if e not in tied and not e.endswith(patient.hex())]
+        return [
+            e
+            for e in patient_identifiers(person)
+            if e not in tied and not e.endswith(patient.hex())
+        ]
 
     async def _tie(self, patient: bytes, person: Members, fitting: Sequence[bytes]) -> None:
         numbers = [*tied_numbers(self._node, patient), *self._missing_numbers(patient, person)]

@@ -12,7 +12,7 @@ from p2pmed.medical.exchange.fhir_files import Importer
 from p2pmed.medical.exchange.hl7 import Part
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import read_resource
-from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.patient.importing import (
     Answers,
     ImportJournal,
@@ -112,7 +112,10 @@ class OwnPatients:
         resource, patient = read_resource(encode_json(person)), node.patients.new_pseudonym()
         await check_days(node, resource, {})
         resource, notes = await node.patients._secret_details.split(resource, patient)
-        leads = [*names, *(name(e) for e in numbers_of(person) for name in (by_number, by_value))]
+        leads = [
+            *names,
+            *(name(e) for e in patient_identifiers(person) for name in (by_number, by_value)),
+        ]
         rows = [*journal.added(journal.leads(leads, patient)).items(), self._stamp(patient, stamp)]
         ring = node.patients._new_ring(patient)
         drafts = node.patients._registration(resource, patient, ring=ring)

@@ -29,10 +29,10 @@ from p2pmed.medical.exchange.hl7 import (
 from p2pmed.medical.exchange.intake.fhir_moving import MISFILED, FhirMover, FiledResource
 from p2pmed.medical.exchange.intake.report_store import ReportStore
 from p2pmed.medical.exchange.intake.store import FHIR_DOOR, MOVES, About, Header, Message, Store
-from p2pmed.medical.fhir.json import encode_json, members_of
+from p2pmed.medical.fhir.json import encode_json, json_members_of
 from p2pmed.medical.fhir.labels import kept_as
 from p2pmed.medical.fhir.same_person import agreement
-from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.fhir.whole_reports import entry_name
 from p2pmed.medical.patient.importing import (
     WayBack,
@@ -52,7 +52,7 @@ from p2pmed.medical.patient.importing.filed_records import (
 )
 from p2pmed.medical.record.access.device_box import open_here, seal_here
 from p2pmed.medical.record.access.refiled_categories import current_category
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.retractions import retraction
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
@@ -82,7 +82,7 @@ class Move(Redacted, kw_only=True):
 
         ``False`` if it also has a number that stays with the current patient.
         """
-        own = {*map(by_value, numbers_of(person))}
+        own = {*map(by_value, patient_identifiers(person))}
         return own.isdisjoint(map(by_value, self.kept)) and bool(
             own & {*map(by_value, self.numbers)}
         )
@@ -115,7 +115,7 @@ class Mover:
         notes, way_back = filed_records(self._node, patient), WayBack(self._node)
         sent += (each.person for each in notes if not way_back.is_gone(patient, each.first))
         people = map(json_of, dict.fromkeys(filter(None, sent)))
-        return [each for each in people if not set(numbers).isdisjoint(numbers_of(each))]
+        return [each for each in people if not set(numbers).isdisjoint(patient_identifiers(each))]
 
     async def filed_since(self, patient: bytes, since_ms: int) -> list[tuple[str, list[Members]]]:
         """List the reports imported for a patient since ``since_ms``, as (source, resources).
@@ -131,7 +131,7 @@ class Mover:
             if report.filed_ms >= since_ms
         ]
         sent = (e for e in await self._fhir.standing(patient) if e.raw and e.filed_ms >= since_ms)
-        found += ((FHIR_DOOR, [members_of(each.raw)]) for each in sent)
+        found += ((FHIR_DOOR, [json_members_of(each.raw)]) for each in sent)
         return [each for each in found if each[1]]
 
     def plan(self, move: Move) -> None:
@@ -318,13 +318,13 @@ class Mover:
             items = await node.timelines.held_items(move.source, only=set(filed)) if filed else []
         person, moved = await self._stand_in(move), 0
         for item in (e for e in items if e.id in filed and e.resource and e.recorded_ms >= since):
-            members = members_of(item.resource or b"{}")
+            members = json_members_of(item.resource or b"{}")
             if item.withdrawal or item.retracted or item.superseded or entry_name(members):
                 continue
             if (to := await self._destination(move, person)) == move.source:
                 continue
             members = {name: each for name, each in members.items() if name not in _OF_ITS_RECORD}
-            if (category := current_category(node, item.id)) in SENSITIVE and category:
+            if (category := current_category(node, item.id)) in RESTRICTED_CATEGORIES and category:
                 members = dict(kept_as(members, category))
             report = new_report(id_of(item.id, to), [f"moved {item.id.hex()}"])
             report = replace(
@@ -339,7 +339,7 @@ class Mover:
     async def own_patient(self, person: dict[str, Any]) -> bytes:
         """Find or register the local patient who matches a FHIR Patient, and return her id."""
         lent = self._node.opener.lent_records
-        for each in await self._own.numbered(numbers_of(person)):
+        for each in await self._own.numbered(patient_identifiers(person)):
             details = None if lent.way_back(each) else await self._own.details(each)
             if details and agreement(person, details) == "same":
                 return each

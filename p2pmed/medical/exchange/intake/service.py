@@ -36,7 +36,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.functions.typed_lookups import find_one
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.exchange.fhir_files import Counts, Importer, Refused, finish_follow_ups
 from p2pmed.medical.exchange.hl7 import Unwanted, by_person, codec_of
 from p2pmed.medical.exchange.intake import answers as words
@@ -77,7 +77,7 @@ from p2pmed.medical.exchange.intake.strays import StrayReports
 from p2pmed.medical.exchange.intake.unsure import UnsureRecords
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.stored_summary import describe_person
-from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.patient.importing import (
     Answers,
     ImportJournal,
@@ -513,7 +513,7 @@ class Intake:
         """
         node, lent = self._node, self._node.opener.lent_records
         journal = ImportJournal(node.desk.disk, journal_key(node.keys.signing_seed))
-        numbers = await node.desk.by_size(len(raw), lambda: numbers_of(json_of(raw)))
+        numbers = await node.desk.by_size(len(raw), lambda: patient_identifiers(json_of(raw)))
         owners = (each for number in numbers for each in journal.referred(by_number(number)))
         if not any(map(lent.way_back, owners)) and not await self._memory.referred.like(raw):
             return None
@@ -543,7 +543,7 @@ class Intake:
             if message and header.is_move:
                 message = replace(message, lines=await self._unsure().lines(message))
             person = (message and message.person) or b"{}"
-            who, numbers = describe_person(person, today(node).isoformat()), json_of(person)
+            who, numbers = describe_person(person, clinic_today(node).isoformat()), json_of(person)
             row = WaitingMessage(
                 id=name,
                 source=message.source if message else "",
@@ -620,7 +620,7 @@ class Intake:
             if patient or new or discard:
                 async with self._importing:
                     taken = await self._strays().settle(found, header, patient or b"")
-                taken += await self._retry_about((), numbers_of(json_of(found.person)))
+                taken += await self._retry_about((), patient_identifiers(json_of(found.person)))
         elif discard:
             self._store.release(message)
         elif found and await self._is_readable(found, header):
@@ -629,7 +629,9 @@ class Intake:
             requested = header.candidates
             async with self._importing:
                 taken = await self._file(replace(found, answers=answers), self._filing())
-            taken += await self._retry_about(requested, numbers_of(json_of(found.person or b"{}")))
+            taken += await self._retry_about(
+                requested, patient_identifiers(json_of(found.person or b"{}"))
+            )
             taken += await self._retry_refused(found) if header.is_refused else 0
         await self._node.desk.flush()
         return Answered(taken=taken, waiting=self.count())
@@ -765,7 +767,7 @@ class Intake:
         meant, values = set(patients), set(map(by_value, numbers))
 
         def is_about(message: Message, header: Header) -> bool:
-            own = map(by_value, numbers_of(json_of(message.person or b"{}")))
+            own = map(by_value, patient_identifiers(json_of(message.person or b"{}")))
             return not (meant.isdisjoint(header.candidates) and values.isdisjoint(own))
 
         taken = await self._retry(is_about)

@@ -15,7 +15,7 @@ from p2pmed.medical.exchange.intake.registry import OwnPatients
 from p2pmed.medical.exchange.intake.store import Header, Message, Store
 from p2pmed.medical.exchange.intake.ties import Ties
 from p2pmed.medical.fhir.json import encode_json
-from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.patient.importing import Question, by_value, json_of, tied_numbers
 from p2pmed.sentences import say
 
@@ -49,7 +49,7 @@ class StrayReports:
     async def _hold(self, owner: bytes, referred: Sequence[bytes]) -> bool:
         """Let a registration's reports wait, if some may be for one of the ``referred``."""
         person = None if self._way_back(owner) else await self._own.details(owner)
-        numbers = numbers_of(person or {})
+        numbers = patient_identifiers(person or {})
         meant = [each for each in referred if numbers and self._may_have(each, numbers)]
         if not meant:
             return False
@@ -86,7 +86,7 @@ class StrayReports:
 
         The reports stay where they are unless ``patient`` is a referred patient.
         """
-        numbers, moved = numbers_of(json_of(message.person)), 0
+        numbers, moved = patient_identifiers(json_of(message.person)), 0
         if patient and self._way_back(patient):
             for each in self._ties.mover.people_of(header.filed_for, numbers):
                 self._own.confirm(each, patient)

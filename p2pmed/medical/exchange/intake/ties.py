@@ -15,7 +15,7 @@ from p2pmed.medical.exchange.hl7 import source_system
 from p2pmed.medical.exchange.intake.answers import NumberedPatient, UntiedReferral
 from p2pmed.medical.exchange.intake.report_moves import Move, Mover
 from p2pmed.medical.exchange.intake.store import Store
-from p2pmed.medical.fhir.subject import is_number, numbers_of
+from p2pmed.medical.fhir.subject import is_number, patient_identifiers
 from p2pmed.medical.patient.importing import (
     NUMBERS_MAX,
     by_value,
@@ -63,7 +63,11 @@ class Ties:
         for owner in (each for each in owners if each != patient):
             taken = [
                 *numbers,
-                *(e for one in self.mover.people_of(owner, numbers) for e in numbers_of(one)),
+                *(
+                    e
+                    for one in self.mover.people_of(owner, numbers)
+                    for e in patient_identifiers(one)
+                ),
             ]
             if self._way_back(owner):
                 left = [e for e in tied_numbers(node, owner) if e not in taken]
@@ -146,7 +150,7 @@ class Ties:
 
     async def _numbers_of(self, patient: bytes) -> list[str]:
         details = await self._own.details(patient) or {}
-        own = [] if self._way_back(patient) else numbers_of(details)
+        own = [] if self._way_back(patient) else patient_identifiers(details)
         return [*dict.fromkeys((*own, *tied_numbers(self._node, patient)))]
 
     async def likely(self, patient: bytes) -> dict[bytes, list[str]]:
@@ -156,7 +160,7 @@ class Ties:
             raw = await node.people.known(patient)
             alike = await namesakes(node, raw, loosely=True) if raw else []
         numbered = (
-            (each.patient, numbers_of(json_of(each.demographics)))
+            (each.patient, patient_identifiers(json_of(each.demographics)))
             for each in alike
             if not self._way_back(each.patient)
         )

@@ -15,7 +15,7 @@ from p2pmed.medical.exchange.intake.contents import contents
 from p2pmed.medical.exchange.intake.fhir_moving import FiledResource
 from p2pmed.medical.exchange.intake.report_moves import Move, Mover
 from p2pmed.medical.exchange.intake.store import Message, Source, Store
-from p2pmed.medical.fhir.json import encode_json, members_of
+from p2pmed.medical.fhir.json import encode_json, json_members_of
 from p2pmed.medical.patient.importing import ImportJournal, journal_key, json_of, tied_to
 from p2pmed.values import replace
 
@@ -71,7 +71,7 @@ class UnsureRecords:
         node, every = self._node, [each.raw for each in records if each.raw]
         if not every:
             return Gravity.UNCOMPARED, ()
-        entries = [{"resource": members_of(each)} for each in (message.person, *every)]
+        entries = [{"resource": json_members_of(each)} for each in (message.person, *every)]
         raw = encode_json({"resourceType": "Bundle", "type": "collection", "entry": entries})
         about = replace(message, format="fhir", raw=raw), Source(name=message.source)
         books = node.medicines.tables, node.codes.catalogue()

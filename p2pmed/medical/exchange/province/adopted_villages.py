@@ -21,7 +21,7 @@ from p2pmed.functions.importing.published_loads import replaced_by
 from p2pmed.functions.references import references
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.registry import Member
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.ledger.author_log import is_anchor_log
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry, LogKey
@@ -33,13 +33,13 @@ from p2pmed.medical.exchange.tables import TableWithdraw, withdrawals
 from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.drugs import Transfer, shipped_again
 from p2pmed.medical.supply.medicines.formulary import as_item, medicines_at
-from p2pmed.medical.supply.stockbook import EndKind, MovementEnd, own_place
+from p2pmed.medical.supply.stockbook import MovementEnd, MovementEndKind, own_place
 from p2pmed.mesh.discrepancies import DiscrepancyReport, discrepancy_id, find_discrepancy
 from p2pmed.mesh.membership import member
 from p2pmed.node.ports import OperatorPort
 from p2pmed.replica.maintenance.findings import NodeFinding, failure
 from p2pmed.sentences import say
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.referrals import Referrals
@@ -165,7 +165,7 @@ class Bridge:
 
     def _binding(self, author: Member) -> tuple[str, ...]:
         """The notices that hold in the whole county if ``author`` writes them."""
-        if OVERSEERS.isdisjoint(author.roles):
+        if OVERSEER_ROLES.isdisjoint(author.roles):
             return RECALLS[:2] if "manufacturer" in author.roles else ()
         is_above = place_covers(author.place, own_place(self._county.desk))
         return (*RECALLS, *TABLES, "drug.ship") if is_above else RECALLS
@@ -188,7 +188,7 @@ def _outside(desk: Desk) -> Balances:
     """What left a book for adopted facilities. Both books together have zero of each lot."""
     found: Balances = Counter()
     for each in stockbook.balances_at(desk.state(), own_place(desk)):
-        if each.end.kind is EndKind.OUTSIDE and each.end.name:
+        if each.end.kind is MovementEndKind.OUTSIDE and each.end.name:
             found[each.end.name, each.item, each.lot] += each.quantity
     return found
 
@@ -207,8 +207,8 @@ def _moved(
     if ours and not theirs:
         yield ours
     outside, way = (
-        MovementEnd(own_place(office), EndKind.OUTSIDE, name),
-        MovementEnd(places[name], EndKind.WAY),
+        MovementEnd(own_place(office), MovementEndKind.OUTSIDE, name),
+        MovementEnd(places[name], MovementEndKind.WAY),
     )
     source, target = (outside, way) if more > 0 else (way, outside)
     expiry = stockbook.expiry_of(county.state(), code, lot)
@@ -220,7 +220,7 @@ def _moved(
 
 
 class _Compared(Wire):
-    height: Count
+    height: NonNegativeInt
 
 
 async def compare_packs(homes: Mapping[bytes, OperatorPort]) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from itertools import zip_longest
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, minute_text
+from p2pmed.functions.columns import column_lines, minute_text
 from p2pmed.sentences import join_sentences, say, say_check
 from p2pmed.values import Value
 
@@ -154,7 +154,7 @@ def status(answer: Mapping[str, Any]) -> list[str]:
     )
     return [
         answer["province"],
-        *columns(rows, empty=say("no report has been answered yet")),
+        *column_lines(rows, empty=say("no report has been answered yet")),
         *devices,
         *silent,
         *twice,

@@ -9,7 +9,7 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.consensus.interface import header_digest
 from p2pmed.errors import Invalid
 from p2pmed.identity.revocation import Revocation
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.block_order import first_seq
 from p2pmed.ledger.light import handovers_to, lighten
 from p2pmed.ledger.state import APPLIED
@@ -30,7 +30,7 @@ from p2pmed.medical.exchange.province.letters import (
 )
 from p2pmed.medical.record.cards import CardRevoke
 from p2pmed.medical.record.withdrawn_certificates import CertificateNotice, withdrawn_number
-from p2pmed.mesh.county import ANCHOR, Anchor
+from p2pmed.mesh.county import ANCHOR_TYPE, Anchor
 from p2pmed.mesh.discrepancies import (
     DECIDED_ELSEWHERE,
     DiscrepancyReport,
@@ -46,7 +46,7 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
 _FORWARDED_TYPES: Final = ("card.revoke", "record.retract", "discrepancy.resolve")
-_READ: Final = (*_FORWARDED_TYPES, *spends.KINDS, ANCHOR, RESUME)
+_READ: Final = (*_FORWARDED_TYPES, *spends.KINDS, ANCHOR_TYPE, RESUME)
 
 
 def county_ledger(node: OperatorPort) -> bytes:
@@ -113,7 +113,7 @@ class _News:
     def add(self, entry: Entry) -> None:
         """One more transaction."""
         node = self._node
-        if entry.kind in node.desk.types.having(Trait.PROVINCE_WIDE):
+        if entry.kind in node.desk.types.having(TransactionTrait.PROVINCE_WIDE):
             if control := _control(node, self._ledger, entry):
                 self.controls.append(control)
                 self.size += len(codec.encode(control))
@@ -174,7 +174,7 @@ async def report(node: OperatorPort) -> Report:
 
 def _ordered(node: OperatorPort, ledger: bytes, height: int) -> Iterator[Entry]:
     desk, body = node.desk, node.desk.villages.body(ledger, height)
-    kinds = desk.types.having(Trait.PROVINCE_WIDE).union(_READ)
+    kinds = desk.types.having(TransactionTrait.PROVINCE_WIDE).union(_READ)
     for tip in body.tips if body else ():
         start = first_seq(desk.disk, ledger, tip)
         yield from desk.logs.of_kinds(tip.log_key, start, tip.seq + 1, kinds)
@@ -186,7 +186,7 @@ def brought(node: OperatorPort, ledger: bytes, height: int) -> Iterator[Entry]:
         if entry.kind == RESUME:
             named = (node.find(each) for each in entry.envelope.refs)
             yield from (each for each in named if each and each.kind in spends.KINDS)
-        elif entry.kind != ANCHOR:
+        elif entry.kind != ANCHOR_TYPE:
             yield entry
         elif _is_applied(node, ledger, entry) and isinstance(anchor := node.body(entry), Anchor):
             for at in range(anchor.start + 1, anchor.height + 1):

@@ -19,8 +19,8 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.revocation import Revocation, may_revoke
 from p2pmed.kinds.registry import Member
-from p2pmed.kinds.roles import OVERSEERS, SUPERVISORS
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.roles import OVERSEER_ROLES, SUPERVISOR_ROLES
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.light import LightChain
 from p2pmed.ledger.transaction import Entry
@@ -50,7 +50,7 @@ from p2pmed.mesh.qualifications import (
     QualificationRevoke,
     QualificationSuspend,
 )
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.node.ports import OperatorPort
 from p2pmed.wire.codec import Text, Wire
 
@@ -163,7 +163,7 @@ class ProvinceBooks:
         founders = (trust.opener(each, trust.open_chain(each)) for each in founding.chains)
         is_over = all(each and place_covers(sender.place, each.place) for each in founders)
         is_county = node.desk.anchoring.is_county(founding)
-        if not is_county or not (is_over or device in nodes_of(chain.epoch)):
+        if not is_county or not (is_over or device in validator_keys(chain.epoch)):
             raise CredentialError("this report is about a mesh that is not its sender's county")
 
     # --- recalls and revocations --------------------------------------------------------------
@@ -176,7 +176,7 @@ class ProvinceBooks:
             author, body = opener_of(node, opening), node.body(entry)
         except DecodeError:
             raise CredentialError("a report with a recall or revocation that is false") from None
-        is_passed_on = entry.kind in node.desk.types.having(Trait.PROVINCE_WIDE)
+        is_passed_on = entry.kind in node.desk.types.having(TransactionTrait.PROVINCE_WIDE)
         if not is_passed_on or body is None or opening.log_key != entry.log_key:
             raise CredentialError("a report with a recall or revocation that is false")
         if node.desk.logs.place(entry.id) or _PASSED.get(node.desk.disk, entry.id) is not None:
@@ -190,7 +190,7 @@ class ProvinceBooks:
         elif isinstance(body, QualificationSuspend | QualificationRevoke):
             body = self._notice(entry, author, body, control.target)
         elif isinstance(body, MedicineRecall):
-            if OVERSEERS.isdisjoint(author.roles):
+            if OVERSEER_ROLES.isdisjoint(author.roles):
                 return  # it holds at its author's place alone
             if not self._counts(body, entry, county.place.encode()):
                 _PASSED.put(node.desk.disk, entry.id, b"")
@@ -243,7 +243,7 @@ class ProvinceBooks:
             seq=entry.seq,
             written=entry.envelope.wall,
             place=author.place,
-            supervises=not SUPERVISORS.isdisjoint(author.roles),
+            supervises=not SUPERVISOR_ROLES.isdisjoint(author.roles),
         )
 
     def _counts(self, body: MedicineRecall, entry: Entry, county: bytes) -> bool:

@@ -10,9 +10,9 @@ import msgspec
 from p2pmed.app.drives.parcel import LABEL_BYTES_MAX
 from p2pmed.errors import DecodeError, Invalid
 from p2pmed.gossip.messages import RawEntry
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.kinds.registry import Member
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.light import Handover, LightBlock
 from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.medical.exchange.couriers import Reaches
@@ -22,7 +22,16 @@ from p2pmed.mesh.discrepancies import Ruling, discrepancy_id
 from p2pmed.mesh.membership import member
 from p2pmed.node.ports import NodePort
 from p2pmed.wire import codec, cose
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Labelled, OptionalId, Text, TimeMs, Wire
+from p2pmed.wire.codec import (
+    Bytes16,
+    Bytes32,
+    Labelled,
+    NonNegativeInt,
+    OptionalId,
+    Text,
+    TimeMs,
+    Wire,
+)
 from p2pmed.world import Disk
 
 FULL_BYTES: Final = 3 * 1024 * 1024
@@ -47,7 +56,7 @@ class Mark(Wire):
     """A hash of its name."""
     is_pack: bool
     uses: Annotated[tuple[Use, ...], msgspec.Meta(max_length=1_024)]
-    supply: tuple[Units, Units, Count] | None
+    supply: tuple[Units, Units, NonNegativeInt] | None
     """Of a prescription whose issue is known there: quantity, supplies, days."""
     ended: OptionalId = b""
     """Of a prescription: a transaction that cancelled or closed it there."""
@@ -68,23 +77,23 @@ class Report(Labelled):
 
     label = "report"
 
-    founding: Founding
+    founding: FoundingProof
     handovers: tuple[Handover, ...]
     head: LightBlock
-    start: Count
+    start: NonNegativeInt
     start_digest: OptionalId
     controls: tuple[Control, ...]
     marks: tuple[Mark, ...]
     decided: Annotated[tuple[tuple[Bytes32, Ruling], ...], msgspec.Meta(max_length=CONFLICTS_MAX)]
     logs: Reaches
     """How far it has the logs of authorities."""
-    number: Count = 0
+    number: NonNegativeInt = 0
     """One more than that of the last answer that it took."""
     cards: tuple[Bytes16, ...] = ()
     """That were revoked. The entries themselves name patients, and stay in the county."""
     certificates: tuple[CertificateNotice, ...] = ()
     """That were withdrawn."""
-    compared: tuple[Count, OptionalId] = (0, b"")
+    compared: tuple[NonNegativeInt, OptionalId] = (0, b"")
     """Its own block at the height which the province last named for it, if it has one."""
 
 
@@ -94,7 +103,7 @@ class Head(Wire):
     ledger: Bytes32
     name: Text
     place: Text
-    height: Count
+    height: NonNegativeInt
     digest: OptionalId
     heard_ms: TimeMs
     forked: bool = False
@@ -112,7 +121,7 @@ class Conflict(Wire):
 
     first: Bytes32
     second: Bytes32
-    reason: Code
+    reason: CodeText
     other: Bytes32
     """The other county's ledger."""
     ruling: Ruling | None = None
@@ -133,7 +142,7 @@ class Answer(Labelled):
     """Those of which that county has reported no decision."""
     entries: tuple[RawEntry, ...]
     """What it lacks of the logs of authorities."""
-    number: Count = 0
+    number: NonNegativeInt = 0
     """That of the report."""
     more: bool = False
     """Further entries did not fit."""

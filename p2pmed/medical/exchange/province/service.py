@@ -18,7 +18,7 @@ from p2pmed.discovery.web_addresses import is_private, system_proxy
 from p2pmed.errors import ConfigError, DecodeError, Invalid, P2pmedError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
@@ -41,7 +41,7 @@ from p2pmed.mesh.discrepancies import Ruling, find_discrepancy, is_decided
 from p2pmed.mesh.membership import revocation_of
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import local_path
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.wire.codec import Bytes32, Text, Wire
 
 if TYPE_CHECKING:
@@ -165,7 +165,7 @@ class Province:
         self._fault = ""
         return self.show()
 
-    @act(ANYBODY, words=answers.status)
+    @act(ALL_STAFF, words=answers.status)
     def show(self) -> ProvinceStatus:
         """Each county's head, and what was spent in two counties."""
         node = self._node
@@ -286,7 +286,7 @@ def _status(
 
 
 async def _save(file: Path, content: bytes, force: bool) -> None:
-    await in_thread(lambda: write_new(file, content, force=force))
+    await in_thread(lambda: write_new_file(file, content, force=force))
 
 
 def _url(address: str) -> str:

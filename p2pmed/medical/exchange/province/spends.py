@@ -17,7 +17,7 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.prescriptions import Gift, PrescriptionRefusal, Supply, excess, facts_of
 from p2pmed.medical.exchange.province.letters import Mark, Use
-from p2pmed.medical.supply.drugs import PEDIGREE, UNITS, ReturnPack, UnitState, unit_key
+from p2pmed.medical.supply.drugs import PEDIGREE, UNITS, PackState, ReturnPack, pack_key
 from p2pmed.values import Value
 from p2pmed.wire.hashing import digest
 
@@ -40,7 +40,7 @@ def mark_for(desk: Desk, state: Readable, entry: Entry) -> Mark | None:
     if (body := desk.body(entry)) is None:
         return None
     if entry.kind in _OF_PACKS:
-        key = unit_key(getattr(body, "gtin", ""), getattr(body, "serial", ""))
+        key = pack_key(getattr(body, "gtin", ""), getattr(body, "serial", ""))
         uses = tuple(Use(each, 0, 1) for each in _dispensing_entries(desk, state, key)[-USES_MAX:])
         return Mark(digest("spent pack", key)[:16], True, uses, None)
     facts = facts_of(state, getattr(body, "prescription", entry.id))
@@ -65,7 +65,7 @@ def _dispensing_entries(desk: Desk, state: Readable, key: bytes) -> list[bytes]:
         elif isinstance(body, ReturnPack) and body.on_counter:
             found = [each for each in found if each != body.part] if body.part else found[:-1]
     row = UNITS.get(state, key)  # its entry may have been pruned
-    return found or ([row.last] if row and row.state is UnitState.DISPENSED else [])
+    return found or ([row.last] if row and row.state is PackState.DISPENSED else [])
 
 
 def spent_twice(marks: Mapping[bytes, Mark]) -> list[Twice]:

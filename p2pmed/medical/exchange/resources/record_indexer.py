@@ -13,7 +13,7 @@ import msgspec
 
 from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.errors import INPUT_ERRORS
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.exchange.resources.feed import restated_ms, stamped
 from p2pmed.medical.exchange.resources.index_table import IndexTable
 from p2pmed.medical.exchange.resources.record import Held, How, chains, directory_of, held, person
@@ -140,7 +140,7 @@ async def read_statuses(
         status, moment = statuses[row.version], moments.get(row.version, 0)
         if status != row.status or moment > row.updated_ms:
             table.restate(row, opened.said.members[row.record], status, moment)
-    return (until - EPOCH).days if until else None
+    return (until - DAY_ZERO).days if until else None
 
 
 async def _read_some(

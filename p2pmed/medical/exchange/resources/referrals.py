@@ -22,7 +22,12 @@ from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.access.returned_records import returned_entry
 from p2pmed.medical.record.referrals import PRIORITIES, REFERRALS
-from p2pmed.medical.record.typed.fields import LOINC, TERMINOLOGY, patient_reference, without_empty
+from p2pmed.medical.record.typed.fields import (
+    HL7_CODE_SYSTEMS,
+    LOINC,
+    patient_reference,
+    without_empty,
+)
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
@@ -39,7 +44,7 @@ ANSWERED: Final = ("statusReason", "businessStatus", "note", "output")
 """What the receiver may write into a Task, beside its status."""
 ENDS: Final = ("completed", "rejected", "failed", "cancelled")
 REDACTED: Final = {
-    "security": [{"system": TERMINOLOGY + "v3-ObservationValue", "code": "REDACTED"}]
+    "security": [{"system": HL7_CODE_SYSTEMS + "v3-ObservationValue", "code": "REDACTED"}]
 }
 NAMELESS: Final = encode_json({"resourceType": "Patient", "meta": REDACTED})
 """Stands for a patient whose details closed with the referral: its Task and results name one."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, local_iso_time
+from p2pmed.functions.columns import column_lines, local_iso_time
 from p2pmed.functions.importing.choices import Choice, SkippedLine, Summary
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.sentences import say, say_as
@@ -77,11 +77,13 @@ def previewed(answer: Mapping[str, Any]) -> list[str]:
     made, summary = answer["choices"], answer["summary"]
     parts = (
         [answer["read_as"]],
-        columns(answer["top"], empty=""),
+        column_lines(answer["top"], empty=""),
         [answer["layout"], *(f"{e['key']}={e['answer']}" for e in made if e["answer"])],
         _results(answer),
         [say("left out: line {0}, {1}: {2}", *each.values()) for each in answer["left_out"]],
-        [*columns(summary["rows"], empty=""), extent(summary), *summary["told"]] if summary else [],
+        [*column_lines(summary["rows"], empty=""), extent(summary), *summary["told"]]
+        if summary
+        else [],
         [
             f'{e["question"]}\n  --choose "{e["key"]}=…"  {", ".join(e["options"])}'
             for e in made
@@ -110,4 +112,4 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
         )
         for e in answer.get("loads", [answer])
     ]
-    return [*answer.get("told", ()), *columns(rows, empty=say("no file was loaded here"))]
+    return [*answer.get("told", ()), *column_lines(rows, empty=say("no file was loaded here"))]

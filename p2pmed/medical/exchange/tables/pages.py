@@ -20,7 +20,7 @@ from p2pmed.app.web.pages.field_labels import called
 from p2pmed.app.web.pages.outcomes import outcome
 from p2pmed.app.web.pages.uploads import parts
 from p2pmed.errors import Invalid, P2pmedError
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.functions.function import DeclaredOperation, Parameter
 from p2pmed.functions.importing.fields import SKIP
 from p2pmed.functions.importing.vocabulary import Vocabulary
@@ -246,7 +246,7 @@ async def _shown(site: Site, request: web.Request, work: _Work) -> web.StreamRes
         own=table.says.sheet.words(site.language(request)) if table.says.sheet else Vocabulary(),
         encodings=dict.fromkeys(filter(None, (*ENCODINGS, work.encoding))),
         called=partial(called, action),
-        endings=["xlsx", "csv"] if Extra.SHEETS.is_installed else ["csv"],
+        endings=["xlsx", "csv"] if OptionalExtra.SHEETS.is_installed else ["csv"],
     )
     if is_busy:
         page.headers["Refresh"] = "1"

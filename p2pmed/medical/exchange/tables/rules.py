@@ -9,12 +9,12 @@ import msgspec
 
 from p2pmed.errors import DecodeError
 from p2pmed.functions.importing.loads import PUBLISHED, LayoutRow
-from p2pmed.kinds.declarations import no_patient, transaction
+from p2pmed.kinds.declarations import refuse_named_patient, transaction
 from p2pmed.kinds.entry_ids import UndoneEntryId
 from p2pmed.kinds.published_tables import BY_PREFIX, OFFERS_BY_PREFIX, WITHDRAWN, WithdrawnRow
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.kinds.tables import PREFIX_BYTES, put_newest
 from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import View
@@ -34,7 +34,14 @@ class TableLayout(Wire):
     answers: Annotated[tuple[tuple[Text, Text], ...], msgspec.Meta(max_length=1_000)]
 
 
-@transaction("tables.layout", TableLayout, no_patient, everywhere=True, roles=OVERSEERS, since=7)
+@transaction(
+    "tables.layout",
+    TableLayout,
+    refuse_named_patient,
+    everywhere=True,
+    roles=OVERSEER_ROLES,
+    since=7,
+)
 def _layout(act: Act[TableLayout], view: View) -> None:
     """It names no patient. For each head, the one that was written last holds."""
     row = LayoutRow(act.entry.envelope.hlc, act.entry.id, act.body.name, act.body.answers)

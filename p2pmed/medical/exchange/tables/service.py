@@ -22,7 +22,7 @@ from p2pmed.functions.importing.choices import is_open_question
 from p2pmed.functions.importing.loads import Choose, Load, Previewed, Run, loads_at
 from p2pmed.functions.importing.published_loads import Replaced, is_answered, written_by
 from p2pmed.functions.lock_modes import TurnMode
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.functions.saved_tables import (
     TABLE_BYTES_MAX,
     TableFile,
@@ -114,7 +114,7 @@ class Tables:
         }
 
     @act(
-        ANYBODY,
+        ALL_STAFF,
         example="statement bank.csv",
         words=answers.previewed,
         good="ready",
@@ -150,7 +150,7 @@ class Tables:
         )
 
     @act(
-        ANYBODY,
+        ALL_STAFF,
         example="statement bank.csv",
         words=answers.listed,
         progress="report",
@@ -169,7 +169,7 @@ class Tables:
         reported = [*filter(None, [said]), *reported]
         return _shown(self._find(run.id), told=(*reported,), answer=answer, encoding=read.encoding)
 
-    @act(ANYBODY, name="list", words=answers.listed)
+    @act(ALL_STAFF, name="list", words=answers.listed)
     def loads(self, *, patient: Patient | None = None) -> TableLoads:
         """List the files that were loaded on this device."""
         found = []
@@ -179,7 +179,7 @@ class Tables:
                 found.append(_shown(each))
         return TableLoads(tuple(found))
 
-    @act(ANYBODY, example="3f2a", words=answers.listed, does="Withdraw", turn=TurnMode.NONE)
+    @act(ALL_STAFF, example="3f2a", words=answers.listed, does="Withdraw", turn=TurnMode.NONE)
     async def undo(
         self, load: Annotated[str, Says(help="its reference number: `tables list`")]
     ) -> TableLoad:

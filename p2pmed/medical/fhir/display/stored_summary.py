@@ -11,19 +11,19 @@ from typing import Any
 
 from p2pmed.medical.fhir.display import person_name, resource_description
 from p2pmed.medical.fhir.display.parts import json_objects, one_line, text_or_empty
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 
 
 def describe_resource(raw: bytes) -> str:
     """What a resource says, at most ``LINE_CHARS_MAX`` characters: words, value, how it stands."""
-    return resource_description(members_of(raw)).line()
+    return resource_description(json_members_of(raw)).line()
 
 
 def describe_person(raw: bytes, today: str = "") -> dict[str, str]:
     """Name on ``today`` (an ISO date), birth date and gender of a FHIR Patient, and when the
     patient ``died`` (``yes`` without a date); empty where it does not say.
     """
-    patient = members_of(raw)
+    patient = json_members_of(raw)
     return {
         "name": one_line(person_name(patient.get("name"), today)),
         "birth_date": text_or_empty(patient.get("birthDate")),

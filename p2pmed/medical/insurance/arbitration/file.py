@@ -16,7 +16,7 @@ from p2pmed.errors import REQUEST_ERRORS, DecodeError, NotFound
 from p2pmed.identity import sealing
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.insurance.arbitration import rules
 from p2pmed.medical.insurance.arbitration.answers import Stage
 from p2pmed.medical.insurance.arbitration.rules import PURPOSE, Side, Step, StepRow
@@ -35,7 +35,7 @@ from p2pmed.medical.record.named_things import key_of_one, unwrapped_key
 from p2pmed.medical.record.sealed_body import open_body
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.postponed_steps import all_postponed
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import Redacted
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Wire
@@ -68,7 +68,7 @@ def secret_in_text(text: Complaint | Statement | Opinion) -> Category | None:
     """Return the restricted category that a dispute's text or its file name hints at, if any."""
     said = text.statement if isinstance(text, Complaint) else text
     typed = (said.reasons,) if isinstance(said, Opinion) else (said.words, said.file_name)
-    return next(filter(None, map(hints_at, typed)), None)
+    return next(filter(None, map(hinted_restriction, typed)), None)
 
 
 class Outcome(Redacted, kw_only=True):
@@ -120,7 +120,7 @@ class DisputeFile:
     @cached_property
     def _secrets(self) -> Mapping[bytes, Any]:
         if self.speaker:
-            return {sealing.box_id(self.speaker.box_public): self.speaker.box_secret}
+            return {sealing.public_key_id(self.speaker.box_public): self.speaker.box_secret}
         sessions = self._node.sessions
         own = sessions._own_vault.kept([sessions._person_box]) if self.role == ARBITER else {}
         return {**self._node.desk.secrets(), **own}
@@ -217,7 +217,9 @@ class DisputeFile:
         """Whether a step of the office waits here for what it rests on."""
         waiting = (name for name, row in all_postponed(self._state) if row.kind in OFFICE_STEPS)
         found = filter(None, map(self._node.find, waiting))
-        entries = (each for each in found if acts_as(self._state, each.author, self.matter.office))
+        entries = (
+            each for each in found if acts_as_device(self._state, each.author, self.matter.office)
+        )
         return any(getattr(self._node.body(each), "dispute", b"") == self.id for each in entries)
 
     def _stage_by_steps(self) -> Stage:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, TypeAlias
 
-from p2pmed.functions.columns import TableLine, day, device_text, line_for_each, money
+from p2pmed.functions.columns import TableLine, day, device_text, line_for_each, money_text
 from p2pmed.sentences import join_sentences, say, say_check, say_code
 
 ResultJson: TypeAlias = Mapping[str, Any]
@@ -41,7 +41,10 @@ def title(dispute: ResultJson) -> str:
 
 def payment(dispute: ResultJson, amount: int) -> str:
     """What an amount means in this dispute."""
-    sums = money(amount, dispute["currency"]), money(dispute["before"], dispute["currency"])
+    sums = (
+        money_text(amount, dispute["currency"]),
+        money_text(dispute["before"], dispute["currency"]),
+    )
     if "insurer" in (dispute["claimant"], dispute["respondent"]):
         return say("The insurer pays {0} for the claim, instead of {1}.", *sums)
     return (
@@ -106,7 +109,7 @@ def _evidence(dispute: ResultJson, each: ResultJson) -> Iterator[str]:
     )
     said = [say("You cannot read this.")] if each["words"] is None else each["words"].splitlines()
     said += [say("File: {0}", each["file"])] * bool(each["file"])
-    said += [say("Paid: {0}", money(each["paid"], dispute["currency"]))] * bool(each["paid"])
+    said += [say("Paid: {0}", money_text(each["paid"], dispute["currency"]))] * bool(each["paid"])
     said += [join_sentences(" - ", (copy["words"], proof(copy))) for copy in each["records"]]
     yield from (say("      {0}", line) for line in said)
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.answers import plain
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.ledger.transaction import Entry
@@ -39,10 +39,10 @@ from p2pmed.medical.record.access.medicine_names import free_name, open_category
 from p2pmed.medical.record.access.patient_keys import UnlockedKeys, at_hand
 from p2pmed.medical.record.access.pieces import is_erased
 from p2pmed.medical.record.access.refiled_categories import refilings
-from p2pmed.medical.record.named_things import NameUse, names_for
+from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
 from p2pmed.medical.record.records import later_versions, record_row
 from p2pmed.medical.record.sealed_body import SealedContent, commitment
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import join_sentences, say, say_check
 from p2pmed.values import Moment, asdict, replace
 from p2pmed.wire.codec import Wire
@@ -102,7 +102,7 @@ def new_name(node: Records, patient: bytes) -> bytes:
     )
     if key is None:
         return node.desk.entropy.token(16)
-    return free_name(node, key, patient, partial(names_for, NameUse.DISPUTE))
+    return free_name(node, key, patient, partial(next_unlinkable_names, NameUse.DISPUTE))
 
 
 def involved(node: ArbitrationContext, claim: bytes, operation: bytes) -> set[bytes]:
@@ -173,7 +173,7 @@ def _gave_care(node: Records, file: DisputeFile) -> bool:
 
 
 def _is_own(node: Records, entry: Entry | None) -> bool:
-    return entry is not None and acts_as(node.state(), node.key, entry.author)
+    return entry is not None and acts_as_device(node.state(), node.key, entry.author)
 
 
 def patient_in(node: ArbitrationContext, file: DisputeFile) -> bytes:
@@ -216,7 +216,7 @@ def check_sought(claim: JudgedClaim, sought: int, *, is_less: bool) -> None:
     requested = sum(each.total_asked for each in claim.lines)
     low, high = (0, claim.insurer_pays - 1) if is_less else (claim.insurer_pays + 1, requested)
     if not low <= sought <= high:
-        sums = (money(each, claim.currency) for each in (claim.insurer_pays, requested))
+        sums = (money_text(each, claim.currency) for each in (claim.insurer_pays, requested))
         raise Invalid.of(
             "amount",
             "the insurer pays {0} of the {1} that were claimed",
@@ -230,7 +230,7 @@ def claim_facts(claim: JudgedClaim | None, opened_day: int) -> Iterator[str]:
     if claim is None:
         yield say_check("CHECK: the claim is not on this device, or does not open here")
         return
-    amount = partial(money, currency=claim.currency)
+    amount = partial(money_text, currency=claim.currency)
     yield say(
         "Care from {0} to {1}; rule: {2}",
         day_text(claim.first_day),
@@ -276,7 +276,7 @@ def consequence(file: DisputeFile, claim: JudgedClaim | None) -> Iterator[str]:
     requested, outcome = file.complaint, file.outcome
     if file.stage is not Stage.CLOSED or requested is None or outcome is None:
         return
-    granted, amount = outcome.opinion.amount, partial(money, currency=requested.currency)
+    granted, amount = outcome.opinion.amount, partial(money_text, currency=requested.currency)
     if file.owed:
         paid, received = amount(file.paid(Side.PROVIDER)), amount(file.paid(Side.PATIENT))
         yield say("The provider has paid {0}; the patient has confirmed {1}.", paid, received)

@@ -18,7 +18,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.app.web.pages.uploads import BYTES_MAX, parts
 from p2pmed.errors import Conflict, Invalid, P2pmedError
 from p2pmed.functions.answers import plain
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.fhir.display.stored_summary import describe_resource
 from p2pmed.medical.insurance.arbitration import formatters, matters
@@ -73,7 +73,7 @@ class _Pages:
             base=OWN if self.card(request) else STAFF,
             handle=lambda name: self.site.handles.handle(bytes.fromhex(name)),
             words=formatters,
-            money=money,
+            money=money_text,
             **more,
         )
 

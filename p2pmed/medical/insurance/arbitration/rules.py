@@ -20,17 +20,17 @@ from p2pmed.identity.persons import Countersignature, check_countersignature
 from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId, OptionalEntryId
-from p2pmed.kinds.fields import DAY_MS, Pseudonym, twice_fault
+from p2pmed.kinds.fields import DAY_MS, Pseudonym, duplicate_fault
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member
-from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS
-from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.scheme import Order, claim_head, note_dispute, order
 from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import SealedFor
-from p2pmed.mesh.colleagues import is_at
+from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import (
     ARBITER_SCOPES,
@@ -38,7 +38,7 @@ from p2pmed.mesh.qualifications import (
     missing_qualification,
     qualifications,
 )
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
@@ -152,7 +152,9 @@ class PanelSeat(Wire, kw_only=True):
     def fault(self) -> str:
         """An even number could tie."""
         odd = len(self.arbiters) in PANEL_SIZES
-        return twice_fault("arbiters", self.arbiters) or ("" if odd else "arbiters: not 1, 3 or 5")
+        return duplicate_fault("arbiters", self.arbiters) or (
+            "" if odd else "arbiters: not 1, 3 or 5"
+        )
 
 
 class Vote(Wire, kw_only=True):
@@ -175,7 +177,7 @@ class DisputeClose(Wire, kw_only=True):
     """The amount of an award, under the claim's key."""
 
 
-class ArbiterRow(Newest):
+class ArbiterRow(NewestWinsRow):
     """A person's newest offer."""
 
     name: Name
@@ -227,7 +229,7 @@ def steps(view: Readable, dispute: bytes, *which: Step) -> list[StepRow]:
 def side_of(view: Readable, matter: Matter, device: bytes, known: Member | None) -> Side | None:
     """For which party a device speaks. A patient has no device, and speaks by a signature."""
     found = None
-    if matter.insurer and acts_as(view, device, matter.insurer):
+    if matter.insurer and acts_as_device(view, device, matter.insurer):
         found = Side.INSURER
     elif known and _is_provider(view, matter, known):
         found = Side.PROVIDER
@@ -237,13 +239,13 @@ def side_of(view: Readable, matter: Matter, device: bytes, known: Member | None)
 def is_partial(view: Readable, matter: Matter, device: bytes) -> bool:
     """Whether a device is the provider's or the insurer's, who both have a stake in a claim."""
     known, head = member(view, device), claim_head(view, matter.claim) if matter.claim else None
-    if known is None or (head is not None and acts_as(view, device, head.insurer)):
+    if known is None or (head is not None and acts_as_device(view, device, head.insurer)):
         return True
     return _is_provider(view, matter, known)
 
 
 def _is_provider(view: Readable, matter: Matter, who: Member) -> bool:
-    is_there = who.place == matter.provider or is_at(view, who.place, matter.provider)
+    is_there = who.place == matter.provider or is_at_facility(view, who.place, matter.provider)
     return is_there and not CARE_ROLES.isdisjoint(who.roles)
 
 
@@ -316,7 +318,7 @@ def _check_open(act: Act[DisputeOpen], view: View) -> Checked:
     ):
         return Rejection.NOT_THE_PARTY
     office = member(view, matter.office)
-    if office is None or OVERSEERS.isdisjoint(office.roles):
+    if office is None or OVERSEER_ROLES.isdisjoint(office.roles):
         return Rejection.NOT_THE_PARTY
     return Refused.PARTIAL if is_partial(view, matter, matter.office) else None
 
@@ -420,7 +422,7 @@ def _check_panel(act: Act[PanelSeat], view: View) -> Checked:
         return Rejection.MALFORMED
     if row is None:
         return Refused.UNKNOWN
-    if not acts_as(view, act.entry.author, row.matter.office):
+    if not acts_as_device(view, act.entry.author, row.matter.office):
         return Rejection.NOT_THE_PARTY
     own = steps(view, body.dispute, Step.PANEL, Step.CLOSE)
     if any(each.step is Step.CLOSE and each.appeal >= body.appeal for each in own):
@@ -496,7 +498,7 @@ def _check_close(act: Act[DisputeClose], view: View) -> Checked:
     panels = steps(view, body.dispute, Step.PANEL)
     if row is None or not panels:
         return Refused.UNKNOWN
-    if not acts_as(view, act.entry.author, row.matter.office):
+    if not acts_as_device(view, act.entry.author, row.matter.office):
         return Rejection.NOT_THE_PARTY
     if body.order is not None and not row.matter.insurer:
         return Rejection.MALFORMED

@@ -11,19 +11,19 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypeVar
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Card, DeviceKey, Record
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.references import references
-from p2pmed.functions.roles import ADMINISTRATOR, DESK
+from p2pmed.functions.roles import ADMINISTRATOR, FRONT_DESK_ROLES
 from p2pmed.functions.typed_lookups import find_by_digits, find_one, own_place, validated_body
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.identity.persons import Countersignature
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.surgery import OperationId, surgery_row
@@ -61,12 +61,12 @@ from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of, sea
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.named_things import wrap_for_readers
 from p2pmed.medical.record.sealed_body import SealedContent, seal_body
-from p2pmed.mesh.colleagues import is_at, present_place
+from p2pmed.mesh.colleagues import is_at_facility, present_place
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.qualifications import missing_qualification
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import local_path
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -121,7 +121,7 @@ class Arbitration:
 
     # --- arbiters -----------------------------------------------------------------------------
 
-    @act(DESK | ADMINISTRATOR, example='"Dr Hla"', reads_to="decide")
+    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example='"Dr Hla"', reads_to="decide")
     async def offer(
         self, name: Annotated[str, Says(help="your name", limit=64, seen_by="members")]
     ) -> Receipt:
@@ -130,7 +130,7 @@ class Arbitration:
         word = self._sign(name, box)
         return await self._desk.submit(validated_body(lambda: rules.ArbiterOffer(name, box, word)))
 
-    @act(DESK | ADMINISTRATOR, words=formatters.arbiters)
+    @act(FRONT_DESK_ROLES | ADMINISTRATOR, words=formatters.arbiters)
     def arbiters(self, dispute: DisputeId | None = None) -> Arbiters:
         """List who has offered to arbitrate, and who may not decide a dispute."""
         state, now = self._desk.state(), self._desk.now_ms()
@@ -163,12 +163,12 @@ class Arbitration:
     def offices(self) -> dict[bytes, str]:
         """The names of the devices that can run a dispute, by their keys."""
         rows = MEMBERS.scan(self._desk.state())
-        return {key: e.name for key, e in rows if not e.revoked and OVERSEERS & set(e.roles)}
+        return {key: e.name for key, e in rows if not e.revoked and OVERSEER_ROLES & set(e.roles)}
 
     # --- the parties --------------------------------------------------------------------------
 
     @act(
-        DESK | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMINISTRATOR,
         example='--claim c4c4 --office county --amount 45.00 --words "The X-ray was needed"',
         wrote="dispute",
         reads_to="decide",
@@ -314,7 +314,7 @@ class Arbitration:
                 raise Conflict("there is already a dispute about this", hint=SEE)
 
     @act(
-        DESK | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMINISTRATOR,
         example='d15b --words "The form was signed" --record 77c0',
         reads_to="decide",
     )
@@ -349,13 +349,13 @@ class Arbitration:
         statement = replace(statement, copies=tuple(copies))
         return await self._say("evidence", Step.EVIDENCE, dispute, card, statement, is_private)
 
-    @act(DESK | ADMINISTRATOR, example="d15b", does="Accept", reads_to="decide")
+    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example="d15b", does="Accept", reads_to="decide")
     async def accept(self, dispute: DisputeId, *, card: Card | None = None) -> Receipt:
         """Accept a decision, and give up the right to appeal."""
         return await self._say("accept", Step.ACCEPT, dispute, card, Statement())
 
     @act(
-        DESK | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMINISTRATOR,
         example='d15b --words "The night was overlooked"',
         does="Appeal",
         reads_to="decide",
@@ -366,12 +366,12 @@ class Arbitration:
         """Appeal against a decision within 30 days. Other arbiters then decide finally."""
         return await self._say("appeal", Step.APPEAL, dispute, card, self._statement(words))
 
-    @act(DESK | ADMINISTRATOR, example="d15b", does="Withdraw", reads_to="decide")
+    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example="d15b", does="Withdraw", reads_to="decide")
     async def withdraw(self, dispute: DisputeId, *, card: Card | None = None) -> Receipt:
         """Take back a complaint before it is decided."""
         return await self._say("withdraw", Step.WITHDRAW, dispute, card, Statement())
 
-    @act(DESK | ADMINISTRATOR, example="d15b", reads_to="decide")
+    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example="d15b", reads_to="decide")
     async def paid(self, dispute: DisputeId, *, card: Card | None = None) -> Receipt:
         """Say that the provider has paid the patient what was awarded; the patient confirms it."""
         owed = self._open(dispute, card).owed
@@ -440,7 +440,7 @@ class Arbitration:
         return await self._desk.submit(body)
 
     @act(
-        DESK | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMINISTRATOR,
         example='d15b --amount 30.00 --reasons "The X-ray was needed, the second was not"',
         does="Sign",
         reads_to="decide",
@@ -464,7 +464,7 @@ class Arbitration:
         granted = None if reject else minor_units(amount, requested.currency or "XXX")
         if not requested.admits(granted):
             sums = (
-                money(each, requested.currency)
+                money_text(each, requested.currency)
                 for each in sorted((requested.before, requested.sought))
             )
             raise Invalid.of("amount", "it must lie between {0} and {1}", *sums)
@@ -497,7 +497,7 @@ class Arbitration:
 
     # --- reading ------------------------------------------------------------------------------
 
-    @act(DESK | ADMINISTRATOR, name="list", words=formatters.listed)
+    @act(FRONT_DESK_ROLES | ADMINISTRATOR, name="list", words=formatters.listed)
     async def overview(self, *, card: Card | None = None) -> Disputes:
         """List the disputes in which you have a part, those that wait for you first."""
         await self._node.catch_up()
@@ -515,7 +515,7 @@ class Arbitration:
         recent = (e for e in files if (e.steps[-1] if e.steps else e.row).at > since)
         return sum(any(each.may.values()) for each in recent if each.role)
 
-    @act(DESK | ADMINISTRATOR, example="d15b", words=formatters.shown, reads_to="show")
+    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example="d15b", words=formatters.shown, reads_to="show")
     async def show(self, dispute: DisputeId, *, card: Card | None = None) -> Dispute:
         """Show a dispute: its evidence, the votes, the decision and what follows from it."""
         await self._node.catch_up()
@@ -531,7 +531,7 @@ class Arbitration:
             raise Denied("no such file opens for you")
         return found.file_name, found.file
 
-    @act(DESK | ADMINISTRATOR, example="d15b 88e2 receipt.jpg", reads_to="show")
+    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example="d15b 88e2 receipt.jpg", reads_to="show")
     async def save(
         self,
         dispute: DisputeId,
@@ -541,7 +541,7 @@ class Arbitration:
         card: Card | None = None,
     ) -> SavedFile:
         """Save the file that came with a piece of evidence."""
-        await asyncio.to_thread(write_new, file, self.attached(dispute, evidence, card)[1])
+        await asyncio.to_thread(write_new_file, file, self.attached(dispute, evidence, card)[1])
         return SavedFile(str(file))
 
     # --- shared steps -------------------------------------------------------------------------
@@ -655,7 +655,7 @@ def unfinished(desk: Desk) -> list[str]:
     count = sum(
         not rules.steps(state, key, Step.CLOSE, Step.WITHDRAW)
         for key, row in rules.DISPUTES.scan(state)
-        if is_at(state, place, row.matter.provider)
+        if is_at_facility(state, place, row.matter.provider)
         or stands_for(desk, row.matter.office)
         or stands_for(desk, row.matter.insurer)
     )

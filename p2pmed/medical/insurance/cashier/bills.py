@@ -9,7 +9,7 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.errors import Denied, NotFound
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text, own_place
 from p2pmed.medical.care.prescriptions import Fill, billed_with
@@ -34,7 +34,7 @@ from p2pmed.medical.record.access.recall_contacts import kept_bills
 from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.record.declines import declined_patients
 from p2pmed.medical.record.operations import SURGERIES
-from p2pmed.medical.record.origins import VISIT_ID, event_in
+from p2pmed.medical.record.origins import VISIT_ID, origin_event_in
 from p2pmed.medical.record.records import first_version
 from p2pmed.medical.supply.medicines import bill_name
 from p2pmed.sentences import say
@@ -116,7 +116,10 @@ class Bills:
         """The names under which a laptop that lacked this visit has taken money for it."""
         for record, members in visit.parts:
             if members.get("resourceType") == "Encounter" and was_joined(opened, members):
-                yield from (*self._drafts.names_of(patient, record), event_in(members).encode())
+                yield from (
+                    *self._drafts.names_of(patient, record),
+                    origin_event_in(members).encode(),
+                )
         if shares_rows(self._desk):
             yield from paid_ahead(self._node, self._receipts, patient, opened, visit)
 
@@ -323,7 +326,9 @@ class Bills:
                     yield bill
 
     def _is_late(self, opened: OpenedChart, visit: ChargedVisit, since: int) -> bool:
-        is_own = visit.at_counter or VISIT_ID.fullmatch(event_in(opened.said.members[visit.record]))
+        is_own = visit.at_counter or VISIT_ID.fullmatch(
+            origin_event_in(opened.said.members[visit.record])
+        )
         entry = self._desk.find(first_version(self._desk.state(), visit.record))
         return bool(is_own and entry and entry.envelope.wall >= self._desk.days.begins_ms(since))
 
@@ -397,7 +402,7 @@ def _own_bill(members: Mapping[str, Any]) -> tuple[bytes, int] | None:
         return name.encode(), day
     if members.get("resourceType") != "Procedure" or "encounter" in members:
         return None
-    name, day = event_in(members), day_of_care(members)
+    name, day = origin_event_in(members), day_of_care(members)
     has_begun = status_of(members) not in ("preparation", "not-done")
     return (name.encode(), day) if name and day is not None and has_begun else None
 
@@ -431,9 +436,9 @@ def _after_paying(bill: VisitBill, left: int) -> Iterator[str]:
     if any(each.needs_price for each in bill.lines):
         yield NO_PRICE
     elif left < 0:
-        yield say("Give the patient {0} back.", money(-left, bill.currency))
+        yield say("Give the patient {0} back.", money_text(-left, bill.currency))
     elif left:
-        yield say("The patient still has to pay {0}.", money(left, bill.currency))
+        yield say("The patient still has to pay {0}.", money_text(left, bill.currency))
 
 
 def _visit_names(

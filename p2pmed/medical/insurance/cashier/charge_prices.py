@@ -11,7 +11,7 @@ from fractions import Fraction
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from p2pmed.functions.typed_lookups import day_at, own_place
+from p2pmed.functions.typed_lookups import clinic_day_at, own_place
 from p2pmed.medical.care.visits import Charge, ChargedVisit, ChargeKind, day_of_care
 from p2pmed.medical.catalogue.medicines import codes_of
 from p2pmed.medical.countries import country_of
@@ -86,7 +86,7 @@ class ChargePrices:
             is_fixed = is_fee_fixed and found.charge.kind is ChargeKind.FEE
             priced = self._priced(found, listing, secrets, currency, is_fixed=is_fixed)
             priced = _less_donated(priced, donated_in(record))
-            day = day_at(self._desk.days, listing.at_ms)
+            day = clinic_day_at(self._desk.days, listing.at_ms)
             if priced.listed is not None and self._has_price_from(day):
                 last = self._listing_at(
                     found, record, reported, self._desk.days.begins_ms(day + 1) - 1

@@ -64,7 +64,7 @@ from p2pmed.medical.supply.medicines.lots.stock_deductions import (
 from p2pmed.medical.supply.medicines.table_import.known_products import KnownProducts
 from p2pmed.medical.supply.prices import price_at, service_code
 from p2pmed.medical.supply.stockbook import (
-    EndKind,
+    MovementEndKind,
     StockItem,
     ask_about_amount,
     balances_at,
@@ -76,7 +76,7 @@ from p2pmed.medical.supply.stockbook import (
     stock_quantity_text,
     unfit,
 )
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import say, say_as, say_check
 from p2pmed.values import Redacted, replace
 from p2pmed.wire import cbor
@@ -281,7 +281,7 @@ class SoldGoods:
     def _ask_if_sold_out(self, code: str, count: int) -> None:
         """Goods that the book has never had here sell without a question."""
         held = balances_at(self._desk.state(), self._loose.store.place, item=code) if code else ()
-        if any(each.end.kind is not EndKind.WAY for each in held):
+        if any(each.end.kind is not MovementEndKind.WAY for each in held):
             self._ask_if_too_many(code, count, ())
 
     def _ask_if_too_many(self, code: str, count: int, lots: Lots) -> None:
@@ -364,7 +364,9 @@ class SoldGoods:
 
     def _untaken(self, line: SoldItem, code: str) -> list[str]:
         """Say that a line took nothing; only of goods is that a warning."""
-        if code and self._loose.lying(replace(self._loose.store, kind=EndKind.WAY), item=code):
+        if code and self._loose.lying(
+            replace(self._loose.store, kind=MovementEndKind.WAY), item=code
+        ):
             text = say_check(
                 "CAREFUL: {0} was not deducted from the stock, because it is listed as on its "
                 "way here. Receive the delivery, and then count it.",
@@ -422,7 +424,7 @@ def _named(lots: Lots) -> list[str]:
 
 
 def _lot(line: SoldItem) -> str:
-    return typed_code(line.lot) or (line.scan.lot if line.scan else "")
+    return typed_lot_or_serial(line.lot) or (line.scan.lot if line.scan else "")
 
 
 def _not_lowered(line: SoldItem) -> str:

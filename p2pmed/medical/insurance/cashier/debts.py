@@ -12,9 +12,9 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied, NotFound
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.typed_lookups import day_at, day_text, own_place
+from p2pmed.functions.typed_lookups import clinic_day_at, day_text, own_place
 from p2pmed.medical.care.prescriptions import HAND_OVERS, Fill, fill_of, owners_of, written_here
 from p2pmed.medical.fhir.repeats import remembering
 from p2pmed.medical.insurance.cashier.answers import BillLine, VisitBill
@@ -62,7 +62,10 @@ class Debts:
     def _began(self) -> int | None:
         """The day of the first receipt or list price. Care long before that was free."""
         desk, at_ms = self._desk, first_issued_ms(self._desk)
-        days = first_priced_day(desk.state(), own_place(desk)), at_ms and day_at(desk.days, at_ms)
+        days = (
+            first_priced_day(desk.state(), own_place(desk)),
+            at_ms and clinic_day_at(desk.days, at_ms),
+        )
         known = [each for each in days if each is not None]
         return min(*known, desk.days.this_day()) if known else None
 
@@ -110,7 +113,7 @@ class Debts:
             lines = (line for _, paid in book.standing(own) for line in paid.lines)
             owed = -sum(line.paid for line in lines if line.item == OWED)
             for last in book.opened(own[-1:] if owed > 0 else ()):
-                amount = money(owed, last.currency)
+                amount = money_text(owed, last.currency)
                 note = say("{0} is still owed, and this computer cannot open the record.", amount)
                 found.append(say("Receipt {0} of {1}: {2}", last.full_number, last.day, note))
         return found

@@ -9,7 +9,7 @@ from itertools import chain, groupby
 from typing import TYPE_CHECKING, Annotated
 
 from p2pmed.functions.argument_types import Day
-from p2pmed.functions.calendars import EPOCH, month_days, month_of
+from p2pmed.functions.calendars import DAY_ZERO, month_days, month_of
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import BILLING
@@ -94,9 +94,9 @@ class Drawer:
     ) -> CashMonth:
         """Add up the money that this facility received in a month, day by day."""
         desk, days = self._desk, self._desk.days
-        day = EPOCH + timedelta(days=days.this_day() if date is None else date)
+        day = DAY_ZERO + timedelta(days=days.this_day() if date is None else date)
         span = month_days(*month_of(day, days.calendar), days.calendar)
-        first, last = ((each - EPOCH).days for each in span)
+        first, last = ((each - DAY_ZERO).days for each in span)
         await desk.catch_up()
         by_day, count, closed = dict[int, list[tuple[bytes, str, str, int]]](), 0, 0
         for each in range(first, last + 1):

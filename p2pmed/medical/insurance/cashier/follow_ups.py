@@ -12,7 +12,7 @@ from fractions import Fraction
 from typing import Final
 
 from p2pmed.errors import Conflict, Invalid
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.medical.insurance.cashier.part_payments import balance
 from p2pmed.medical.insurance.cashier.rules import Method, PaidLine, ReceiptContent
 from p2pmed.sentences import say
@@ -108,7 +108,7 @@ class ReceiptNow:
             if refund is None:
                 refund = int(Fraction(line.paid * units, line.quantity) + Fraction(1, 2))
             if refund > line.paid:
-                paid = say("only {0} was paid", money(line.paid, self._first.currency))
+                paid = say("only {0} was paid", money_text(line.paid, self._first.currency))
                 raise Invalid(say("{0}: {1}", where, paid))
             lines[at] = replace(lines[at], quantity=units, paid=-refund)
         return self._receipt(RETURN, lines, method or self.method)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, device_text, money, verdict_lines
+from p2pmed.functions.columns import column_lines, device_text, money_text, verdict_lines
 from p2pmed.sentences import join_sentences, say, say_check, say_count
 
 Answer = Mapping[str, Any]
@@ -28,8 +28,8 @@ def bill(answer: Answer) -> list[str]:
             each["name"] or say("closed"),
             say_count(each["quantity"], "pack") if _is_pack(each) else each["quantity"],
             _beside_list(each, answer),
-            say("insurer {0}", money(each["insurer"], currency)) if answer["claim"] else "",
-            money(each["paid"], currency),
+            say("insurer {0}", money_text(each["insurer"], currency)) if answer["claim"] else "",
+            money_text(each["paid"], currency),
         )
         if not each["item"].startswith("#")  # a debt has no units and no list price
         else (
@@ -37,15 +37,18 @@ def bill(answer: Answer) -> list[str]:
             "",
             "",
             "",
-            money(each["paid"], currency),
+            money_text(each["paid"], currency),
         )
         for each in answer["lines"]
     ]
-    lines = [*columns(rows, empty=""), say("total: {0}", money(answer["total"], currency))]
+    lines = [
+        *column_lines(rows, empty=""),
+        say("total: {0}", money_text(answer["total"], currency)),
+    ]
     for name, sentence in (
-        ("before", say("paid before: {0}", money(answer["before"], currency))),
-        ("left", say("still to pay: {0}", money(answer["left"], currency))),
-        ("over", say("ABOVE THE LIST PRICE by {0}", money(answer["over"], currency))),
+        ("before", say("paid before: {0}", money_text(answer["before"], currency))),
+        ("left", say("still to pay: {0}", money_text(answer["left"], currency))),
+        ("over", say("ABOVE THE LIST PRICE by {0}", money_text(answer["over"], currency))),
     ):
         lines += [sentence] if answer[name] else []
     lines += answer.get("to_do", ())
@@ -102,7 +105,7 @@ def issued(answer: Answer) -> list[str]:
     ]
     lines = [line for each in both for line in (*_receipt(each), each["code"])]
     if answer.get("rest"):
-        total = money(sum(each["total"] for each in both), both[0]["currency"])
+        total = money_text(sum(each["total"] for each in both), both[0]["currency"])
         lines.append(say("both receipts together: {0}", total))
     return [*lines, *answer.get("goods", ()), *answer.get("to_do", ()), *verdict_lines(answer)]
 
@@ -119,29 +122,29 @@ def cash_day(answer: Answer) -> list[str]:
             each["id"][:12],
             _number(each),
             each["place"],
-            money(each["total"], each["currency"]),
+            money_text(each["total"], each["currency"]),
             say("cancelled on {0}", each["reversed_on"])
             if each["reversed_on"]
             else say("cancelled")
             if each["cancelled"]
-            else say("ABOVE THE LIST PRICE by {0}", money(each["over"], each["currency"]))
+            else say("ABOVE THE LIST PRICE by {0}", money_text(each["over"], each["currency"]))
             if each["over"]
             else "",
         )
         for each in answer["receipts"]
     ]
-    return [*columns(rows, empty=say("no receipts")), *_takings(answer)]
+    return [*column_lines(rows, empty=say("no receipts")), *_takings(answer)]
 
 
 def cash_month(answer: Answer) -> list[str]:
     """Format a month's takings as text, day by day."""
     rows = [
-        (day["day"], METHODS[each["method"]], money(each["amount"], each["currency"]))
+        (day["day"], METHODS[each["method"]], money_text(each["amount"], each["currency"]))
         for day in answer["days"]
         for each in day["takings"]
     ]
     head = say("Money received from {0} to {1}", answer["first_day"], answer["last_day"])
-    return [*columns(rows, empty=say("no receipts")), head, *_takings(answer)]
+    return [*column_lines(rows, empty=say("no receipts")), head, *_takings(answer)]
 
 
 def unpaid(answer: Answer) -> list[str]:
@@ -152,13 +155,13 @@ def unpaid(answer: Answer) -> list[str]:
             each["patient"][:8],
             each["patient_name"] or say("closed"),
             each["visit"][:8],
-            money(each["left"], each["currency"]) if each["left"] else "",
+            money_text(each["left"], each["currency"]) if each["left"] else "",
             join_sentences(" ", each["to_do"]) or (NO_PRICE if _is_missing_price(each) else ""),
         )
         for each in answer["bills"]
     ]
     none = say("Everybody has paid since {0}.", answer["since"])
-    lines = [*columns(rows, empty="" if answer["closed"] else none), *answer.get("to_do", ())]
+    lines = [*column_lines(rows, empty="" if answer["closed"] else none), *answer.get("to_do", ())]
     if answer["closed"]:
         lines.append(
             say_check("CAREFUL: visits that this computer cannot open: {0}", answer["closed"])
@@ -171,9 +174,13 @@ def _is_missing_price(bill: Answer) -> bool:
 
 
 def _takings(answer: Answer) -> list[str]:
-    sums = [(METHODS[e["method"]], money(e["amount"], e["currency"])) for e in answer["takings"]]
-    sums += [(PREMIUMS, money(amount, name)) for name, amount in answer.get("premiums", {}).items()]
-    lines = [*columns(sums, empty="")]
+    sums = [
+        (METHODS[e["method"]], money_text(e["amount"], e["currency"])) for e in answer["takings"]
+    ]
+    sums += [
+        (PREMIUMS, money_text(amount, name)) for name, amount in answer.get("premiums", {}).items()
+    ]
+    lines = [*column_lines(sums, empty="")]
     if answer["closed"]:
         lines.append(
             say_check("CAREFUL: receipts that this computer cannot open: {0}", answer["closed"])
@@ -185,5 +192,5 @@ def _list_price(line: Answer, receipt: Answer) -> str:
     """That of one unit, or else that of the line, such as ``3.50 CNY / 100``."""
     due, count, currency = line["due"], line["quantity"], receipt["currency"]
     if receipt["claim"] or not (due and count) or due == line["listed"] * count:
-        return money(line["listed"], currency)
-    return f"{money(due, currency)} / {count}"
+        return money_text(line["listed"], currency)
+    return f"{money_text(due, currency)} / {count}"

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, ClassVar
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.care.visits import FEE
 from p2pmed.medical.countries import country_of
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.insurance.cashier.answers import PatientReceipt, ReceiptLine
 from p2pmed.medical.insurance.cashier.formatters import METHODS
 from p2pmed.medical.insurance.cashier.prices import SalePrices, UnitPrices, list_prices
@@ -119,5 +119,5 @@ def _listed(
         short = name[:ITEM_MAX].strip()
         item = gtin if gtin and list_prices(desk, book, gtin, rows)[1] else short
         called, prices = list_prices(desk, book, item, rows)
-        printed = "" if hints_at(item) or hints_at(called) else item
+        printed = "" if hinted_restriction(item) or hinted_restriction(called) else item
         yield MedicineCharge(item=item, quantity=count), prices, (printed, short, gtin or short)

@@ -16,7 +16,7 @@ from p2pmed.functions.argument_types import Day, Patient
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import BILLING
-from p2pmed.functions.typed_lookups import day_at, own_place, validated_body
+from p2pmed.functions.typed_lookups import clinic_day_at, own_place, validated_body
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.visits import ChargedVisit, recorded_visits
@@ -32,7 +32,7 @@ from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.record.attendance import is_joined
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.origins import event_in
+from p2pmed.medical.record.origins import origin_event_in
 from p2pmed.medical.supply.prices import list_currency
 from p2pmed.sentences import say
 
@@ -80,7 +80,7 @@ def paid_ahead(
 def was_joined(opened: OpenedChart, encounter: Mapping[str, Any]) -> bool:
     """Whether a later treatment was a visit of its own before, and so may have receipts."""
     versions = (each for each in opened.said.members.values() if is_joined(each))
-    return any(event_in(each) == event_in(encounter) for each in versions)
+    return any(origin_event_in(each) == origin_event_in(encounter) for each in versions)
 
 
 def second_receipt(desk: Desk, bill: VisitBill) -> PatientReceipt | None:
@@ -110,7 +110,7 @@ def paid_on_two(node: CashierContext, book: ReceiptBook) -> list[tuple[bytes, by
         takers.setdefault(row.body.visit, set()).add(row.author)
     if len(set[bytes]().union(*takers.values())) < 2:
         return []
-    since = day_at(desk.days, min(cut.first_ms for cut in cuts)) - WATCHED_DAYS
+    since = clinic_day_at(desk.days, min(cut.first_ms for cut in cuts)) - WATCHED_DAYS
     by_patient, paid = dict[bytes, set[bytes]](), list[tuple[bytes, bytes]]()
     for visit in recorded_visits(desk.views, since=since):
         for name in takers.keys() & book.names_of(visit.patient, visit.record, visit.id):

@@ -11,7 +11,7 @@ from aiohttp import web
 
 from p2pmed.app.web.pages.square_codes import drawn
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
-from p2pmed.functions.columns import INCOMPLETE, money, plain_money
+from p2pmed.functions.columns import INCOMPLETE, money_text, plain_money
 from p2pmed.functions.importing.vocabulary import vocabulary
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.typed_lookups import calendar_day, day_text, own_place
@@ -70,7 +70,12 @@ def add_cashier(site: Site) -> None:
         await node.desk.catch_up()
         own = member(node.state(), node.key)
         takes = own is not None and not CARE_ROLES.isdisjoint(own.roles)
-        known = {"takes": takes, "money": money, "words": formatters, "counted_name": counted_name}
+        known = {
+            "takes": takes,
+            "money": money_text,
+            "words": formatters,
+            "counted_name": counted_name,
+        }
         known["absent"] = _absent(site)
         known["is_selling"] = request.path.endswith("/sell")
         if known["is_selling"]:

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.medical.insurance.cashier.answers import BillLine, VisitBill
 from p2pmed.medical.insurance.cashier.rules import PaidLine
@@ -45,7 +45,7 @@ def without_discounts(bill: VisitBill, typed: VisitBill, answer: str) -> tuple[V
             rest += line.left - lines[at].left
             lines[at] = line
     if rest and answer == "ask":
-        less = money(rest, typed.currency)
+        less = money_text(rest, typed.currency)
         raise AmountLowered(say("That is {0} less than the bill. Is the rest still owed?", less))
     return (replace(typed, lines=tuple(lines)), rest) if answer == "owed" else (typed, 0)
 
@@ -53,7 +53,7 @@ def without_discounts(bill: VisitBill, typed: VisitBill, answer: str) -> tuple[V
 def rest_after(amount: str, total: int, currency: str) -> int:
     """What is left of ``total`` after a typed amount. Raises ``Invalid`` if that is too much."""
     if (rest := total - minor_units(amount.strip(), currency)) < 0:
-        raise Invalid(say("only {0} is left to pay", money(max(0, total), currency)))
+        raise Invalid(say("only {0} is left to pay", money_text(max(0, total), currency)))
     return rest
 
 

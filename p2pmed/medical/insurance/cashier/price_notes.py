@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.insurance.cashier.answers import (
     BillLine,
@@ -52,7 +52,7 @@ def changed_prices(
             "{3} is due in place of {4}.",
             each.name,
             *(price_text(e.listed or 0, currency) for e in (each, each.later)),
-            *(money(e.proposed or 0, currency) for e in (each.later, each)),
+            *(money_text(e.proposed or 0, currency) for e in (each.later, each)),
         )
         for each in charges
         if each.name and each.later and each.found.charge.record in unpaid
@@ -96,7 +96,7 @@ class Mistakes:
                 "{0} The whole bill should be {1}: cancel its receipts, and sign a new one for "
                 "that amount.",
                 _paid_wrongly(line.name, line.paid, right or 0, bill.currency),
-                money(due, bill.currency),
+                money_text(due, bill.currency),
             )
 
     def in_sales(
@@ -149,6 +149,6 @@ def _paid_wrongly(name: str, paid: int, right: int, currency: str) -> str:
     return say(
         "{0} was paid at a mistyped price: {1} in place of {2}.",
         name or say("closed"),
-        money(paid, currency),
-        money(right, currency),
+        money_text(paid, currency),
+        money_text(right, currency),
     )

@@ -11,7 +11,7 @@ from math import ceil
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import day_at, own_place
+from p2pmed.functions.typed_lookups import clinic_day_at, own_place
 from p2pmed.medical.care.visits import FEE
 from p2pmed.medical.insurance.cashier.part_payments import PAID_BEFORE
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook
@@ -86,7 +86,7 @@ def first_list_prices(
     desk: Desk, book: Book | None, item: PricedItem, at_ms: int
 ) -> tuple[int, UnitPrices]:
     """Find the first moment from ``at_ms`` on at which an item has list prices, and those."""
-    for moment in chain([at_ms], _later_days(desk, book, item, day_at(desk.days, at_ms))):
+    for moment in chain([at_ms], _later_days(desk, book, item, clinic_day_at(desk.days, at_ms))):
         since, _, prices = _prices_at(desk, book, item, moment)
         if prices:
             return since, prices
@@ -142,7 +142,7 @@ def _insurers_prices(
 ) -> tuple[str, UnitPrices]:
     """The highest price in the insurance products that this place has signed."""
     place, name, prices = own_place(desk), "", UnitPrices()
-    day = day_at(desk.days, at_ms)
+    day = clinic_day_at(desk.days, at_ms)
     for insurer, code in dict.fromkeys((e.insurer, e.code) for e in book.products()):
         if (signed := book.in_force(insurer, code, place, day)) is None:
             continue

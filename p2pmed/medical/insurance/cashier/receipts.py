@@ -10,9 +10,9 @@ from itertools import product
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Conflict, Denied, Invalid, OutOfReach
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.typed_lookups import day_at, day_text, own_place, validated_body
+from p2pmed.functions.typed_lookups import clinic_day_at, day_text, own_place, validated_body
 from p2pmed.identity import sealing
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.visits import FEE, recorded_visits
@@ -45,7 +45,7 @@ from p2pmed.medical.insurance.parties import Readers, decrypt, encrypt, wrap_key
 from p2pmed.medical.insurance.scheme import HEADS, JudgedClaim
 from p2pmed.medical.record.access.colleague_notes import submit_noted
 from p2pmed.medical.record.access.refiled_categories import closed_since
-from p2pmed.mesh.colleagues import places_of
+from p2pmed.mesh.colleagues import facility_places
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import Moment, Redacted, asdict, replace
@@ -162,7 +162,10 @@ class ReceiptBook:
             shown = bill_in(each.paid, each.claim.claim if each.claim else b"")
             if shown.over and not over and (shown.total > 0 or not each.claim):
                 raise Invalid(
-                    say("that is {0} more than the list price", money(shown.over, shown.currency)),
+                    say(
+                        "that is {0} more than the list price",
+                        money_text(shown.over, shown.currency),
+                    ),
                     hint="if the patient really pays it, confirm it (--over); "
                     "the receipt then says so",
                 )
@@ -233,7 +236,7 @@ class ReceiptBook:
 
     def is_of_earlier_day(self, row: ReceiptRow) -> bool:
         """Whether a receipt's day is over."""
-        return day_at(self._desk.days, row.time) < self._desk.days.this_day()
+        return clinic_day_at(self._desk.days, row.time) < self._desk.days.this_day()
 
     def reversals(self, cancels: Sequence[CancelReceipt]) -> list[Draft]:
         """Today's receipts for those of earlier days; write them right after the ``cancels``.
@@ -260,7 +263,7 @@ class ReceiptBook:
         return self._first_named(reversal_name(receipt), row.place)
 
     def _first_named(self, name: bytes, place: str) -> list[tuple[bytes, ReceiptRow]]:
-        places = places_of(self._desk.state(), place) + self.places()
+        places = facility_places(self._desk.state(), place) + self.places()
         return [e for e in issued(self._desk, "visit = ?", name) if e[1].place in places][:1]
 
     def _is_reversal(self, receipt: bytes, row: ReceiptRow, paid: ReceiptContent) -> bool:
@@ -288,7 +291,7 @@ class ReceiptBook:
 
     def places(self) -> list[str]:
         """This facility's place, and those at which its laptops worked before they joined."""
-        return places_of(self._desk.state(), own_place(self._desk))
+        return facility_places(self._desk.state(), own_place(self._desk))
 
     def between(self, start_ms: int, end_ms: int) -> list[tuple[bytes, ReceiptRow]]:
         """This facility's receipts of a period, cancelled ones too."""
@@ -365,7 +368,7 @@ class ReceiptBook:
             method=paid.method.value,
             reference=paid.reference,
             cancelled=is_cancelled,
-            reversed_on=day_text(day_at(self._desk.days, later[0][1].time)) if later else "",
+            reversed_on=day_text(clinic_day_at(self._desk.days, later[0][1].time)) if later else "",
             code=code,
         )
 

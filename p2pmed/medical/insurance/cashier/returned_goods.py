@@ -13,12 +13,12 @@ from p2pmed.medical.insurance.cashier.counter import draft_of, line_name
 from p2pmed.medical.insurance.cashier.kept_lots import ByLot, return_evidence
 from p2pmed.medical.insurance.cashier.rules import PaidLine, ReceiptContent
 from p2pmed.medical.record.access.colleague_notes import submit_noted
-from p2pmed.medical.supply.drugs import UNITS, UnitState, sales_undone, unit_key
+from p2pmed.medical.supply.drugs import UNITS, PackState, pack_key, sales_undone
 from p2pmed.medical.supply.medicines.lots.stock_deductions import NUMBER_BYTES
 from p2pmed.medical.supply.stockbook import (
     REFUNDED,
-    EndKind,
     MovementEnd,
+    MovementEndKind,
     StockMove,
     StockMovement,
     StockUndo,
@@ -64,8 +64,8 @@ class ReturnedGoods:
         """Take back a sold line's scanned pack today, or else these ``loose`` goods."""
         name = line_name(self._sale, at)
         for pack in sales_undone(self._desk, [name]):
-            row = UNITS.get(self._desk.state(), unit_key(pack.gtin, pack.serial))
-            if row is None or row.state is not UnitState.DISPENSED:
+            row = UNITS.get(self._desk.state(), pack_key(pack.gtin, pack.serial))
+            if row is None or row.state is not PackState.DISPENSED:
                 raise Conflict(say("this pack has already been returned"))
             is_good = restock and self._is_fit(pack.gtin, row.lot, row.expiry)
             self._bodies.append(replace(pack, reason=REFUNDED, on_counter=is_good))
@@ -107,8 +107,8 @@ class ReturnedGoods:
             item=item,
             lot=lot,
             quantity=units,
-            source=MovementEnd(shelf.place, EndKind.PATIENT),
-            target=shelf if is_good else MovementEnd(shelf.place, EndKind.WASTE),
+            source=MovementEnd(shelf.place, MovementEndKind.PATIENT),
+            target=shelf if is_good else MovementEnd(shelf.place, MovementEndKind.WASTE),
             reason=REFUNDED,
             evidence=evidence or return_evidence(self.key),
         )

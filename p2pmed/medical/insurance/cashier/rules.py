@@ -14,17 +14,17 @@ import msgspec
 from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId, OptionalEntryId, UndoneEntryId
-from p2pmed.kinds.fields import Amount, Code, Currency, Day
+from p2pmed.kinds.fields import Amount, CodeText, Currency, Day
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import EffectOnReads, Trait
+from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.state import View
 from p2pmed.medical.insurance.parties import Readers
 from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
-from p2pmed.mesh.colleagues import is_at
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, TimeMs, Wire
+from p2pmed.mesh.colleagues import is_at_facility
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Text, TimeMs, Wire
 
 LINES_MAX: Final = 200
 Signed: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**60), le=2**60)]
@@ -46,7 +46,7 @@ class PaidLine(Wire):
 
     item: Text
     name: Text
-    quantity: Count
+    quantity: NonNegativeInt
     listed: Amount | None
     insurer: Amount
     due: Amount | None
@@ -85,7 +85,7 @@ class CancelReceipt(Wire):
     """``cashier.cancel``: a receipt was a mistake."""
 
     receipt: UndoneEntryId
-    reason: Code
+    reason: CodeText
 
 
 class SettleHandOver(Wire):
@@ -94,7 +94,7 @@ class SettleHandOver(Wire):
     name: Bytes16
     """What this place's receipts call the hand-over."""
     receipt: EntryId
-    line: Count
+    line: NonNegativeInt
     """The number of the receipt's line that belongs to the hand-over, from 1; 0 if none does."""
     sealed: bytes
     """A ``ReceiptShare``, under a key that is derived from the hand-over's secret name."""
@@ -119,7 +119,7 @@ class ReceiptRow(Wire):
 
     author: Bytes32
     place: Text
-    number: Count
+    number: NonNegativeInt
     time: TimeMs
     body: IssueReceipt
 
@@ -127,7 +127,7 @@ class ReceiptRow(Wire):
 class CountRow(Wire):
     """How many receipts a device has issued."""
 
-    count: Count
+    count: NonNegativeInt
 
 
 RECEIPTS: Final = Table("patient_receipt", ReceiptRow, b"Mr")
@@ -155,7 +155,7 @@ SETTLED_BY: Final = Table("receipt_settles", SettlementRow, b"Mi")
     traits=(
         SealedFor.FACILITY,
         EffectOnReads.ADDS,
-        Trait.READ_TO_LOOK_BACK,
+        TransactionTrait.READ_TO_LOOK_BACK,
         MedicalTrait.COMPARED_APART,
     ),
 )
@@ -174,7 +174,7 @@ def _check_own_receipt(act: Act[CancelReceipt] | Act[SettleHandOver], view: View
     row = RECEIPTS.get(view, act.body.receipt)
     if row is None:
         return Rejection.REFERENCE_MISMATCH
-    is_own = row.author == act.entry.author or is_at(view, act.member.place, row.place)
+    is_own = row.author == act.entry.author or is_at_facility(view, act.member.place, row.place)
     return None if is_own else Rejection.NOT_THE_PARTY
 
 

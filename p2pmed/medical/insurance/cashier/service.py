@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Day
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.purposes import reads_to
@@ -181,7 +181,7 @@ def _named_hand_overs(unpaid: Sequence[OpenHandOver], items: Sequence[str]) -> l
 
 def _nothing_to_sign(owed: int, currency: str) -> Conflict:
     if owed:
-        return Conflict(say("The patient still has to pay {0}.", money(owed, currency)))
+        return Conflict(say("The patient still has to pay {0}.", money_text(owed, currency)))
     return Conflict("nothing is left to pay", hint=SEE)
 
 
@@ -569,7 +569,7 @@ class Cashier:
         if not (sale or total_of(share) or is_first):
             raise Conflict("nothing is left to pay", hint=SEE)
         if share.before + total_of(share) < 0:
-            raise Invalid(say("only {0} was paid", money(share.before, share.currency)))
+            raise Invalid(say("only {0} was paid", money_text(share.before, share.currency)))
         own = [UnsignedReceipt(paid=share, claim=judged)] if total_of(share) or is_first else []
         unpriced = [formatters.NO_PRICE for e in (bill.lines if bill else ()) if e.needs_price]
         answer = await self._issue_for(bills, bill, [*own, *sale], over=over)
@@ -858,7 +858,7 @@ class Cashier:
     def number_and_amount(self, receipt: bytes) -> str:
         """Internal: a receipt in a few words. Raises ``Denied`` if it does not open here."""
         found = self.receipt(receipt)
-        return f"{found.full_number}: {money(found.total, found.currency)}"
+        return f"{found.full_number}: {money_text(found.total, found.currency)}"
 
     def visit_bill(
         self, patient: bytes, record: bytes, encounter: str, given: Sequence[tuple[str, str, int]]

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.insurance.cashier.receipts import PRICED, price_name
 from p2pmed.medical.insurance.cashier.rows import GOODS_STAMPS, PATIENT_STAMPS
 from p2pmed.medical.insurance.cashier.rules import (
@@ -42,7 +42,7 @@ def prices_set(desk: Desk) -> int:
 def tagger(node: CashierContext) -> Callable[[bytes], bytes]:
     """Hashes names under a key that exists only while the node is unlocked. Raises ``Locked``."""
     box = node.keys.box_public
-    key = node.sessions._vault.agree(box_id(box), box, b"p2pmed bills")[:32]
+    key = node.sessions._vault.agree(public_key_id(box), box, b"p2pmed bills")[:32]
     return lambda name: blake2b(name, key=key, digest_size=TAG_BYTES).digest()
 
 

@@ -7,7 +7,7 @@ from fractions import Fraction
 
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.typed_numbers import minor_units, whole_number
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.insurance.cashier.answers import BillLine, VisitBill
 from p2pmed.medical.insurance.cashier.prices import of_line
 from p2pmed.medical.insurance.cashier.receipts import SEE
@@ -24,7 +24,7 @@ def _printed(item: str, name: str) -> tuple[str, str]:
 
     A sale's line is typed at the desk and refers to no record, so it has no sealed category.
     """
-    is_secret = any(hints_at(each) for each in (item, name))
+    is_secret = any(hinted_restriction(each) for each in (item, name))
     return ("", "") if is_secret else (item, name or item)
 
 

@@ -16,8 +16,8 @@ from p2pmed.medical.insurance.cashier.settlements import OpenHandOver
 from p2pmed.medical.supply.stockbook import (
     REFUNDED,
     SCANNED,
-    SHELVES,
-    EndKind,
+    SHELF_ENDS,
+    MovementEndKind,
     MovementReason,
     StockMovement,
     history,
@@ -28,7 +28,7 @@ from p2pmed.values import Redacted
 
 Units: TypeAlias = tuple[str, int]
 """A product, and how many of its smallest unit."""
-_TO_BUYERS: Final = (EndKind.PATIENT, EndKind.OUTSIDE, EndKind.WAY)
+_TO_BUYERS: Final = (MovementEndKind.PATIENT, MovementEndKind.OUTSIDE, MovementEndKind.WAY)
 
 
 class EqualGoods(Redacted, kw_only=True):
@@ -109,7 +109,7 @@ def moved_today(desk: Desk, place: str) -> Counter[Units]:
 
 
 def _went_to_buyer(move: StockMovement, place: str) -> bool:
-    has_left = move.source.place == place and move.source.kind in SHELVES
+    has_left = move.source.place == place and move.source.kind in SHELF_ENDS
     is_given = move.target.kind in _TO_BUYERS and move.reason not in (
         MovementReason.RETURNED,
         SCANNED,

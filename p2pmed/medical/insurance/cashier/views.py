@@ -10,7 +10,7 @@ from p2pmed.functions.typed_lookups import own_place
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.insurance.cashier.rules import RECEIPTS, ReceiptRow
-from p2pmed.mesh.colleagues import places_of
+from p2pmed.mesh.colleagues import facility_places
 
 ISSUED: Final = View(
     name="patient_receipts",
@@ -41,7 +41,7 @@ def has_issued(desk: Desk) -> bool:
 def first_issued_ms(desk: Desk) -> int | None:
     """When this facility signed its first receipt."""
     sql = "SELECT time FROM patient_receipt WHERE place = ? ORDER BY time LIMIT 1"
-    places = places_of(desk.state(), own_place(desk))
+    places = facility_places(desk.state(), own_place(desk))
     return min((at for e in places for (at,) in desk.views.query(ISSUED, sql, (e,))), default=None)
 
 

@@ -22,7 +22,7 @@ from p2pmed.medical.insurance.cashier.part_payments import BALANCES, OWED, debt_
 from p2pmed.medical.insurance.cashier.rules import PaidLine
 from p2pmed.medical.insurance.scheme import JudgedClaim, ListedCharge
 from p2pmed.medical.supply.prices import line_price
-from p2pmed.values import Mutable, Redacted, replace
+from p2pmed.values import MutableStruct, Redacted, replace
 from p2pmed.wire.hashing import digest
 
 ITEM_MAX: Final = 160
@@ -48,7 +48,7 @@ class PricedCharge(Redacted, kw_only=True):
     """The same charge at the end of its day, if the list price had changed by then."""
 
 
-class _Sold(Mutable):
+class _Sold(MutableStruct):
     """What the sales of one item have paid."""
 
     name: str = ""

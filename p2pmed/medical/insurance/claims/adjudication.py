@@ -20,7 +20,7 @@ import msgspec
 
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.expressions import RuleFault, Tree, evaluate
-from p2pmed.kinds.fields import DAY_MS, Amount, Code, Currency, FieldFault, Pseudonym
+from p2pmed.kinds.fields import DAY_MS, Amount, CodeText, Currency, FieldFault, Pseudonym
 from p2pmed.kinds.published_tables import Offers
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.tables import Table
@@ -51,14 +51,14 @@ class ClaimCondition(Wire):
     The line is refused for ``reason`` unless ``rule`` is true.
     """
 
-    reason: Code
+    reason: CodeText
     rule: Tree
 
 
 class ProductPublish(Wire):
     """``product.publish``: an insurer offers an insurance product for treatment at one hospital."""
 
-    product: Code
+    product: CodeText
     version: Annotated[int, msgspec.Meta(ge=1, le=2**31)]
     insurer: Bytes32
     hospital: Bytes32
@@ -95,7 +95,7 @@ class PolicyIssue(Wire):
 class ClaimLine(Wire):
     """One item or service; ``amount`` is for the whole line, in minor units."""
 
-    item: Code
+    item: CodeText
     quantity: Annotated[int, msgspec.Meta(ge=1, le=10**6)]
     amount: Amount
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, device_text, money, verdict_lines
+from p2pmed.functions.columns import column_lines, device_text, money_text, verdict_lines
 from p2pmed.sentences import say, say_code, say_count
 
 
@@ -18,9 +18,9 @@ def written(answer: Mapping[str, Any]) -> list[str]:
     """What became of a transaction, and what it comes to."""
     lines = [*verdict_lines(answer)]
     if "total" in answer:
-        lines.append(say("claimed {0}", money(answer["total"], answer["currency"])))
+        lines.append(say("claimed {0}", money_text(answer["total"], answer["currency"])))
     if "allowed" in answer:
-        lines.append(say("allowed {0}", money(answer["allowed"], answer["currency"])))
+        lines.append(say("allowed {0}", money_text(answer["allowed"], answer["currency"])))
     return [*lines, *(_lines(answer) if "lines" in answer else [])]
 
 
@@ -29,13 +29,13 @@ def _lines(answer: Mapping[str, Any]) -> list[str]:
         (
             row["item"],
             row["quantity"],
-            money(row["amount"], answer["currency"]),
-            say("allowed {0}", money(row["allowed"], answer["currency"])),
+            money_text(row["amount"], answer["currency"]),
+            say("allowed {0}", money_text(row["allowed"], answer["currency"])),
             say_code(row["reason"]),
         )
         for row in answer["lines"]
     ]
-    return columns(rows, empty=say("no lines"))
+    return column_lines(rows, empty=say("no lines"))
 
 
 def shown(answer: Mapping[str, Any]) -> list[str]:
@@ -51,7 +51,7 @@ def _claim(answer: Mapping[str, Any]) -> list[str]:
     )
     if answer["withdrawn"]:
         state = say("taken back")
-    total = money(answer["total"], answer["currency"])
+    total = money_text(answer["total"], answer["currency"])
     head = say(
         "claim {0} by {1}, {2} in all: {3}",
         answer["claim"][:12],
@@ -67,7 +67,7 @@ def _state(claim: Mapping[str, Any]) -> str:
         return say("taken back")
     if not claim["adjudicated"]:
         return say("open")
-    return say("allowed {0}", money(claim["allowed"], claim["currency"]))
+    return say("allowed {0}", money_text(claim["allowed"], claim["currency"]))
 
 
 def _all(answer: Mapping[str, Any]) -> list[str]:
@@ -77,7 +77,7 @@ def _all(answer: Mapping[str, Any]) -> list[str]:
             row["product"][:12],
             say("{0} v{1}", row["name"], row["version"]),
             say("approved") if row["approved"] else say("not approved"),
-            say("ceiling {0}", money(row["ceiling"], row["currency"])),
+            say("ceiling {0}", money_text(row["ceiling"], row["currency"])),
         )
         for row in answer["products"]
     ]
@@ -87,7 +87,7 @@ def _all(answer: Mapping[str, Any]) -> list[str]:
             row["policy"][:12],
             say("{0}", say_count(len(row["members"]), "person", "people")),
             say("{0} to {1}", row["start"], row["end"]),
-            say("{0} left", money(row["remaining"], row["currency"])),
+            say("{0} left", money_text(row["remaining"], row["currency"])),
         )
         for row in answer["policies"]
     ]
@@ -97,8 +97,8 @@ def _all(answer: Mapping[str, Any]) -> list[str]:
             row["claim"][:12],
             device_text(row["by"]),
             _state(row),
-            say("{0} claimed", money(row["total"], row["currency"])),
+            say("{0} claimed", money_text(row["total"], row["currency"])),
         )
         for row in answer["claims"]
     ]
-    return columns([*products, *policies, *claims], empty=say("no product, policy or claim"))
+    return column_lines([*products, *policies, *claims], empty=say("no product, policy or claim"))

@@ -19,7 +19,7 @@ from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.expressions import check_rule
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
-from p2pmed.kinds.roles import CARE_ROLES, Role, roles
+from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.claims.adjudication import (
@@ -51,7 +51,7 @@ from p2pmed.medical.insurance.claims.adjudication import (
 from p2pmed.medical.record.records import first_version, record_row
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.successors import acts_as, with_successors
+from p2pmed.mesh.successors import acts_as_device, with_successors
 
 Visit: TypeAlias = Callable[[Readable, bytes], bytes]
 """Under which name an encounter is claimed."""
@@ -91,7 +91,7 @@ def _product_name(body: ProductPublish) -> tuple[bytes, ...]:
 
 def _check_publish(act: Act[ProductPublish], view: View) -> Checked:
     body = act.body
-    if not acts_as(view, act.entry.author, body.insurer):
+    if not acts_as_device(view, act.entry.author, body.insurer):
         return Rejection.NOT_THE_PARTY
     earlier = PRODUCT_NAMES.get(view, *_product_name(body))
     if earlier is not None and not PRODUCTS.is_withdrawn(view, earlier.id):
@@ -110,7 +110,7 @@ def _check_publish(act: Act[ProductPublish], view: View) -> Checked:
     ProductPublish,
     _check_publish,
     everywhere=True,
-    roles=roles(Role.INSURER),
+    roles=role_texts(Role.INSURER),
     since=5,
     traits=(NotSealed.PUBLIC,),
 )
@@ -126,7 +126,7 @@ def _check_approve(act: Act[ProductApprove], view: View) -> Checked:
     row = product_row(view, act.body.product)
     if row is None:
         return Rejection.PRODUCT_UNKNOWN
-    if not acts_as(view, act.entry.author, row.terms.hospital):
+    if not acts_as_device(view, act.entry.author, row.terms.hospital):
         return Rejection.NOT_THE_PARTY
     return Rejection.PRODUCT_APPROVED if row.approved else None
 
@@ -137,7 +137,7 @@ def _check_approve(act: Act[ProductApprove], view: View) -> Checked:
     _check_approve,
     follows=_product,
     everywhere=True,
-    roles=CARE_ROLES | roles(Role.COUNTY),
+    roles=CARE_ROLES | role_texts(Role.COUNTY),
     since=5,
 )
 def approve_product(act: Act[ProductApprove], view: View) -> None:
@@ -155,7 +155,7 @@ def _check_policy(act: Act[PolicyIssue], view: View) -> Checked:
     product = product_row(view, body.product)
     if product is None:
         return Rejection.PRODUCT_UNKNOWN
-    if not acts_as(view, act.entry.author, product.terms.insurer):
+    if not acts_as_device(view, act.entry.author, product.terms.insurer):
         return Rejection.NOT_THE_PARTY
     if not product.approved:
         return Rejection.PRODUCT_NOT_COSIGNED
@@ -198,7 +198,7 @@ def _apply_policy(act: Act[PolicyIssue], view: View) -> None:
     PolicyIssue,
     _check_policy,
     follows=_approved_product,
-    roles=roles(Role.INSURER),
+    roles=role_texts(Role.INSURER),
     since=2,
 )
 def _renewable(act: Act[PolicyIssue], view: View) -> None:
@@ -283,7 +283,7 @@ def same_facility(act: Act[Any], view: View, device: bytes) -> bool:
     scope="claim",
     prunable=True,
     follows=claimed_care,
-    roles=CARE_ROLES | roles(Role.COUNTY),
+    roles=CARE_ROLES | role_texts(Role.COUNTY),
     since=2,
     title="claim for a visit",
     concerns=INVOLVED,
@@ -342,7 +342,7 @@ def parties(view: Readable, row: ClaimRow) -> tuple[bytes, ...]:
     _check_adjudicate,
     prunable=True,
     follows=the_claim,
-    roles=CARE_ROLES | roles(Role.INSURER, Role.COUNTY),
+    roles=CARE_ROLES | role_texts(Role.INSURER, Role.COUNTY),
     concerns=INVOLVED,
 )
 def _adjudicate(act: Act[ClaimAdjudicate], view: View) -> None:

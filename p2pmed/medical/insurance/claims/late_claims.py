@@ -18,10 +18,10 @@ import msgspec
 from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId, UndoneEntryId
-from p2pmed.kinds.fields import DAY_MS, Code, Day, FieldFault
+from p2pmed.kinds.fields import DAY_MS, CodeText, Day, FieldFault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import CARE_ROLES, Role, roles
+from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.ledger.state import View
 from p2pmed.medical.insurance.claims.adjudication import (
     CLAIMS,
@@ -69,7 +69,7 @@ class ClaimWithdraw(Wire):
     """``claim.withdraw``: the claim was wrong; nothing is paid for it."""
 
     claim: UndoneEntryId
-    reason: Code
+    reason: CodeText
 
 
 WITHDRAWN: Final = "withdrawn"
@@ -114,7 +114,7 @@ def _check_withdraw(act: Act[ClaimWithdraw], view: View) -> Checked:
     ClaimWithdraw,
     _check_withdraw,
     follows=the_claim,
-    roles=CARE_ROLES | roles(Role.INSURER, Role.COUNTY),
+    roles=CARE_ROLES | role_texts(Role.INSURER, Role.COUNTY),
     since=2,
     title="withdrawal of a claim",
     concerns=INVOLVED,
@@ -146,7 +146,7 @@ DATED_KIND: Final = Kind(
     check=_check_dated,
     apply=lambda action, view: enter_dated(action, view, within_day(action, view)),
     follows=claimed_care,
-    roles=CARE_ROLES | roles(Role.COUNTY),
+    roles=CARE_ROLES | role_texts(Role.COUNTY),
     since=5,
     rules="As version 1, but judged by the day of the care (10:00 UTC): `policy_not_in_force` if "
     "the policy was not in force then; refused `care_to_come` for a day that has begun nowhere.",

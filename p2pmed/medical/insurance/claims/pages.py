@@ -12,7 +12,7 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import Conflict, Invalid
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.typed_numbers import minor_units, whole_number
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import ClaimLine
@@ -110,7 +110,7 @@ async def _page(page: FormPage) -> web.StreamResponse:
         items=sorted({word for each in cover.policies for word in _items(page.site, each.product)}),
         given=given,
         made=None,
-        money=money,
+        money=money_text,
     )
 
 

@@ -15,7 +15,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.argument_types import Day, DeviceKey, Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, BILLING
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, BILLING
 from p2pmed.functions.typed_lookups import day_text, find_row, validated_body
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.functions.wide_parameters import OneOrMore
@@ -140,7 +140,7 @@ class Claims:
         PRODUCTS.must_be_open(self._desk.state(), product)
         return Written(receipt=await self._desk.submit(ProductApprove(product=product)))
 
-    @act(ANYBODY, example='3f2a "Good Insurance"', words=formatters.named)
+    @act(ALL_STAFF, example='3f2a "Good Insurance"', words=formatters.named)
     def name(self, patient: Patient, insurer: DeviceKey) -> InsuredName:
         """Show the pseudonym by which an insurer knows a patient.
 
@@ -238,7 +238,7 @@ class Claims:
                 hint="the claim must be decided there, for example by the insurer",
             )
 
-    @act(ANYBODY, example="c4c4", words=formatters.shown, reads_to="list")
+    @act(ALL_STAFF, example="c4c4", words=formatters.shown, reads_to="list")
     def show(self, claim: ClaimId | None = None) -> Claim | AllClaims:
         """Show one claim, or all of them."""
         state = self._desk.state()
@@ -262,7 +262,7 @@ class Claims:
         fields = {name: getattr(overview, name) for name in ClaimOverview.__struct_fields__}
         return Claim(**fields, lines=_results(row, results))
 
-    @act(ANYBODY, example="3f2a", reads=True, words=formatters.shown, reads_to="show")
+    @act(ALL_STAFF, example="3f2a", reads=True, words=formatters.shown, reads_to="show")
     def cover(self, patient: Patient) -> AllClaims:
         """A patient's policies, what is left of each, and the claims."""
         policies, claims = cover_of(self._desk, patient)

@@ -23,10 +23,10 @@ from p2pmed.functions.desk import Desk
 from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId
-from p2pmed.kinds.fields import Day, twice_fault
+from p2pmed.kinds.fields import Day, duplicate_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
-from p2pmed.kinds.roles import CARE_ROLES, Role, roles
+from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.claims.adjudication import (
     CLAIMED,
@@ -46,7 +46,7 @@ from p2pmed.medical.insurance.claims.late_claims import HOUR_MS, within_day
 from p2pmed.medical.insurance.claims.views import claims_under
 from p2pmed.medical.offices import holder_of
 from p2pmed.medical.record.consent import Purpose
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.keyring import Category, KeyRing, WrappedKeys
 from p2pmed.medical.record.pseudonyms import purpose_pseudonym
 from p2pmed.medical.record.records import first_version, record_row
@@ -82,7 +82,7 @@ class NamelessClaim(Wire):
     @property
     def fault(self) -> str:
         """A visit that stands twice would be paid for twice."""
-        return twice_fault("visits", self.visits)
+        return duplicate_fault("visits", self.visits)
 
 
 # --- the ledger ----------------------------------------------------------------------------
@@ -121,7 +121,7 @@ def _follows(body: NamelessClaim, state: Readable) -> tuple[bytes, ...]:
     prunable=True,
     version=3,
     follows=_follows,
-    roles=CARE_ROLES | roles(Role.COUNTY),
+    roles=CARE_ROLES | role_texts(Role.COUNTY),
     since=5,
     concerns=INVOLVED,
     traits=(SealedFor.ADMITTED,),
@@ -192,7 +192,7 @@ def nameless_claim(
         visits=tuple(oldest.mac(cbor.encode(["p2pmed/1 visit", policy, each])) for each in firsts),
         lines=lines,
         day=day,
-        told=Envelope(DOMAIN, (desk.network, name)).wrap_for(boxes, b"".join(encounters)),
+        told=ReaderEnvelope(DOMAIN, (desk.network, name)).wrap_for(boxes, b"".join(encounters)),
     )
 
 
@@ -202,7 +202,7 @@ def visits_of(desk: Desk, claim: bytes) -> tuple[bytes, ...]:
     body = desk.body(entry) if entry else None
     if entry is None or not isinstance(body, NamelessClaim):
         return ()
-    envelope = Envelope(DOMAIN, (desk.network, entry.envelope.subject))
+    envelope = ReaderEnvelope(DOMAIN, (desk.network, entry.envelope.subject))
     ids = envelope.one_for(body.told, desk.secrets()) or b""
     return tuple(ids[at : at + ID_BYTES] for at in range(0, len(ids), ID_BYTES))
 

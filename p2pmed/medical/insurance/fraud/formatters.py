@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, TypeAlias
 
-from p2pmed.functions.columns import columns, day, device_text, money
+from p2pmed.functions.columns import column_lines, day, device_text, money_text
 from p2pmed.sentences import join_sentences, say, say_check
 
 ResultJson: TypeAlias = Mapping[str, Any]
@@ -65,17 +65,22 @@ def counts(total: ResultJson) -> str:
 
 def _summary(summary: ResultJson) -> list[str]:
     rows = [
-        (each["place"], name(each["rule"]), money(each["amount"], each["currency"]), counts(each))
+        (
+            each["place"],
+            name(each["rule"]),
+            money_text(each["amount"], each["currency"]),
+            counts(each),
+        )
         for each in summary["totals"]
     ]
-    return [head(summary), *columns(rows, empty=say("no signs")), *unchecked(summary)]
+    return [head(summary), *column_lines(rows, empty=say("no signs")), *unchecked(summary)]
 
 
 def found(answer: ResultJson) -> list[str]:
     """The totals, then each sign."""
     lines = _summary(answer)
     for each in answer["signs"]:
-        amount, seen = money(each["amount"], each["currency"]), each["confirmed"]
+        amount, seen = money_text(each["amount"], each["currency"]), each["confirmed"]
         state = {None: "", True: say("confirmed"), False: say("cleared")}[seen]
         cells = each["sign"][:12], each["score"], name(each["rule"]), each["place"], amount, state
         claims = " ".join(claim[:12] for claim in each["claims"])

@@ -16,7 +16,7 @@ from p2pmed.medical.record.access.case_texts import sealed_drafts
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.medical.record.named_things import key_of_one, unwrapped_key, wrap_for_readers
 from p2pmed.medical.record.sealed_body import open_body, seal_body
-from p2pmed.mesh.successors import acts_as, with_predecessors
+from p2pmed.mesh.successors import acts_as_device, with_predecessors
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
@@ -80,7 +80,7 @@ def _opened(node: Records, *, short_by: bytes = b"") -> Iterator[tuple[Entry, by
     for entry in filter(None, (node.find(name) for _, name in rows)):
         body, name = node.body(entry), entry.envelope.subject
         assert isinstance(body, FraudNote)  # its row says so
-        if short_by and (body.sealed.parts or not acts_as(state, short_by, entry.author)):
+        if short_by and (body.sealed.parts or not acts_as_device(state, short_by, entry.author)):
             continue
         key = unwrapped_key(
             body.told, node.desk.secrets(), domain=DOMAIN, network=node.network, name=name

@@ -8,10 +8,10 @@ from aiohttp import web
 
 from p2pmed.app.web.pages.rights import members_with
 from p2pmed.functions.answers import plain
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.typed_lookups import calendar_day
 from p2pmed.identity.roles import Role
-from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS
+from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES
 from p2pmed.medical.insurance.fraud import formatters
 from p2pmed.medical.insurance.fraud.signs import Rule
 from p2pmed.medical.pages.site_types import Site
@@ -38,12 +38,12 @@ def add_fraud(site: Site) -> None:
         return {
             "is_insurer": Role.INSURER in roles,
             "found": node.fraud.last(rule=rule, place=requested.get("place", ""), most=SHOWN),
-            "reports": (await node.fraud.reports()).reports if OVERSEERS & roles else None,
-            "auditors": members_with(node, *OVERSEERS),
+            "reports": (await node.fraud.reports()).reports if OVERSEER_ROLES & roles else None,
+            "auditors": members_with(node, *OVERSEER_ROLES),
             "insurers": members_with(node, Role.INSURER) if CARE_ROLES & roles else {},
             "plain": plain,
             "words": formatters,
-            "money": money,
+            "money": money_text,
         }
 
     buttons = [

@@ -13,7 +13,7 @@ from math import log, sqrt
 from statistics import fmean, median
 from typing import Final, NamedTuple
 
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.medical.insurance.fraud.facts import Care, Facts, Sort
 from p2pmed.medical.insurance.fraud.signs import Rule, Sign, grouped, sign
 from p2pmed.sentences import say
@@ -109,7 +109,7 @@ def patterns(cares: Sequence[Care], facts: Facts) -> Iterator[Sign]:
                 continue
             here = places[place]
             shown = [
-                money(round(each), here[0].currency) if name == "cost" else f"{each:.2f}"
+                money_text(round(each), here[0].currency) if name == "cost" else f"{each:.2f}"
                 for each in (own.mean, usual, limit)
             ]
             why = say(

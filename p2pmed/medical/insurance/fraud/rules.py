@@ -10,14 +10,14 @@ from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import CARE_ROLES, Role, roles
-from p2pmed.kinds.tables import Newest, Table
+from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
+from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import View
 from p2pmed.medical.insurance.fraud.facts import Fact, Sort
 from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import SealedFor
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Text, Wire
 
 FACTS_MAX: Final = 50_000
 
@@ -36,11 +36,11 @@ class Total(Wire):
     place: Text
     rule: Text
     currency: Text
-    open: Count
-    explained: Count
-    confirmed: Count
-    cleared: Count
-    amount: Count
+    open: NonNegativeInt
+    explained: NonNegativeInt
+    confirmed: NonNegativeInt
+    cleared: NonNegativeInt
+    amount: NonNegativeInt
     """At stake in those that are open or confirmed."""
 
 
@@ -60,9 +60,9 @@ class Report(Wire):
 
     since: Text
     until: Text
-    claims: Count
+    claims: NonNegativeInt
     totals: tuple[Total, ...]
-    unchecked: tuple[tuple[Text, Count], ...]
+    unchecked: tuple[tuple[Text, NonNegativeInt], ...]
 
 
 class Note(Wire, kw_only=True):
@@ -75,7 +75,7 @@ class Note(Wire, kw_only=True):
     report: Report | None = None
 
 
-NOTES: Final = Table("fraud_note", Newest, b"Af")
+NOTES: Final = Table("fraud_note", NewestWinsRow, b"Af")
 """Key: the device that it is for (32) + id (32)."""
 
 
@@ -89,14 +89,14 @@ def _check(act: Act[FraudNote], view: View) -> Checked:
     _check,
     ordered=False,
     everywhere=True,
-    roles=CARE_ROLES | roles(Role.INSURER),
+    roles=CARE_ROLES | role_texts(Role.INSURER),
     since=6,
-    concerns=Concerns(reach=EntryReach.INVOLVED, public_from=roles(Role.INSURER)),
+    concerns=Concerns(reach=EntryReach.INVOLVED, public_from=role_texts(Role.INSURER)),
     traits=(SealedFor.NAMED,),
 )
 def _note(act: Act[FraudNote], view: View) -> None:
     """Sealed for one device; it changes no verdict."""
-    NOTES.put(view, Newest(act.entry.envelope.hlc, act.entry.id), act.body.to, act.entry.id)
+    NOTES.put(view, NewestWinsRow(act.entry.envelope.hlc, act.entry.id), act.body.to, act.entry.id)
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_note,)

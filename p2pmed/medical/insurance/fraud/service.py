@@ -18,8 +18,8 @@ from p2pmed.functions.importing.loads import Load, begin, loads_at
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR
-from p2pmed.functions.typed_lookups import day_of, day_text, find_one, validated_body
-from p2pmed.kinds.roles import OVERSEERS, Role
+from p2pmed.functions.typed_lookups import day_number_of, day_text, find_one, validated_body
+from p2pmed.kinds.roles import OVERSEER_ROLES, Role
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.insurance.fraud import formatters, notes
 from p2pmed.medical.insurance.fraud.answers import Finding, Findings, PlaceTotal, Summaries, Summary
@@ -38,7 +38,7 @@ from p2pmed.medical.insurance.scheme import HEADS, JudgedClaim, by_family, is_ta
 from p2pmed.medical.offices import stands_for
 from p2pmed.medical.record.names.search_terms import person_of_resource
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import say
 from p2pmed.values import Moment, asdict, replace
 from p2pmed.wire import cbor
@@ -121,7 +121,7 @@ class Fraud:
             await yield_to_loop()
             with suppress(Denied, NotFound):
                 for family, keys in node.scheme.book.families_of(patient):
-                    if acts_as(node.state(), insurer, family.insurer):
+                    if acts_as_device(node.state(), insurer, family.insurer):
                         names[patient] = keys.name.hex()
         if not names:
             raise NotFound("no patient of this place is insured there")
@@ -133,7 +133,7 @@ class Fraud:
                 people = await node.people.listed(histories)
             read = {names[e]: raw for e, raw in people.items() if raw}
             for patient, died in deaths.items():
-                if (day := day_of(died)) is not None:
+                if (day := day_number_of(died)) is not None:
                     facts.append(Fact(Sort.DIED, names[patient], "", day))
             for name, raw in read.items():
                 for number in person_of_resource(raw).phones[:1]:
@@ -291,7 +291,7 @@ class Fraud:
         until: Annotated[Day | None, Says(help="the last day of care")] = None,
     ) -> Receipt:
         """Send a county or a regulator the counts by place and rule, without claims or members."""
-        if not self._has(auditor, *OVERSEERS):
+        if not self._has(auditor, *OVERSEER_ROLES):
             raise (Invalid if member(self._desk.state(), auditor) else NotFound)(
                 "an auditor's device is a county's, a regulator's or the authority's"
             )

@@ -13,7 +13,7 @@ from enum import StrEnum
 from itertools import groupby, islice, pairwise, takewhile
 from typing import Final
 
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.insurance.fraud.facts import Care, Facts, Sort
 from p2pmed.sentences import join_sentences, say
@@ -200,11 +200,11 @@ def _prices(own: Sequence[Care], facts: Facts) -> Iterator[Sign]:
             if e.listed is not None
         )
         if above:
-            why = say("{0} more than the place's price list.", money(above, care.currency))
+            why = say("{0} more than the place's price list.", money_text(above, care.currency))
             excuse = _class_changed(care, facts)
             yield sign(Rule.PRICE_CLASS, [care], 50, why, excuse, amount=above)
         if care.charged is not None and care.charged > care.due:
-            sums = (money(each, care.currency) for each in (care.charged, care.due))
+            sums = (money_text(each, care.currency) for each in (care.charged, care.due))
             why, excuse = (
                 say("The patient paid {0}, and owed {1}.", *sums),
                 _class_changed(care, facts),

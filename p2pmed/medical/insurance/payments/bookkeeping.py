@@ -13,7 +13,7 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.errors import Conflict, Invalid
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.importing.choices import ImportChoices
 from p2pmed.functions.importing.loads import take_back_first
 from p2pmed.functions.typed_lookups import day_text
@@ -90,7 +90,7 @@ class Bookkeeper:
         self.new.append((quarter, posting))
 
     def _money(self, amount: int) -> str:
-        return money(amount, self.books.currency)
+        return money_text(amount, self.books.currency)
 
     # --- claims and premiums ---------------------------------------------------------------
 

@@ -15,7 +15,7 @@ from typing import Annotated, Final
 
 import msgspec
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.kinds.fields import Currency, Day
 from p2pmed.values import Redacted, replace
 from p2pmed.wire.codec import OptionalId, Text, Wire
@@ -248,13 +248,13 @@ class Books:
 
 def quarter_of(day: int) -> int:
     """The calendar quarter of a day, as four times the year plus 0 to 3."""
-    when = EPOCH + timedelta(days=day)
+    when = DAY_ZERO + timedelta(days=day)
     return when.year * 4 + (when.month - 1) // 3
 
 
 def first_day(quarter: int) -> int:
     """The day on which a quarter begins."""
-    return (date(quarter // 4, quarter % 4 * 3 + 1, 1) - EPOCH).days
+    return (date(quarter // 4, quarter % 4 * 3 + 1, 1) - DAY_ZERO).days
 
 
 def quarter_text(quarter: int) -> str:

@@ -14,7 +14,7 @@ from xml.parsers import expat
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.columns import DECIMALS
-from p2pmed.functions.typed_lookups import day_of
+from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.functions.typed_numbers import AMOUNT_MAX
 from p2pmed.medical.insurance.payments.statements import (
     LINES_MAX,
@@ -231,7 +231,7 @@ def _minor(amount: _Element, currency: str) -> int:
 def _day(entry: _Element) -> int:
     """The day as the bank writes it, in its own time zone."""
     text = entry.text("BookgDt/Dt", "BookgDt/DtTm", "ValDt/Dt", "ValDt/DtTm")
-    if (day := day_of(text)) is not None and day >= 0:
+    if (day := day_number_of(text)) is not None and day >= 0:
         return day
     raise _missing_element(entry, "BookgDt")
 

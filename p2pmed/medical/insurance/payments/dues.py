@@ -11,12 +11,12 @@ from functools import cache
 from typing import TYPE_CHECKING
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import day_at, own_place
+from p2pmed.functions.typed_lookups import clinic_day_at, own_place
 from p2pmed.medical.insurance.claims import CLAIMS, policy_row, product_row
 from p2pmed.medical.insurance.payments.bookkeeping import Due, Received
 from p2pmed.medical.insurance.payments.rules import books_for, books_of
 from p2pmed.medical.offices import stands_for
-from p2pmed.mesh.colleagues import place_when, places_of
+from p2pmed.mesh.colleagues import facility_places, place_when
 from p2pmed.mesh.membership import member
 from p2pmed.values import Redacted, replace
 from p2pmed.wire.hashing import digest
@@ -71,7 +71,7 @@ class Dues:
         self, insurer: bytes, key_of: Callable[[str], bytes], booked: Container[bytes]
     ) -> Found:
         """``key_of`` gives the key of a provider's tags; ``booked`` are sources to leave out."""
-        places, books = places_of(self._desk.state(), own_place(self._desk)), self._books()
+        places, books = facility_places(self._desk.state(), own_place(self._desk)), self._books()
         is_own = insurer == books_of(self._desk.state(), self._desk.key)
         claims, new, dues = dict[bytes, bytes](), dict[tuple[bytes, bytes], set[bytes]](), []
         parties, insurers, closed = dict[bytes, str](), dict[bytes, bytes](), 0
@@ -147,7 +147,7 @@ class Dues:
             entry = desk.find(row.adjudicated)
             if entry and desk.news_ms() is not None and not desk.receipt(entry.id).final_place:
                 continue
-            day = day_at(desk.days, entry.envelope.wall if entry else row.time)
+            day = clinic_day_at(desk.days, entry.envelope.wall if entry else row.time)
             due = Due(
                 source=row.adjudicated,
                 claim=claim,

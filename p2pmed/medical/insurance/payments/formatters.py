@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, device_text, money, verdict_lines
+from p2pmed.functions.columns import column_lines, device_text, money_text, verdict_lines
 from p2pmed.sentences import say, say_check
 
 Answer = Mapping[str, Any]
@@ -36,7 +36,7 @@ STATES: Final = {
 
 
 def _amount(row: Answer, name: str = "amount") -> str:
-    return money(row[name], row["currency"])
+    return money_text(row[name], row["currency"])
 
 
 def _orders(payments: Iterable[Answer]) -> list[str]:
@@ -44,7 +44,7 @@ def _orders(payments: Iterable[Answer]) -> list[str]:
         (e["reference"], e["day"], e["provider"], e["account"], _amount(e), STATES[e["state"]])
         for e in payments
     ]
-    return columns(rows, empty=say("no payments"))
+    return column_lines(rows, empty=say("no payments"))
 
 
 def _balances(balances: Iterable[Answer]) -> list[str]:
@@ -53,11 +53,11 @@ def _balances(balances: Iterable[Answer]) -> list[str]:
             ACCOUNTS[each["account"]],
             each["name"],
             say("debit") if each["amount"] >= 0 else say("credit"),
-            money(abs(each["amount"]), each["currency"]),
+            money_text(abs(each["amount"]), each["currency"]),
         )
         for each in balances
     ]
-    return columns(rows, empty=say("nothing is booked"))
+    return column_lines(rows, empty=say("nothing is booked"))
 
 
 def _lines(lines: Iterable[Answer]) -> list[str]:
@@ -73,7 +73,7 @@ def _lines(lines: Iterable[Answer]) -> list[str]:
         )
         for each in lines
     ]
-    return columns(rows, empty=say("no line is open"))
+    return column_lines(rows, empty=say("no line is open"))
 
 
 PARTED = say(
@@ -99,7 +99,7 @@ def debts(answer: Answer) -> list[str]:
         )
         for each in answer["owed"]
     ]
-    lines = columns(rows, empty=say("nothing is owed"))
+    lines = column_lines(rows, empty=say("nothing is owed"))
     if answer.get("parted") or answer.get("discarded"):
         lines.insert(0, PARTED if answer["parted"] else DISCARDED)
     if answer.get("complete", True) and all(each["complete"] for each in answer["owed"]):
@@ -175,7 +175,7 @@ def seals(answer: Answer) -> list[str]:
             ("", device_text(one["by"]), say("agrees") if one["agrees"] else say("does not agree"))
             for one in each["attested"]
         ]
-    return columns(rows, empty=say("no quarter is sealed"))
+    return column_lines(rows, empty=say("no quarter is sealed"))
 
 
 def check_notes(answer: Answer) -> list[str]:

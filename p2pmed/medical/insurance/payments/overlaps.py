@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from datetime import timedelta
 from typing import Final
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.importing.choices import ImportChoices, how_to_answer, open_question
 from p2pmed.medical.insurance.payments.books import Account, Books, Event, Posting
 from p2pmed.medical.insurance.payments.statements import Line, Statement, tag_of, tags
@@ -124,5 +124,5 @@ class _Rivals:
 def _mistakable(day: int) -> Iterator[int]:
     """The days around this one, and the one with its day and month exchanged."""
     yield from range(day - MOVED_DAYS, day + MOVED_DAYS + 1)
-    if (date := EPOCH + timedelta(day)).day <= 12:
-        yield (date.replace(month=date.day, day=date.month) - EPOCH).days
+    if (date := DAY_ZERO + timedelta(day)).day <= 12:
+        yield (date.replace(month=date.day, day=date.month) - DAY_ZERO).days

@@ -13,12 +13,12 @@ from typing import Any, Final, TypeAlias
 from aiohttp import web
 
 from p2pmed.app.web.pages.rights import members_with, place_named
-from p2pmed.functions.columns import money, plain_money
+from p2pmed.functions.columns import money_text, plain_money
 from p2pmed.functions.importing.vocabulary import vocabulary
 from p2pmed.functions.sheet_files import Account
 from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS
+from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES
 from p2pmed.medical.insurance.payments import formatters
 from p2pmed.medical.insurance.payments.books import quarter_of, quarter_text
 from p2pmed.medical.insurance.payments.rules import PAY_TO, journal_row
@@ -51,7 +51,7 @@ def add_payments(site: Site) -> None:
             return await shows(site) | {
                 "insurer": site.node.payments.is_insurer(),
                 "provider": own is not None and not CARE_ROLES.isdisjoint(own.roles),
-                "money": money,
+                "money": money_text,
                 "words": formatters,
                 "most": SHOWN_MAX,
             }
@@ -126,7 +126,7 @@ async def _seals(site: Site) -> dict[str, Any]:
     return {
         "found": site.node.payments.seals(),
         "quarters": [quarter_text(each) for each in range(now - 1, max(sealed, now - 9), -1)],
-        "auditors": members_with(site.node, *OVERSEERS),
+        "auditors": members_with(site.node, *OVERSEER_ROLES),
         "own": site.node.payments.own_books,
         "readers": with_predecessors(site.node.state(), site.node.key),
     }

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.insurance.payments.bookkeeping import Bookkeeper, Due
 from p2pmed.medical.insurance.payments.books import (
@@ -34,7 +34,7 @@ def journal_findings(
     for number, (counts_in, each) in enumerate(postings, 1):
         books = every.get(each.currency) or every.setdefault(each.currency, Books(each.currency))
         if fault := _fault(books, each, counts_in):
-            what = day_text(each.day), money(each.amount, each.currency)
+            what = day_text(each.day), money_text(each.amount, each.currency)
             yield say("posting {0} of {1}, {2}: {3}", number, *what, fault)
         books.post(each, counts_in)
     stated, summed = Counter[tuple[str, str, str]](), Counter[tuple[str, str, str]]()
@@ -43,12 +43,12 @@ def journal_findings(
             totals[one.currency, one.account.value, one.name] += one.amount
     for key in sorted({*stated, *summed}):
         if stated[key] != summed[key]:
-            amounts = money(stated[key], key[0]), money(summed[key], key[0])
+            amounts = money_text(stated[key], key[0]), money_text(summed[key], key[0])
             name = f"{key[1]} {key[2]}".strip()
             yield say("{0}: the seal says {1}, the postings give {2}", name, *amounts)
     for currency, books in sorted(every.items()):
         if earned := books.earned(quarter):
-            yield say("the earned premiums are wrong by {0}", money(earned, currency))
+            yield say("the earned premiums are wrong by {0}", money_text(earned, currency))
 
 
 def _fault(books: Books, posting: Posting, quarter: int) -> str:
@@ -79,7 +79,7 @@ def statement_findings(books: Books, bank: str, file: Statement, quarter: int) -
     for tag, line in lines.items():
         booked = books.sources.get(tag)
         if booked is None or booked.on(Account.BANK) != line.amount:
-            amount = money(line.amount, books.currency)
+            amount = money_text(line.amount, books.currency)
             yield say("{0}: {1} is not in the sealed books", at_line(line.number), amount)
     first, last = file.lines[0].day, min(file.lines[-1].day, end - 1)
     balance = 0
@@ -88,12 +88,12 @@ def statement_findings(books: Books, bank: str, file: Statement, quarter: int) -
             balance += each.on(Account.BANK)
             stands = each.event is Event.LINE and books.sources.get(each.source) is each
             if stands and each.day >= first and each.source not in lines:
-                amount = money(each.on(Account.BANK), books.currency)
+                amount = money_text(each.on(Account.BANK), books.currency)
                 yield say("{0} of {1} is not on the statement", amount, day_text(each.day))
     if file.closing is not None:
         stated = file.closing - sum(line.amount for line in file.lines if line.day >= end)
         if stated != balance:
-            amounts = money(stated, books.currency), money(balance, books.currency)
+            amounts = money_text(stated, books.currency), money_text(balance, books.currency)
             yield say("{0}: the bank says {1}, the postings give {2}", bank, *amounts)
 
 
@@ -107,10 +107,10 @@ def provider_findings(books: Books, dues: Iterable[Due], quarter: int) -> Iterat
         keeper.due(due)
     for _, each in keeper.new:
         if each.day < end:
-            amount = money(-each.on(Account.OWED), books.currency)
+            amount = money_text(-each.on(Account.OWED), books.currency)
             yield say("a claim of {0}, settled on {1}, is not booked", amount, day_text(each.day))
     for (party, tag), day in {(each.party, each.about): each.day for each in sealed}.items():
         booked = books.dues[party][tag][1]
         if booked != own[tag]:
-            amounts = money(booked, books.currency), money(own[tag], books.currency)
+            amounts = money_text(booked, books.currency), money_text(own[tag], books.currency)
             yield say("a claim of {0} is booked with {1}; here it is {2}", day_text(day), *amounts)

@@ -18,9 +18,9 @@ from p2pmed.kinds.concerns import INVOLVED, Concerns
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS, Role, roles
-from p2pmed.kinds.tables import Newest, Table, put_newest
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES, Role, role_texts
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.parties import Readers
 from p2pmed.medical.record.traits import SealedFor
@@ -138,7 +138,7 @@ class SealRow(Wire):
     seal: QuarterSeal
 
 
-class AttestedRow(Newest):
+class AttestedRow(NewestWinsRow):
     """What somebody last said of a seal."""
 
     attestation: Attestation
@@ -146,7 +146,7 @@ class AttestedRow(Newest):
     is_auditor: bool
 
 
-class PayToRow(Newest):
+class PayToRow(NewestWinsRow):
     """A facility's account, and the device that named it."""
 
     account: Text
@@ -280,7 +280,7 @@ def _apply_attest(act: Act[Attestation], view: View) -> None:
         id=act.entry.id,
         attestation=act.body,
         place=act.member.place,
-        is_auditor=not OVERSEERS.isdisjoint(act.member.roles),
+        is_auditor=not OVERSEER_ROLES.isdisjoint(act.member.roles),
     )
     insurer = books_of(view, act.body.insurer)
     put_newest(ATTESTED, view, row, insurer, at(act.body.quarter), act.entry.author)
@@ -324,7 +324,7 @@ def _kind(
     )
 
 
-_INSURER: Final = roles(Role.INSURER)
+_INSURER: Final = role_texts(Role.INSURER)
 _POST, _SEAL, *_OTHERS = (
     _kind(
         "post",
@@ -333,7 +333,7 @@ _POST, _SEAL, *_OTHERS = (
         _apply_post,
         _INSURER,
         "Refused `books_changed` unless it is the next of the author's journal, `quarter_sealed`.",
-        traits=(SealedFor.FACILITY, Trait.READ_TO_LOOK_BACK),
+        traits=(SealedFor.FACILITY, TransactionTrait.READ_TO_LOOK_BACK),
     ),
     _kind(
         "seal",
@@ -358,7 +358,7 @@ _POST, _SEAL, *_OTHERS = (
         Attestation,
         None,
         _apply_attest,
-        CARE_ROLES | OVERSEERS,
+        CARE_ROLES | OVERSEER_ROLES,
         "The newest of each author counts, for the seal that it names.",
     ),
     _kind(
@@ -366,7 +366,7 @@ _POST, _SEAL, *_OTHERS = (
         PayTo,
         None,
         _apply_account,
-        CARE_ROLES | roles(Role.COUNTY),
+        CARE_ROLES | role_texts(Role.COUNTY),
         "The newest of each place counts.",
     ),
 )

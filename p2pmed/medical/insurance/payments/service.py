@@ -27,7 +27,7 @@ from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.roles import Role
 from p2pmed.identity.sealing import KEY_BYTES
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.medical.insurance.parties import encrypt, unwrap_key, wrap_key
 from p2pmed.medical.insurance.payments import (
     answers,
@@ -86,7 +86,7 @@ from p2pmed.medical.insurance.payments.statements import CHARS_MAX, Statement, s
 from p2pmed.medical.offices import must_have_succeeded
 from p2pmed.medical.record.access.parties import pharmacy_keys_at
 from p2pmed.medical.record.facilities import shared_wrap_entries
-from p2pmed.mesh.colleagues import places_of, present_place
+from p2pmed.mesh.colleagues import facility_places, present_place
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.successors import with_predecessors
 from p2pmed.sentences import say, say_check
@@ -699,7 +699,7 @@ class Payments:
     async def _journal(self, insurer: bytes) -> Journal:
         """All postings for the insurer; for anybody else those of the own facility."""
         desk, secrets = self._desk, self._desk.secrets()
-        places = places_of(desk.state(), own_place(desk))
+        places = facility_places(desk.state(), own_place(desk))
         is_own = insurer == self.own_books
         root = root_key(desk.state(), insurer, secrets) if is_own else b""
 
@@ -832,7 +832,7 @@ class Payments:
 
     def _share(self, root: bytes, quarter: int, auditor: bytes) -> SealShare:
         row = member(self._desk.state(), auditor)
-        if row is None or row.revoked or OVERSEERS.isdisjoint(row.roles):
+        if row is None or row.revoked or OVERSEER_ROLES.isdisjoint(row.roles):
             raise (NotFound if row is None else Invalid).of(
                 "auditor", "a device of a regulator, a county or an authority is needed"
             )

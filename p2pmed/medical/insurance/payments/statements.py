@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.importing.choices import Summary
 from p2pmed.functions.importing.column_mapping import SHOWN
 from p2pmed.functions.typed_lookups import day_text
@@ -79,10 +79,12 @@ def summary_of(files: Sequence[Statement]) -> Summary:
     for file in files:
         came, went = (sum(max(0, way * e.amount) for e in file.lines) for way in (1, -1))
         sums.update({"in": came, "out": went})
-        amounts = (money(each, file.currency) for each in (came, went, came - went))
+        amounts = (money_text(each, file.currency) for each in (came, went, came - went))
         reported.append(say("money in: {0}; money out: {1}; together: {2}", *amounts))
     days = sorted(day_text(each.day) for each, _ in lines) or [""]
-    rows = ((str(e.number), day_text(e.day), money(e.amount, c), e.text) for e, c in lines[:SHOWN])
+    rows = (
+        (str(e.number), day_text(e.day), money_text(e.amount, c), e.text) for e, c in lines[:SHOWN]
+    )
     return Summary(
         lines=len(lines), first=days[0], last=days[-1], sums=sums, told=(*reported,), rows=(*rows,)
     )
@@ -99,8 +101,8 @@ def wrong_balance(number: int, stated: int, summed: int, currency: str) -> Inval
         say(
             "{0}: the balance is {1}, but the lines give {2}",
             at_line(number),
-            money(stated, currency),
-            money(summed, currency),
+            money_text(stated, currency),
+            money_text(summed, currency),
         ),
         hint=NEW_EXPORT,
     )

@@ -14,13 +14,13 @@ from typing import Annotated, Final, TypeAlias
 import msgspec
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import day_at
+from p2pmed.functions.typed_lookups import clinic_day_at
 from p2pmed.kinds.fields import Currency, Day, Gtin, Serial
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.insurance.rebates.rules import acts_for
 from p2pmed.medical.supply.drugs import SHIPMENTS, pedigree
 from p2pmed.values import Redacted, Value
-from p2pmed.wire.codec import Count, OptionalId, Text, Wire
+from p2pmed.wire.codec import NonNegativeInt, OptionalId, Text, Wire
 
 RATES_MAX: Final = 500
 LONG_RATES_MAX: Final = 20_000
@@ -40,7 +40,7 @@ class Rate(Wire):
     gtin: Gtin
     customer: OptionalId
     """Of a chargeback: the device of the hospital that gets the contract price."""
-    from_packs: Count
+    from_packs: NonNegativeInt
     scaled: Annotated[int, msgspec.Meta(ge=0, le=2**60)]
 
 
@@ -99,14 +99,14 @@ class Step(StrEnum):
 class Note(Wire):
     """What a party writes under a contract."""
 
-    number: Count
+    number: NonNegativeInt
     """Higher than that of every note its author had read."""
     step: Step
     day: Day
     packs: Annotated[tuple[Pack, ...], msgspec.Meta(max_length=PACKS_MAX)] = ()
     """Of a claim: those it is for. Of an answer: those granted earlier that went back."""
     claim: OptionalId = b""
-    results: tuple[Count | Why, ...] = ()
+    results: tuple[NonNegativeInt | Why, ...] = ()
     """Of an answer, for each pack of the claim: the number of a rate that fits, or why none."""
     amount: Annotated[int, msgspec.Meta(ge=-(2**53), le=2**53)] = 0
     reference: Text = ""
@@ -295,7 +295,7 @@ class Movements:
                     return None
                 if entry.kind != "drug.receive":
                     continue
-                day = day_at(self._desk.days, entry.envelope.wall)
+                day = clinic_day_at(self._desk.days, entry.envelope.wall)
                 is_back = self._is(entry.author, sender)
                 self._moves[sender, step] = None if is_back else Move(sender, entry.author, day)
             if sender:

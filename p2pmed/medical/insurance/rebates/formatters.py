@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, device_text, money, verdict_lines
+from p2pmed.functions.columns import column_lines, device_text, money_text, verdict_lines
 from p2pmed.sentences import say, say_check
 
 Answer = Mapping[str, Any]
@@ -30,7 +30,7 @@ STATES: Final = {
 
 def _result(result: Answer, currency: str) -> list[str]:
     earning = say(
-        "packs that earn: {0}; amount: {1}", result["packs"], money(result["amount"], currency)
+        "packs that earn: {0}; amount: {1}", result["packs"], money_text(result["amount"], currency)
     )
     packs = (*result["refused"], *result["returned"])
     return [earning, *(say("{0} {1}: {2}", e["gtin"], e["serial"], WHY[e["why"]]) for e in packs)]
@@ -53,7 +53,7 @@ def contracts(answer: Answer) -> list[str]:
             (device_text(each["payer"]), device_text(each["payee"])),
         )
         head = each["contract"][:12], say("{0} pays {1}", *parties), STATES[each["state"]]
-        lines += columns([(*head, f"{each['first_day']} - {each['last_day']}")], empty="")
+        lines += column_lines([(*head, f"{each['first_day']} - {each['last_day']}")], empty="")
         rates = [
             (
                 "",
@@ -64,8 +64,8 @@ def contracts(answer: Answer) -> list[str]:
             )
             for e in each["rates"]
         ]
-        sums = (money(each[name], currency) for name in ("earned", "paid", "owed"))
-        lines += [*columns(rates, empty=""), say("earned: {0}; paid: {1}; owed: {2}", *sums)]
+        sums = (money_text(each[name], currency) for name in ("earned", "paid", "owed"))
+        lines += [*column_lines(rates, empty=""), say("earned: {0}; paid: {1}; owed: {2}", *sums)]
         lines += [say("since {0}", each["since"])] if each["since"] else []
         for one in each["answered"][-1:]:
             lines += [say("answered on {0}", one["day"]), *_result(one, currency)]

@@ -7,7 +7,7 @@ from typing import Any
 from aiohttp import web
 
 from p2pmed.app.web.pages.rights import members_with
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.medical.insurance.rebates import formatters
 from p2pmed.medical.insurance.rebates.rules import TRADERS, acts_for
 from p2pmed.medical.pages.site_types import Site
@@ -24,7 +24,7 @@ def add_rebates(site: Site) -> None:
         return {
             "found": await node.rebates.show(),
             "buyers": {k: name for k, name in others if not acts_for(node.state(), k, node.key)},
-            "money": money,
+            "money": money_text,
             "words": formatters,
         }
 

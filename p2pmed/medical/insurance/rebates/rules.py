@@ -16,7 +16,7 @@ from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.published_tables import Offers
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member
-from p2pmed.kinds.roles import CARE_ROLES, Role, roles
+from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.parties import Readers
@@ -25,7 +25,7 @@ from p2pmed.medical.supply.drugs import one_shelf
 from p2pmed.mesh.membership import member
 from p2pmed.wire.codec import Bytes32, Wire
 
-TRADERS: Final = CARE_ROLES | roles(Role.MANUFACTURER, Role.COUNTY)
+TRADERS: Final = CARE_ROLES | role_texts(Role.MANUFACTURER, Role.COUNTY)
 
 
 class RebateOffer(Wire):

@@ -9,7 +9,7 @@ from typing import Annotated, Any, Final, TypeAlias
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.argument_types import Day, DeviceKey
-from p2pmed.functions.columns import DECIMALS, money
+from p2pmed.functions.columns import DECIMALS, money_text
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import write_table
@@ -194,7 +194,7 @@ class Rebates:
         is_back, minor = text.startswith("-"), minor_units(text.removeprefix("-"), currency)
         most = known.paid if is_back else max(0, known.earned - known.paid)
         if not 0 < minor <= most:
-            raise Invalid.of("amount", "more than 0, and at most {0}", money(most, currency))
+            raise Invalid.of("amount", "more than 0, and at most {0}", money_text(most, currency))
         signed = -minor if is_back else minor
         if reference and (reference, signed) in [(e.reference, e.amount) for e in known.payments]:
             raise Conflict("this was booked before")
@@ -358,7 +358,7 @@ class Rebates:
         for rate in terms.rates:
             product = product_of(self._desk.state(), rate.gtin)
             exact = Decimal(rate.scaled) / (SCALE * 10 ** DECIMALS.get(terms.currency, 2))
-            whole = money(rate.scaled // SCALE, terms.currency)
+            whole = money_text(rate.scaled // SCALE, terms.currency)
             yield answers.ContractRate(
                 gtin=rate.gtin,
                 name=product.name if product else "",

@@ -7,7 +7,7 @@ from typing import Final
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.importing.cells import Cells, cannot_be
+from p2pmed.functions.importing.cells import RowCells, cannot_be
 from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.functions.typed_numbers import typed_number
@@ -39,7 +39,7 @@ def read_rates(desk: Desk, text: str) -> tuple[str, tuple[Rate, ...], IgnoredCon
     return first.currency, tuple(rates.values()), table.left_out
 
 
-def _scaled(where: str, cells: Cells) -> int:
+def _scaled(where: str, cells: RowCells) -> int:
     percent, names = cells["percent"].rstrip("% "), ("per_pack", "price", "contract_price")
     amounts = {name: each for name in names if (each := cells.amount(name)) is not None}
     given = {*amounts, *["percent"] * bool(percent)}

@@ -13,7 +13,7 @@ from typing import Final
 
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import day_at, own_place
+from p2pmed.functions.typed_lookups import clinic_day_at, own_place
 from p2pmed.identity import sealing
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.insurance.scheme import rules, views
@@ -42,13 +42,13 @@ from p2pmed.medical.insurance.scheme.scheme_keys import (
 )
 from p2pmed.medical.insurance.scheme.terms import CoverTerms, unpacked
 from p2pmed.medical.offices import stands_for
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.records import first_version
 from p2pmed.medical.supply.shops import is_in_drawer
-from p2pmed.mesh.colleagues import places_of
-from p2pmed.mesh.successors import acts_as, with_predecessors
+from p2pmed.mesh.colleagues import facility_places
+from p2pmed.mesh.successors import acts_as_device, with_predecessors
 from p2pmed.wire.compressed_tables import PLAIN_BYTES_MAX
 
 KEY: Final = sealing.KEY_BYTES
@@ -110,7 +110,7 @@ class Book:
 
     def price_at(self, product: CoverTerms, item: str, place: str, at_ms: int) -> Fraction | None:
         """The price of one unit of a product's item, for care at a moment."""
-        day = day_at(self._desk.days, at_ms)
+        day = clinic_day_at(self._desk.days, at_ms)
         newest = product.of_one(item, place, day)
         price = self.version_at(product, [item], place, at_ms).of_one(item, place, day)
         return newest if newest is None or price is None else price
@@ -122,7 +122,7 @@ class Book:
 
         One that was published later holds for earlier care only if it is dated back.
         """
-        day, state = day_at(self._desk.days, at_ms), self._desk.state()
+        day, state = clinic_day_at(self._desk.days, at_ms), self._desk.state()
         same = (
             e for e in self.products() if (e.insurer, e.code) == (product.insurer, product.code)
         )
@@ -144,7 +144,7 @@ class Book:
             return False
         if product.terms.valid_from == before.terms.valid_from:
             return True  # the date was left in an edited sheet, and nobody dated it back
-        its_day = day_at(self._desk.days, published)
+        its_day = clinic_day_at(self._desk.days, published)
         return not 0 < product.terms.valid_from < its_day
 
     async def premiums(self) -> list[Premium]:
@@ -176,10 +176,10 @@ class Book:
 
     def wrap(self, box: bytes, secret: bytes, family: bytes) -> WrappedKeys:
         """A key of this family or of one of its claims, for one reader."""
-        return Envelope(DOMAIN, (self._desk.network, family)).wrap_for([box], secret)[0]
+        return ReaderEnvelope(DOMAIN, (self._desk.network, family)).wrap_for([box], secret)[0]
 
     def _unwrap(self, reader_keys: Iterable[WrappedKeys | Kept], family: bytes) -> Iterator[bytes]:
-        return Envelope(DOMAIN, (self._desk.network, family)).all_for(
+        return ReaderEnvelope(DOMAIN, (self._desk.network, family)).all_for(
             reader_keys, self._desk.secrets()
         )
 
@@ -296,7 +296,7 @@ class Book:
         if row is None:
             return None
         own = [e for e in facts(state, rules.SETTLED, family) if e[1].body.claim == claim]
-        own = [each for each in own if acts_as(state, each[1].by.author, row.body.insurer)]
+        own = [each for each in own if acts_as_device(state, each[1].by.author, row.body.insurer)]
         own.sort(key=lambda each: each[1].body.turn)
         for key in self._unwrap(row.body.told, family):
             movements, owed, reserve, sums = [], 0, 0, None
@@ -316,7 +316,7 @@ class Book:
         """Whether an insurer used a turn of this family twice, as a restored device does."""
         state = self._desk.state()
         rows = (row for _, row in rules.SETTLED.scan(state, family))
-        positions = [row.body.turn for row in rows if acts_as(state, row.by.author, insurer)]
+        positions = [row.body.turn for row in rows if acts_as_device(state, row.by.author, insurer)]
         return len(set(positions)) < len(positions)
 
     def key(self, claim: bytes) -> bytes | None:
@@ -386,7 +386,10 @@ class Book:
 
     def to_do(self) -> list[tuple[bytes, bytes]]:
         """Family and id of this insurer's or this place's claims that wait for the insurer."""
-        state, places = self._desk.state(), places_of(self._desk.state(), own_place(self._desk))
+        state, places = (
+            self._desk.state(),
+            facility_places(self._desk.state(), own_place(self._desk)),
+        )
         heads = sorted(rules.OPEN.scan(state), key=lambda each: each[1].hlc)
         insurers = with_predecessors(state, self._desk.key)
         own = (e for e in heads if e[1].insurer in insurers or e[1].provider in places)

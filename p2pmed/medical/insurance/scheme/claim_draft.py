@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.typed_lookups import day_text, own_place
 from p2pmed.medical.care.visits import (
@@ -27,7 +27,7 @@ from p2pmed.medical.care.visits import (
 from p2pmed.medical.catalogue.uncoded_words import waiting_in
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.insurance.scheme import views
 from p2pmed.medical.insurance.scheme.answers import Quote, Unclaimed
 from p2pmed.medical.insurance.scheme.argument_types import counted
@@ -72,7 +72,7 @@ from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.records import first_version
 from p2pmed.medical.supply.drugs import HANDED, KIND, PACK_SYSTEM, ReturnPack, pedigree
 from p2pmed.medical.supply.medicines import donated_in, units_in_pack
-from p2pmed.mesh.colleagues import place_when, places_of
+from p2pmed.mesh.colleagues import facility_places, place_when
 from p2pmed.sentences import say, say_check
 from p2pmed.values import Redacted, replace
 
@@ -339,7 +339,7 @@ class Claiming:
         """The insurers' pseudonyms for a day without a visit, unless that day is claimed."""
         families, places = (
             self._families(patient),
-            places_of(self._desk.state(), own_place(self._desk)),
+            facility_places(self._desk.state(), own_place(self._desk)),
         )
         names = (_counter_name(day, place) for place in places)
         unclaimed = (name for name in names if not self._is_claimed(families, name))
@@ -610,7 +610,7 @@ class Claiming:
                     each.units, requested[each.item], product.per(each.item)
                 )
         for code in sorted(claimed - own):
-            sums = (money(each[code], product.currency) for each in (claimed, own))
+            sums = (money_text(each[code], product.currency) for each in (claimed, own))
             yield say_check(
                 "CAREFUL: {0} costs {1} in the claim, and {2} at your own price.",
                 product.items[code].name,
@@ -672,7 +672,7 @@ class Claiming:
         }
         named = (product.items[each.item] for each in lines)
         # The insurer's name for an item is in no record: the claim first ties it to the patient.
-        closed = any(e.code in secret or hints_at(e.name) for e in named)
+        closed = any(e.code in secret or hinted_restriction(e.name) for e in named)
         return lines, unclaimed, closed
 
     def _may_name(self, found: ListedCharge) -> bool:

@@ -12,7 +12,7 @@ from typing import Annotated, Final
 
 import msgspec
 
-from p2pmed.kinds.fields import Amount, Code, Day, Pseudonym
+from p2pmed.kinds.fields import Amount, CodeText, Day, Pseudonym
 from p2pmed.medical.insurance.scheme.claim_answers import Reason, cost_of
 from p2pmed.medical.insurance.scheme.policies import Cover, add_months, ceiling_of
 from p2pmed.medical.insurance.scheme.terms import (
@@ -47,7 +47,7 @@ _PROVIDERS_FAULT: Final = (Reason.DATES, Reason.TWICE, Reason.LATE)
 class Line(Wire):
     """A claim's line: units of one item, at the provider's price for ``CoverTerms.per``."""
 
-    item: Code
+    item: CodeText
     units: Annotated[int, msgspec.Meta(ge=1, le=10_000)]
     asked: Annotated[int, msgspec.Meta(ge=0, le=PRICE_MAX)]
     recorded: bool = True

@@ -28,7 +28,7 @@ from p2pmed.medical.insurance.scheme.reasons import sentence
 from p2pmed.medical.insurance.scheme.rules import Age, Award, Claimed, Insured, Taken
 from p2pmed.medical.insurance.scheme.scheme_keys import unlock
 from p2pmed.medical.insurance.scheme.terms import CoverTerms
-from p2pmed.mesh.successors import acts_as, with_successors
+from p2pmed.mesh.successors import acts_as_device, with_successors
 from p2pmed.values import Redacted, replace
 
 Products = Callable[[bytes], CoverTerms | None]
@@ -67,7 +67,7 @@ def facts[RowT: rules.Fact[Any]](
 
 
 def _is_party(state: Readable, product: CoverTerms, by: rules.By) -> bool:
-    return has_signed(state, product, by.place) or acts_as(state, by.author, product.insurer)
+    return has_signed(state, product, by.place) or acts_as_device(state, by.author, product.insurer)
 
 
 def premiums(state: Readable, products: Products, family: bytes) -> Iterator[Premium]:
@@ -87,7 +87,9 @@ def premiums(state: Readable, products: Products, family: bytes) -> Iterator[Pre
                 currency=product.currency,
                 day=body.day,
                 receipt=body.receipt,
-                taken_by="" if acts_as(state, row.by.author, product.insurer) else row.by.place,
+                taken_by=""
+                if acts_as_device(state, row.by.author, product.insurer)
+                else row.by.place,
                 first_day=policy.body.start,
                 last_day=add_months(policy.body.start, product.terms.dues.months) - 1,
             )
@@ -160,7 +162,7 @@ class Family:
         return groups
 
     def _signs(self, row: rules.Fact[Any]) -> bool:
-        return acts_as(self._state, row.by.author, self.insurer)
+        return acts_as_device(self._state, row.by.author, self.insurer)
 
     def _ages(self, members: Sequence[Insured]) -> list[tuple[bytes, Age]]:
         return [(e.name, age) for e in members if (age := unlock(self.key, e.child, Age))]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final, TypeAlias
 
-from p2pmed.functions.columns import columns, money, verdict_lines
+from p2pmed.functions.columns import column_lines, money_text, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.insurance.scheme.terms import Terms
@@ -46,12 +46,12 @@ def offers(answer: Answer) -> list[str]:
         )
         for each in answer["products"]
     ]
-    return columns([head, *rows], empty=say("No insurance product has been published."))
+    return column_lines([head, *rows], empty=say("No insurance product has been published."))
 
 
 def tried(answer: Answer) -> list[str]:
     """A product on past claims."""
-    sums = [money(answer[name], answer["currency"]) for name in ("paid", "would_pay")]
+    sums = [money_text(answer[name], answer["currency"]) for name in ("paid", "would_pay")]
     lines = [
         say("{0} claims: {1} paid so far; this product would pay {2}.", answer["claims"], *sums)
     ]
@@ -63,7 +63,7 @@ def tried(answer: Answer) -> list[str]:
             )
         )
     for each in answer["changed"]:
-        sums = [money(each[name], answer["currency"]) for name in ("paid", "would_pay")]
+        sums = [money_text(each[name], answer["currency"]) for name in ("paid", "would_pay")]
         changed = f"{each['claim'][:8]}  {each['day']}  {sums[0]} → {sums[1]}"
         lines.append(join_sentences("  ", [changed, *each["why"]]))
     return lines
@@ -81,7 +81,7 @@ def enrolled(answer: Answer) -> list[str]:
 
 
 def _premium(answer: Answer) -> str:
-    sums = (money(answer[name], answer["currency"]) for name in ("premium", "paid"))
+    sums = (money_text(answer[name], answer["currency"]) for name in ("premium", "paid"))
     return say("The premium is {0}; paid: {1}.", *sums)
 
 
@@ -99,7 +99,7 @@ def _limit_word(code: str) -> str:
 def left_text(left: Answer, currency: str) -> str:
     """What is left of one limit."""
     whole, rest = (
-        left[name] if left["what"] == "cap" else money(left[name], currency)
+        left[name] if left["what"] == "cap" else money_text(left[name], currency)
         for name in ("whole", "left")
     )
     about = [_limit_word(each) for each in (left["what"], left["per"], *left["about"].split())]
@@ -108,7 +108,7 @@ def left_text(left: Answer, currency: str) -> str:
         return say("{0}: {1}", join_sentences(", ", about), whole)
     if left["certain"] is not None and left["certain"] < left["left"]:
         return say(
-            "{0}; guaranteed at this facility: {1}", result, money(left["certain"], currency)
+            "{0}; guaranteed at this facility: {1}", result, money_text(left["certain"], currency)
         )
     return result
 
@@ -135,7 +135,7 @@ def _is_void(claim: Answer) -> bool:
 def _lines(answer: Answer) -> list[str]:
     currency, lines = answer["currency"], []
     for number, each in enumerate(answer["lines"], 1):
-        sums = [money(each[name], currency) for name in ("insurer", "patient")]
+        sums = [money_text(each[name], currency) for name in ("insurer", "patient")]
         result = say("{0} × {1}: insurer {2}, patient {3}", each["units"], each["name"], *sums)
         if answer.get("status") in ("reversed", "withdrawn"):  # nobody pays what was calculated
             lines.append(f"{number}. {each['units']} × {each['name']}")
@@ -143,7 +143,7 @@ def _lines(answer: Answer) -> list[str]:
             lines += [f"{number}. " + result, *("   " + why for why in each["why"])]
     if _is_void(answer):
         return [*lines, say("The insurer pays nothing for this claim.")]
-    sums = [money(answer[name], currency) for name in ("insurer_pays", "patient_pays")]
+    sums = [money_text(answer[name], currency) for name in ("insurer_pays", "patient_pays")]
     return [*lines, say("The insurer pays {0}, the patient {1}.", *sums)]
 
 
@@ -184,7 +184,7 @@ def sent(answer: Answer) -> list[str]:
 
 def decided(answer: Answer) -> list[str]:
     """What was settled."""
-    owed = ", ".join(money(amount, currency) for currency, amount in answer["owed"].items())
+    owed = ", ".join(money_text(amount, currency) for currency, amount in answer["owed"].items())
     lines = [say("Claims decided: {0}. Owed for them: {1}.", len(answer["claims"]), owed or "0")]
     if answer["waiting"]:
         lines.append(
@@ -211,8 +211,8 @@ def listed(answer: Answer) -> list[str]:
     rows = [
         (
             *(each["claim"][:8], day_text(each["first_day"]), each["provider"]),
-            money(each["insurer_pays"], each["currency"]),
-            "" if _is_void(each) else money(each["patient_pays"], each["currency"]),
+            money_text(each["insurer_pays"], each["currency"]),
+            "" if _is_void(each) else money_text(each["patient_pays"], each["currency"]),
             say_code(each["status"]),
         )
         for each in answer["claims"]
@@ -223,7 +223,7 @@ def listed(answer: Answer) -> list[str]:
         for name, result in _TO_DO.items()
         for each in answer.get(name) or ()
     ]
-    return [*columns([head, *rows], empty=say("No claims are waiting.")), *marked]
+    return [*column_lines([head, *rows], empty=say("No claims are waiting.")), *marked]
 
 
 def refund_lines(claim: Answer, paid: int | None) -> list[str]:
@@ -231,10 +231,12 @@ def refund_lines(claim: Answer, paid: int | None) -> list[str]:
     if not claim["refund"]:
         return []
     if paid is None:
-        most = money(claim["refund"], claim["currency"])
+        most = money_text(claim["refund"], claim["currency"])
         return [say("The provider owes the patient {0}, if the patient already paid that.", most)]
     back = paid - claim["patient_pays"]
-    return [say("The patient gets {0} back.", money(back, claim["currency"]))] if back > 0 else []
+    return (
+        [say("The patient gets {0} back.", money_text(back, claim["currency"]))] if back > 0 else []
+    )
 
 
 def remarks(claim: Answer, paid: int | None = None) -> list[str]:
@@ -250,7 +252,7 @@ def remarks(claim: Answer, paid: int | None = None) -> list[str]:
             )
         )
     if claim["reserve"] and claim["status"] != "reversed":
-        amount = money(claim["reserve"], currency)
+        amount = money_text(claim["reserve"], currency)
         lines.append(
             say("The insurer's reserve fund pays {0}, as the clinic promised the patient.", amount)
         )
@@ -288,8 +290,10 @@ def shown(answer: Answer) -> list[str]:
 
 def shares(answer: Answer) -> list[str]:
     """A divided fund."""
-    rows = [(place, money(each, answer["currency"])) for place, each in answer["shares"].items()]
-    return columns(
+    rows = [
+        (place, money_text(each, answer["currency"])) for place, each in answer["shares"].items()
+    ]
+    return column_lines(
         [(say("place"), say("share")), *rows], empty=say("No claim is settled for these days.")
     )
 
@@ -299,7 +303,7 @@ def policies(answer: Answer) -> list[str]:
     rows = [
         (
             *(each["policy"][:8], each["code"], each["home"], each["end"], each["members"]),
-            *(money(each[name], each["currency"]) for name in ("premium", "paid")),
+            *(money_text(each[name], each["currency"]) for name in ("premium", "paid")),
         )
         for each in answer["policies"]
     ]
@@ -312,7 +316,7 @@ def policies(answer: Answer) -> list[str]:
         say("premium"),
         say("paid"),
     )
-    return columns([head, *rows], empty=say("No policy is known here."))
+    return column_lines([head, *rows], empty=say("No policy is known here."))
 
 
 _SETTINGS: Final = {
@@ -349,7 +353,7 @@ def settings(terms: Terms) -> list[tuple[str, str]]:
     """A product's premium, periods and limits; not those left empty."""
     amounts = ("lump_sum", "per_adult", "per_child", "registration", "yearly_fee")
     found: list[tuple[str, Any]] = [
-        (name, money(value, terms.currency) if name in amounts else value)
+        (name, money_text(value, terms.currency) if name in amounts else value)
         for name, value in asdict(terms.dues).items()
         if value
     ]
@@ -362,12 +366,12 @@ def settings(terms: Terms) -> list[tuple[str, str]]:
     for each in terms.limits:
         codes = filter(None, (each.what, each.per, each.care, each.kind, each.level))
         about = join_sentences(", ", map(_limit_word, codes))
-        result = str(each.amount) if each.what == "cap" else money(each.amount, terms.currency)
+        result = str(each.amount) if each.what == "cap" else money_text(each.amount, terms.currency)
         result += (
-            f" (> {each.members}: + {money(each.extra, terms.currency)})" if each.extra else ""
+            f" (> {each.members}: + {money_text(each.extra, terms.currency)})" if each.extra else ""
         )
         found.append(
-            (about, result + (f" ≤ {money(each.most, terms.currency)}" if each.most else ""))
+            (about, result + (f" ≤ {money_text(each.most, terms.currency)}" if each.most else ""))
         )
     reported_as = [(name, ", ".join(e) if isinstance(e, tuple) else str(e)) for name, e in found]
     return [(_SETTINGS.get(name, name), value) for name, value in reported_as]
@@ -378,7 +382,11 @@ def loaded(answer: Answer) -> list[str]:
     currency, same = answer["currency"], [each["same"] for each in answer["lines"]]
     rows = [
         (
-            *(each["claim"], each["item"], f"{money(each['amount'], currency)} ({each['reason']})"),
+            *(
+                each["claim"],
+                each["item"],
+                f"{money_text(each['amount'], currency)} ({each['reason']})",
+            ),
             _theirs(each, currency),
             join_sentences(" ", [*([say("DIFFERENT:")] * (each["same"] is False)), *each["why"]]),
         )
@@ -392,7 +400,7 @@ def loaded(answer: Answer) -> list[str]:
             len(answer["published"]),
         ),
         *answer["notes"],
-        *columns(
+        *column_lines(
             [(say("claim"), say("item"), say("here"), "openIMIS", say("why")), *rows], empty=""
         ),
         say(
@@ -403,5 +411,5 @@ def loaded(answer: Answer) -> list[str]:
 
 
 def _theirs(line: Answer, currency: str) -> str:
-    amount = "-" if line["their_amount"] is None else money(line["their_amount"], currency)
+    amount = "-" if line["their_amount"] is None else money_text(line["their_amount"], currency)
     return "-" if line["same"] is None else f"{amount} ({line['their_reason']})"

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from p2pmed.errors import Invalid, NotFound, P2pmedError
-from p2pmed.functions.typed_lookups import day_of, validated_body
+from p2pmed.functions.typed_lookups import day_number_of, validated_body
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.medical.insurance.scheme.answers import Compared
 from p2pmed.medical.insurance.scheme.claim_answers import Reason
@@ -98,7 +98,7 @@ class _Row:
         return minor_units(plain or "0", self._currency, f"{self.where}: {name}", ".")
 
     def day(self, name: str) -> int:
-        found = day_of(self.text(name))
+        found = day_number_of(self.text(name))
         if found is None or not -50_000 < found < 100_000:
             raise self.fault(name)
         return found

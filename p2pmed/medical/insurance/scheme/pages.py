@@ -19,7 +19,7 @@ from aiohttp import web
 from p2pmed.app.web.pages.rights import may_write, place_named
 from p2pmed.errors import INPUT_ERRORS, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written, plain
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.typed_lookups import calendar_day, day_text, own_place
 from p2pmed.functions.typed_numbers import whole_number
@@ -116,7 +116,7 @@ def helpers(site: Site) -> dict[str, Any]:
     """What the macros of ``scheme_parts.html`` need."""
     rows = cache(lambda: medicines_at(site.node.state(), own_place(site.node.desk)))
     return {
-        "money": money,
+        "money": money_text,
         "counted_name": counted_name,
         "priced_amount": partial(_priced_amount, site, rows),
         "day_text": day_text,
@@ -322,7 +322,7 @@ async def _desk(site: Site, request: web.Request, typed: StoreroomForm) -> dict[
         "count": len(scheme.book.to_do()),
         "undone": scheme.undone()[:LISTED_MAX],
         "ready": ready,
-        "sums": [money(amount, currency) for currency, amount in sums.items()],
+        "sums": [money_text(amount, currency) for currency, amount in sums.items()],
         "typed_in": [each for each in ready if _needs_a_look(each)][:LISTED_MAX],
         "waiting": (uncertain if is_insurer else waiting)[:LISTED_MAX],
         "silent": [

@@ -9,7 +9,7 @@ from datetime import timedelta
 from itertools import chain
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound, Unavailable
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import day_text, find_one, find_row, own_place, validated_body
@@ -297,7 +297,9 @@ class Insuring:
             policy.paid if back else policy.due() - policy.paid,
         )
         if not 0 < minor <= most:
-            raise Invalid(say("the amount must be above 0, and at most {0}", money(most, currency)))
+            raise Invalid(
+                say("the amount must be above 0, and at most {0}", money_text(most, currency))
+            )
         number = "-".join(number.split())
         if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_./:-]{0,63}", number):
             raise Invalid(say("a receipt's number may have only Latin letters and digits"))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.insurance.scheme.claim_answers import Reason
 from p2pmed.medical.insurance.scheme.claim_prices import CAPS, Note
@@ -38,7 +38,9 @@ def sentence(note: Note, currency: str, examiner: str = "") -> str:
                 "have used them all.",
                 first,
             )
-    return _of_money(note, money(first, currency), money(second, currency)) or _plain(note.reason)
+    return _of_money(note, money_text(first, currency), money_text(second, currency)) or _plain(
+        note.reason
+    )
 
 
 def _of_money(note: Note, first: str, second: str) -> str:

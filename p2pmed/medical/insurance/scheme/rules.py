@@ -14,23 +14,23 @@ import msgspec
 from msgspec.structs import replace
 
 from p2pmed.kinds.concerns import Concerns, EntryReach
-from p2pmed.kinds.declarations import no_patient
+from p2pmed.kinds.declarations import refuse_named_patient
 from p2pmed.kinds.entry_ids import EntryId, OptionalEntryId, UndoneEntryId
-from p2pmed.kinds.fields import Amount, Code, Day, Pseudonym
+from p2pmed.kinds.fields import Amount, CodeText, Day, Pseudonym
 from p2pmed.kinds.published_tables import Offers
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import CARE_ROLES, Role, roles
+from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import NotSealed, Trait
+from p2pmed.kinds.traits import NotSealed, TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.scheme.claim_answers import Order
 from p2pmed.medical.insurance.scheme.claim_prices import Bill, Use
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.traits import ReadersChange, SealedFor
-from p2pmed.mesh.colleagues import is_at
+from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.mesh.extracts import EXTRACTED_BYTES_MAX, Addressed, Extract, address, extract_kind
-from p2pmed.mesh.successors import acts_as, continued, with_successors
+from p2pmed.mesh.successors import acts_as_device, continued, with_successors
 from p2pmed.wire.codec import ERASABLE, Bytes16, Bytes32, Labelled, Text, Wire
 from p2pmed.wire.compressed_tables import TABLE_BYTES_MAX
 from p2pmed.wire.hashing import hash_bytes
@@ -118,7 +118,7 @@ class SchemePremium(Wire):
     policy: EntryId
     day: Day
     amount: Annotated[int, msgspec.Meta(ge=-(2**53), le=2**53)]
-    receipt: Code
+    receipt: CodeText
 
 
 class SchemeStanding(Wire):
@@ -230,7 +230,7 @@ class SchemeShow(Wire):
 
 # --- the rules --------------------------------------------------------------------------------
 
-INSURERS: Final = roles(Role.INSURER)
+INSURERS: Final = role_texts(Role.INSURER)
 
 
 class By(Wire):
@@ -381,7 +381,7 @@ def last_orders(state: Readable, family: bytes = b"") -> dict[bytes, tuple[bytes
         claim, head = key[-64:-32], claim_head(state, key[-64:-32])
         if head is None or head.family != family + key[:-64]:
             continue
-        if row.place in (None, head.provider) or is_at(state, row.place, head.provider):
+        if row.place in (None, head.provider) or is_at_facility(state, row.place, head.provider):
             found[claim] = key[-32:], row
     return found
 
@@ -450,7 +450,9 @@ def _claim(act: Act[SchemeClaim], view: View) -> None:
 
 def _check_settle(act: Act[SchemeSettle], view: View) -> Checked:
     return (
-        Rejection.MALFORMED if len(act.entry.raw) > EXTRACTED_BYTES_MAX else no_patient(act, view)
+        Rejection.MALFORMED
+        if len(act.entry.raw) > EXTRACTED_BYTES_MAX
+        else refuse_named_patient(act, view)
     )
 
 
@@ -458,7 +460,9 @@ def _settle(act: Act[SchemeSettle], view: View) -> None:
     """A place that is new to the family gets the decisions before this one, too."""
     rows = SETTLED.scan(view, act.body.family) if len(act.body.to) > 1 else ()
     earlier = [
-        (key, row.body.to) for key, row in rows if acts_as(view, act.entry.author, row.by.author)
+        (key, row.body.to)
+        for key, row in rows
+        if acts_as_device(view, act.entry.author, row.by.author)
     ]
     new = [place for place in act.body.to if all(place not in to for _, to in earlier)]
     for key, _ in earlier:
@@ -471,7 +475,7 @@ def _keep_decision(act: Act[SchemeSettle], view: View, note: bytes = b"") -> Non
     _kept(SETTLED)(act, view)
     _SIGNED.put(view, DayRow(), act.body.claim, act.entry.author)
     head = OPEN.get(view, act.body.claim)
-    if head and acts_as(view, act.entry.author, head.insurer):
+    if head and acts_as_device(view, act.entry.author, head.insurer):
         OPEN.delete(view, act.body.claim)
 
 
@@ -482,7 +486,7 @@ def _withdraw(act: Act[SchemeWithdraw], view: View) -> None:
 
 def _check_report(act: Act[SchemeReport], view: View) -> Checked:
     is_party = act.body.place == act.member.place or not INSURERS.isdisjoint(act.member.roles)
-    return no_patient(act, view) if is_party else Rejection.NOT_THE_PARTY
+    return refuse_named_patient(act, view) if is_party else Rejection.NOT_THE_PARTY
 
 
 def _report(act: Act[SchemeReport], view: View) -> None:
@@ -527,7 +531,7 @@ def _kind(
         roles=authors,
         since=6,
         rules=f"It names no patient's record. {rules}",
-        **{"check": no_patient, **more},
+        **{"check": refuse_named_patient, **more},
     )
 
 
@@ -546,7 +550,7 @@ _SETTLE: Final = _kind(
     _OF_INSURER,
     check=_check_settle,
     concerns=Concerns(extract=SchemeExtract, apply_alone=_keep_decision),
-    traits=(SealedFor.NAMED, Trait.READ_TO_LOOK_BACK),
+    traits=(SealedFor.NAMED, TransactionTrait.READ_TO_LOOK_BACK),
 )
 KINDS: Final[tuple[Kind[Any], ...]] = (
     _kind(
@@ -588,7 +592,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         title="claim on an insurance",
         check=lambda action, view: None,
         concerns=_OF_FAMILY,
-        traits=(SealedFor.ADMITTED, Trait.READ_TO_LOOK_BACK),
+        traits=(SealedFor.ADMITTED, TransactionTrait.READ_TO_LOOK_BACK),
     ),
     _kind(
         "withdraw",

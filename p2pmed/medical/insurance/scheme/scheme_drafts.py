@@ -35,7 +35,7 @@ from p2pmed.medical.insurance.scheme.scheme_keys import (
 )
 from p2pmed.medical.offices import holder_of
 from p2pmed.medical.record.access.medicine_names import entries_under_names, open_category_keys
-from p2pmed.medical.record.named_things import NameUse, names_for
+from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
 from p2pmed.sentences import say
 
 
@@ -69,7 +69,9 @@ def claim_name(node: Records, patient: bytes) -> bytes:
     if key is None:
         return node.desk.entropy.token(16)
     name = b""
-    for name, entries in entries_under_names(node, key, patient, partial(names_for, NameUse.CLAIM)):
+    for name, entries in entries_under_names(
+        node, key, patient, partial(next_unlinkable_names, NameUse.CLAIM)
+    ):
         if not entries:
             return name
     return name  # all that an erasure looks at are used, so the last is used again

@@ -17,7 +17,7 @@ from typing import Final
 
 from p2pmed.engine import Entropy
 from p2pmed.medical.insurance.claims import insured_name
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.case_keys import RecordKey
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
 from p2pmed.values import Redacted
@@ -93,10 +93,10 @@ def sums_key(key: bytes) -> bytes:
 
 def lock(key: bytes, value: Labelled, entropy: Entropy, step: int = STEP_BYTES) -> bytes:
     """``value``, readable with ``key`` alone."""
-    envelope = Envelope(padding=step, associated=value.label.encode())
+    envelope = ReaderEnvelope(padding=step, associated=value.label.encode())
     return envelope.seal(key, codec.encode(value), entropy)
 
 
 def unlock[WireT: Labelled](key: bytes, raw: bytes, of: type[WireT]) -> WireT | None:
     """Inverse of ``lock``; ``None`` under another key, or for bytes that are no such value."""
-    return Envelope(padding=STEP_BYTES, associated=of.label.encode()).open_as(key, raw, of)
+    return ReaderEnvelope(padding=STEP_BYTES, associated=of.label.encode()).open_as(key, raw, of)

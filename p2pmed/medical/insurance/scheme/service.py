@@ -18,7 +18,7 @@ from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, BILLING
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, BILLING
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.functions.wide_parameters import OneOrMore
@@ -239,7 +239,7 @@ class Scheme:
             (e, product.items[e].name) for e, name in self.tied(product).items() if not name
         )
 
-    @act(ANYBODY, words=formatters.offers)
+    @act(ALL_STAFF, words=formatters.offers)
     def products(self) -> Offers:
         """List the insurance products, and which facilities have signed them."""
         state, found = self._desk.state(), []

@@ -17,7 +17,7 @@ from typing import Any, Final
 from p2pmed.errors import Invalid
 from p2pmed.functions.columns import DECIMALS
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.importing.cells import Cells, one_of
+from p2pmed.functions.importing.cells import RowCells, one_of
 from p2pmed.functions.importing.column_mapping import MappedSheet
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import IgnoredContent
@@ -67,14 +67,14 @@ _CARE: Final = ("inpatient", "outpatient")
 _VISITS: Final = ("ordinary", "referral", "emergency")
 
 
-def _price(line: Cells) -> int:
+def _price(line: RowCells) -> int:
     found = line.amount("value", needed=True) or 0
     if found > PRICE_MAX:
         raise Invalid(say("this price is too high"))
     return found
 
 
-def _below_one(line: Cells) -> Fraction | None:
+def _below_one(line: RowCells) -> Fraction | None:
     """A medicine's price such as 0.035, in minor units. A larger one may mark its thousands so."""
     meant = decimal_meanings(line.text("value", needed=True), line.mark)
     if line["kind"].lower() != "medicine" or len(meant) != 1 or not 0 < meant[0] < 1:
@@ -107,7 +107,7 @@ class _Reading:
         self._scale: dict[str, int] = {}
         """By item, what makes its price whole: 2 for 0.035. Its other amounts grow alike."""
 
-    def setting(self, what: str, line: Cells) -> None:
+    def setting(self, what: str, line: RowCells) -> None:
         value: Any
         if what in _AMOUNTS:
             value = line.amount("value", needed=True)
@@ -130,7 +130,7 @@ class _Reading:
         _once(self.settings, name, value)
         self.has_parts |= what == "home_part"
 
-    def place(self, line: Cells) -> None:
+    def place(self, line: RowCells) -> None:
         path, part = self._place(line.text("code", needed=True)), line.percent()
         line.text("name")
         level, care, prices = line.text("level"), line.choice("care", _CARE), line.text("list")
@@ -143,7 +143,7 @@ class _Reading:
         ):
             raise Invalid(say("the shares of a maximum payment add up to more than 100%"))
 
-    def item(self, line: Cells) -> None:
+    def item(self, line: RowCells) -> None:
         who = Who(sum({_WHO[one_of("who", e.lower(), (*_WHO,))] for e in line.words("who")}))
         both = Who.MAN | Who.WOMAN, Who.ADULT | Who.CHILD
         rate = _rate(line) if line["percent"] else None
@@ -163,7 +163,7 @@ class _Reading:
         )
         _once(self.items, code, item)
 
-    def _item_price(self, code: str, line: Cells) -> int:
+    def _item_price(self, code: str, line: RowCells) -> int:
         if (per := line.count("per_units")) is not None and not 0 < per <= PACK_MAX:
             raise Invalid(say("{0}: not a whole number", "per_units"), field="per_units")
         price = _below_one(line) or Fraction(_price(line))
@@ -186,7 +186,7 @@ class _Reading:
         for key in own:
             self.prices[key] = replace(self.prices[key], amount=reduced(self.prices[key].amount))
 
-    def rate(self, line: Cells) -> None:
+    def rate(self, line: RowCells) -> None:
         code, who = self._known(line), line.choice("who", ("adults", "children"))
         when = {"visit": line.choice("visit", _VISITS), "level": self._level(line)}
         cells = {**_rate(line), **when, "child": who == "children" if who else None}
@@ -201,7 +201,7 @@ class _Reading:
             self.items[item.code] = replace(item, rates=(*item.rates, rate))
         _made(Rate, **given)
 
-    def price(self, line: Cells) -> None:
+    def price(self, line: RowCells) -> None:
         code, name, since = self._known(line), line.text("list"), line.text("from")
         if all(each.list != name for each in self.places.values()):
             raise Invalid(say("no place has the list {0}", repr(name)))
@@ -213,7 +213,7 @@ class _Reading:
         _once(self.prices, (name, code, day), price)
         self._own_prices[code].append((name, code, day))
 
-    def limit(self, what: str, line: Cells) -> None:
+    def limit(self, what: str, line: RowCells) -> None:
         is_cap, is_ceiling = what == "cap", what == "ceiling"
         pers = ("treatment",) * (not is_cap) + ("person", "family") * (what != "copayment")
         per = line.choice("per", pers, "treatment" if what == "copayment" else "")
@@ -235,18 +235,18 @@ class _Reading:
         )
         self.limits.append(limit)
 
-    def exclude(self, line: Cells) -> None:
+    def exclude(self, line: RowCells) -> None:
         line.text("name")
         self.excluded.append(line.text("code", needed=True).upper().replace(".", "")[:32])
 
-    def _known(self, line: Cells) -> str:
+    def _known(self, line: RowCells) -> str:
         code = line.text("code", needed=True)
         line.text("name")
         if code != "*" and code not in self.items:
             raise Invalid(say("no item has the code {0}", repr(code)))
         return code
 
-    def _level(self, line: Cells) -> str:
+    def _level(self, line: RowCells) -> str:
         level = line.text("level")
         if level and all(each.level != level for each in self.places.values()):
             raise Invalid(say("no place has the level {0}", repr(level)))
@@ -279,7 +279,7 @@ class _Reading:
 _OF_RATE: Final = ("most_per_unit", "waiting_months", "units", "outside_ceiling")
 
 
-def _rate(line: Cells) -> dict[str, Any]:
+def _rate(line: RowCells) -> dict[str, Any]:
     outside = line.choice("outside_ceiling", ("yes", "no"))
     return {
         "percent": line.percent(),

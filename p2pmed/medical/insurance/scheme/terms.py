@@ -13,7 +13,7 @@ from typing import Annotated, Final, Literal, TypeAlias
 
 import msgspec
 
-from p2pmed.kinds.fields import Amount, Code, Currency, Day
+from p2pmed.kinds.fields import Amount, CodeText, Currency, Day
 from p2pmed.wire.codec import Text, Wire
 from p2pmed.wire.compressed_tables import compress, decompress
 
@@ -57,7 +57,7 @@ class Rate(Wire):
 class Item(Wire):
     """A medicine or a service with its usual price. Without a rate it is not covered."""
 
-    code: Code
+    code: CodeText
     name: Text
     price: Amount
     rates: tuple[Rate, ...] = ()
@@ -137,7 +137,7 @@ class Dues(Wire):
 class Terms(Wire):
     """All that insurer and provider sign."""
 
-    code: Code
+    code: CodeText
     currency: Currency
     items: tuple[Item, ...]
     places: tuple[Place, ...]
@@ -167,7 +167,7 @@ class TermsByUnits(Terms):
     such a product, and so never read a pack's price as a tablet's.
     """
 
-    per_units: tuple[tuple[Code, Annotated[int, msgspec.Meta(ge=2, le=PER_MAX)]], ...] = ()
+    per_units: tuple[tuple[CodeText, Annotated[int, msgspec.Meta(ge=2, le=PER_MAX)]], ...] = ()
     """Items' codes, each with the number of units that its prices and fixed amounts are for."""
 
 

@@ -14,8 +14,8 @@ from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.insurance.scheme.rules import HEADS, PREMIUMS, SETTLED
 from p2pmed.medical.record.access.opener import REFILED
 from p2pmed.medical.record.records import RecordAmend, RecordRetract, all_versions, record_row
-from p2pmed.mesh.colleagues import is_at, places_of
-from p2pmed.mesh.successors import acts_as, with_predecessors
+from p2pmed.mesh.colleagues import facility_places, is_at_facility
+from p2pmed.mesh.successors import acts_as_device, with_predecessors
 
 PAGE: Final = 500
 SENT: Final = View(
@@ -81,7 +81,12 @@ def retracted(desk: Desk, place: str) -> dict[bytes, set[bytes]]:
     state, found = desk.state(), dict[bytes, set[bytes]]()
     for (record,) in desk.views.query(RETRACTED, "SELECT DISTINCT target FROM scheme_retracted"):
         row = record_row(state, record)
-        if row and row.retracted and is_at(state, place, row.place) and not row.superseded_by:
+        if (
+            row
+            and row.retracted
+            and is_at_facility(state, place, row.place)
+            and not row.superseded_by
+        ):
             versions = all_versions(state, record)  # one of two that were made apart may stay
             rows = (record_row(state, each) for each in versions if each != record)
             if all(each is None or each.retracted or each.superseded_by for each in rows):
@@ -131,7 +136,7 @@ def decisions(desk: Desk, place: str) -> Iterator[tuple[bytes, str, bytes, bytes
     hlc, key, places = 0, b"", _places(desk, place)
     while rows := desk.views.query(SENT, sql, (_own_keys(desk), places, hlc, key, PAGE)):
         state = desk.state()
-        yield from [(*row[1:5], row[5][-32:]) for row in rows if acts_as(state, *row[:2])]
+        yield from [(*row[1:5], row[5][-32:]) for row in rows if acts_as_device(state, *row[:2])]
         key, hlc = rows[-1][5:]
 
 
@@ -142,7 +147,7 @@ def _own_keys(desk: Desk) -> bytes:
 
 def _places(desk: Desk, place: str) -> str:
     """A facility's place and its laptops' former ones, for SQL's ``json_each``."""
-    return json.dumps(places_of(desk.state(), place))
+    return json.dumps(facility_places(desk.state(), place))
 
 
 def newest(desk: Desk, place: str, most: int) -> list[tuple[bytes, bytes]]:
@@ -157,7 +162,7 @@ def newest(desk: Desk, place: str, most: int) -> list[tuple[bytes, bytes]]:
 def sent_since(desk: Desk, place: str, hlc: int) -> list[bytes]:
     """List the ids of the insurance claims that a facility has submitted since a timestamp."""
     sql = "SELECT key FROM scheme_sent WHERE hlc >= ? AND provider = ?"
-    places = places_of(desk.state(), place)
+    places = facility_places(desk.state(), place)
     return [key for each in places for (key,) in desk.views.query(SENT, sql, (hlc, each))]
 
 
@@ -166,4 +171,4 @@ def is_carried_out(desk: Desk, order: bytes, insurer: bytes) -> bool:
     rows = desk.views.query(
         DECIDED, "SELECT author FROM scheme_decided WHERE because = ?", (order,)
     )
-    return any(acts_as(desk.state(), author, insurer) for (author,) in rows)
+    return any(acts_as_device(desk.state(), author, insurer) for (author,) in rows)

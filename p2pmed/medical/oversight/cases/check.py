@@ -24,7 +24,7 @@ from typing import Any, Final
 from p2pmed.errors import CredentialError
 from p2pmed.identity.credentials import Credential
 from p2pmed.identity.retired_roots import unwrap
-from p2pmed.identity.roots import RetirementSigned
+from p2pmed.identity.roots import SignedRootStatement
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Registry
 from p2pmed.ledger.genesis import ledger_id
@@ -250,7 +250,7 @@ def check_case(
     raw: bytes,
     *,
     network: bytes | None = None,
-    retired: Sequence[RetirementSigned] = (),
+    retired: Sequence[SignedRootStatement] = (),
     verify: VerifySignature = cose.verify,
 ) -> CheckedCase:
     """What the opened file ``raw`` proves; ``network`` is the id known from elsewhere, and

@@ -23,15 +23,15 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError, Denied, InvalidTransaction
 from p2pmed.identity import sealing
 from p2pmed.identity.manifest import MANIFEST_BYTES_MAX
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.light import Handover, LightBlock, Placed
 from p2pmed.limits import ENTRY_BYTES_MAX, RECORD_BYTES_MAX
 from p2pmed.medical.oversight.cases.proof import Chain
 from p2pmed.medical.oversight.cases.rules import REVIEWERS_MAX
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Wire
 
 CASE_BYTES_MAX: Final = 64 * 1024 * 1024
 ENTRIES_MAX: Final = 4_096
@@ -49,7 +49,7 @@ Index = Annotated[int, msgspec.Meta(ge=0, le=SKIPPED_MAX)]
 class CaseLedger(Wire):
     """One ledger, as far as its certificates concern the case."""
 
-    founding: Founding
+    founding: FoundingProof
     handovers: Annotated[tuple[Handover, ...], msgspec.Meta(max_length=HANDOVERS_MAX)]
     blocks: Annotated[tuple[LightBlock, ...], msgspec.Meta(min_length=1, max_length=BLOCKS_MAX)]
     """In ascending height."""
@@ -78,7 +78,9 @@ class CaseLog(Wire):
 
     author: Bytes32
     incarnation: Bytes16
-    skipped: Annotated[tuple[tuple[Count, Bytes32], ...], msgspec.Meta(max_length=SKIPPED_MAX)]
+    skipped: Annotated[
+        tuple[tuple[NonNegativeInt, Bytes32], ...], msgspec.Meta(max_length=SKIPPED_MAX)
+    ]
     """Place in the log and id of what is about something else, in ascending order."""
 
 
@@ -146,7 +148,7 @@ def seal_case(
             format="p2pmed/1 sealed case",
             network=network,
             case=case,
-            wraps=Envelope(DOMAIN, (network, case)).wrap_for(reviewers, key),
+            wraps=ReaderEnvelope(DOMAIN, (network, case)).wrap_for(reviewers, key),
             nonce=sealed[: sealing.NONCE_BYTES],
             sealed=sealed[sealing.NONCE_BYTES :],
         )
@@ -159,16 +161,16 @@ def open_sealed_case(raw: bytes, secret: bytes | sealing.BoxSecret) -> bytes:
     Raises ``Denied`` if it is sealed to others, ``DecodeError`` if it was altered.
     """
     file = codec.decode(raw, SealedCase, limit=CASE_BYTES_MAX)
-    own = sealing.box_id(sealing.box_public(secret))
+    own = sealing.public_key_id(sealing.box_public(secret))
     wrapped = next((each.wrapped for each in file.wraps if each.grantee == own), b"")
     if not wrapped:
         raise Denied("the case is not sealed to this reviewer's key")
-    key = Envelope(DOMAIN, (file.network, file.case)).must_unwrap(wrapped, secret)
+    key = ReaderEnvelope(DOMAIN, (file.network, file.case)).must_unwrap(wrapped, secret)
     if len(key) != sealing.KEY_BYTES:
         raise DecodeError("a wrapped key that is none")
     return _envelope(file.network, file.case).must_open(key, file.nonce + file.sealed)
 
 
-def _envelope(network: bytes, case: bytes) -> Envelope:
+def _envelope(network: bytes, case: bytes) -> ReaderEnvelope:
     associated = cbor.encode([sealing.PROTOCOL, DOMAIN, sealing.SUITE, network, case])
-    return Envelope(padding=PAD_BYTES, associated=associated)
+    return ReaderEnvelope(padding=PAD_BYTES, associated=associated)

@@ -28,9 +28,9 @@ from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.identity.credentials import Credential
 from p2pmed.identity.manifest import MANIFEST_BYTES_MAX
 from p2pmed.identity.retired_roots import unwrap
-from p2pmed.identity.roots import RetirementSigned
+from p2pmed.identity.roots import SignedRootStatement
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.roles import Role, roles
+from p2pmed.kinds.roles import Role, role_texts
 from p2pmed.ledger.genesis import ledger_id
 from p2pmed.ledger.light import check_placed
 from p2pmed.ledger.state import APPLIED
@@ -40,7 +40,7 @@ from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.records import RecordAdd, RecordAmend
 from p2pmed.medical.record.sealed_body import SealedContent, commitment
 from p2pmed.mesh.copies import named_by
-from p2pmed.mesh.county import ANCHOR, Anchor
+from p2pmed.mesh.county import ANCHOR_TYPE, Anchor
 from p2pmed.mesh.ground import Ground
 from p2pmed.mesh.proofs import Anchored as Anchored
 from p2pmed.mesh.proofs import Chain as Chain
@@ -51,7 +51,7 @@ from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, Wire
 
 PROOF_BYTES_MAX: Final = RECORD_BYTES_MAX + 32 * 1024 * 1024
-COUNTY_ROLES: Final = roles(Role.COUNTY, Role.HOSPITAL)
+COUNTY_ROLES: Final = role_texts(Role.COUNTY, Role.HOSPITAL)
 _ARRAY_OF_SEVEN: Final = b"\x87"
 
 _SEALED: Final[dict[str, type[Any]]] = {
@@ -142,7 +142,7 @@ def check_proof(
     raw: bytes,
     *,
     network: bytes | None = None,
-    retired: Sequence[RetirementSigned] = (),
+    retired: Sequence[SignedRootStatement] = (),
     verify: VerifySignature = cose.verify,
 ) -> Checked:
     """What the file ``raw`` proves; ``network`` is the id (32 bytes) known from elsewhere, and
@@ -238,7 +238,7 @@ def _taken(ground: Ground, proof: CopyProof, take: ProvenVerdict) -> ProvenVerdi
 def _vouch(ground: Ground, anchored: Anchored, record: Ordered) -> tuple[ProvenVerdict, Anchor]:
     """Check that a county's applied anchor covers the record's block."""
     current = _stand(ground, anchored.anchor)
-    if current.entry.kind != ANCHOR or current.verdict != APPLIED:
+    if current.entry.kind != ANCHOR_TYPE or current.verdict != APPLIED:
         raise CredentialError("what should be a county's anchor is none that was applied")
     if COUNTY_ROLES.isdisjoint(role.value for role in current.author.roles):
         raise CredentialError("an anchor by a device that speaks for no county")

@@ -16,11 +16,11 @@ from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId, OptionalEntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.roles import OVERSEERS, Role, roles
+from p2pmed.kinds.roles import OVERSEER_ROLES, Role, role_texts
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import View
 from p2pmed.medical.care.surgery import DEVICES_MAX, Number, surgery_row
-from p2pmed.medical.record.patients import about_patient
+from p2pmed.medical.record.patients import check_about_patient
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.traits import PublicReason
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Wire
@@ -62,7 +62,7 @@ CASES: Final = Table("case", CaseRow, b"ca")
 
 def _check_open(act: Act[CaseOpen], view: View) -> Rejection | None:
     body, entry = act.body, act.entry
-    if fault := about_patient(act, view):
+    if fault := check_about_patient(act, view):
         return fault
     if not body.surgery and not body.records:
         return Rejection.MALFORMED  # nothing to review
@@ -98,7 +98,7 @@ def _check_open(act: Act[CaseOpen], view: View) -> Rejection | None:
     CaseOpen,
     _check_open,
     ordered=False,
-    roles=OVERSEERS | roles(Role.HOSPITAL, Role.CLINIC),
+    roles=OVERSEER_ROLES | role_texts(Role.HOSPITAL, Role.CLINIC),
     title="opening of a case file",
     traits=(PublicReason(),),
 )

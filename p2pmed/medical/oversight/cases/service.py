@@ -24,7 +24,7 @@ from p2pmed.functions.typed_lookups import find_by_digits, find_one
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.identity.retired_roots import wrap
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.light import Handover, LightBlock
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.care.surgery import (
@@ -60,7 +60,7 @@ from p2pmed.mesh.qualifications import (
     is_for_arbiter,
 )
 from p2pmed.storage.named_files import local_path
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
@@ -234,7 +234,7 @@ class Cases:
         Raises as ``export``, and ``Invalid`` for a file that is there.
         """
         raw = await self.export(case, reveal=reveal)
-        await asyncio.to_thread(write_new, file, raw, force=force)
+        await asyncio.to_thread(write_new_file, file, raw, force=force)
         network = self._node.network.hex()
         return WrittenCase(file=str(file), bytes=len(raw), network=network, with_contents=reveal)
 
@@ -312,7 +312,7 @@ class _Packing:
     def __init__(self, node: Records) -> None:
         self._node = node
         self._prover = node.desk.prover()
-        self._founding: Founding | None = None
+        self._founding: FoundingProof | None = None
         self._handovers: tuple[Handover, ...] = ()
         self._blocks: dict[int, LightBlock] = {}
         self.chains: tuple[tuple[bytes, ...], ...] = ()

@@ -12,15 +12,15 @@ from p2pmed.medical.supply.drugs import (
     DestroyPacks,
     Pack,
     PackContents,
+    PackState,
     Ship,
-    UnitState,
     UnitStatus,
     contents_of,
     unit_status,
 )
 from p2pmed.medical.supply.stockbook import (
-    EndKind,
     MovementEnd,
+    MovementEndKind,
     MovementReason,
     StockMove,
     moves_of,
@@ -37,10 +37,10 @@ def pack_moves(
     desk: NodeDesk, leaving: Collection[bytes], to: bytes, *, write_off: bool
 ) -> Iterator[PackContents | Ship | DestroyPacks]:
     """Ship every pack; with ``write_off``, destroy those that nobody may use."""
-    held, unfit = packs_in(desk, leaving, UnitState.HELD), list[Pack]()
+    held, unfit = packs_in(desk, leaving, PackState.HELD), list[Pack]()
     if write_off:
         state, now = desk.state(), desk.now_ms()
-        known = (*held, *packs_in(desk, leaving, UnitState.RETURNED))
+        known = (*held, *packs_in(desk, leaving, PackState.RETURNED))
         unfit = [p for p in known if unit_status(state, p.gtin, p.serial, now) in UNFIT]
     gone = frozenset(unfit)
     for units in _portions([pack for pack in held if pack not in gone]):
@@ -66,9 +66,9 @@ def loose_moves(desk: NodeDesk, place: str, to: str, *, write_off: bool) -> Iter
             lot=each.lot,
             quantity=each.quantity,
             source=each.end,
-            target=MovementEnd(place=place, kind=EndKind.WASTE)
+            target=MovementEnd(place=place, kind=MovementEndKind.WASTE)
             if wasted
-            else MovementEnd(place=to, kind=EndKind.WAY),
+            else MovementEnd(place=to, kind=MovementEndKind.WAY),
             reason=MovementReason.EXPIRED if wasted else MovementReason.SENT,
             evidence=REASON,
         )

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.functions.function import CLINICS
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.insurance.claims import CLAIMS
 from p2pmed.medical.record.access.closed_places import LASTING
 from p2pmed.medical.record.consent import Grant
@@ -20,9 +20,9 @@ from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.facilities import FacilityKey, facility_keys
 from p2pmed.medical.record.patients import GRANTS, REGISTRATION_PURPOSE
 from p2pmed.medical.record.referrals import REFERRALS
-from p2pmed.medical.supply.drugs import UNITS, Pack, UnitState, shelf_of, stock, unit_key
+from p2pmed.medical.supply.drugs import UNITS, Pack, PackState, pack_key, shelf_of, stock
 from p2pmed.medical.supply.shops import facility_of, store_of
-from p2pmed.medical.supply.stockbook import KEEPERS, SHELVES, LotOnShelf, shelves_now
+from p2pmed.medical.supply.stockbook import KEEPERS, SHELF_ENDS, LotOnShelf, shelves_now
 from p2pmed.mesh.membership import MEMBERS, member
 
 if TYPE_CHECKING:
@@ -33,14 +33,16 @@ if TYPE_CHECKING:
 def keys_of(desk: NodeDesk, devices: Iterable[bytes]) -> frozenset[bytes]:
     """Ids of the keys with which ``devices`` read: their own, and their facilities'."""
     rows = [row for device in devices if (row := member(desk.state(), device))]
-    own, shared = {box_id(row.box_key) for row in rows}, []
+    own, shared = {public_key_id(row.box_key) for row in rows}, []
     for place in dict.fromkeys(row.place for row in rows):
         epochs = facility_keys(desk.state(), place) if place else []
         for at, epoch in enumerate(epochs):
             entry = desk.find(epoch.entry)
             body = desk.body(entry) if entry is not None else None
             if isinstance(body, FacilityKey) and any(each.grantee in own for each in body.wraps):
-                shared += [box_id(each.public) for each in epochs[: at + 1]]  # older ones too
+                shared += [
+                    public_key_id(each.public) for each in epochs[: at + 1]
+                ]  # older ones too
     return frozenset({*own, *shared})
 
 
@@ -57,7 +59,7 @@ class Readership:
         self._ours, self._others = keys_of(desk, leaving), keys_of(desk, staying)
         # A village may know another clinic only from its county's list.
         listed = (e for e in desk.listed_places().values() if not set(CLINICS).isdisjoint(e.roles))
-        self._others |= {box_id(key) for each in listed for key in each.keys}
+        self._others |= {public_key_id(key) for each in listed for key in each.keys}
 
     async def patients(self) -> AsyncIterator[tuple[bytes, list[Grant], list[Grant]]]:
         """Each patient whom those who leave read for good, with all grants, and with the lasting
@@ -115,18 +117,18 @@ def shelf_left(desk: NodeDesk, device: bytes, leaving: Collection[bytes]) -> str
     return own if is_last_at_place(desk, {*leaving, *apart}, facility_of(own)) else ""
 
 
-def packs_in(desk: NodeDesk, devices: Collection[bytes], wanted: UnitState) -> list[Pack]:
+def packs_in(desk: NodeDesk, devices: Collection[bytes], wanted: PackState) -> list[Pack]:
     """The packs of ``devices`` that are in one state."""
     state = desk.state()
     packs = (pack for device in devices for pack, _ in stock(state, device))
-    rows = ((pack, UNITS.get(state, unit_key(pack.gtin, pack.serial))) for pack in packs)
+    rows = ((pack, UNITS.get(state, pack_key(pack.gtin, pack.serial))) for pack in packs)
     return [pack for pack, row in rows if row is not None and row.state is wanted]
 
 
 def loose_goods(desk: NodeDesk, place: str) -> list[LotOnShelf]:
     """The lots that lie at a place."""
     found = shelves_now(desk, place)
-    return [each for each in found if each.end.kind in SHELVES and each.quantity > 0]
+    return [each for each in found if each.end.kind in SHELF_ENDS and each.quantity > 0]
 
 
 def open_claims(desk: NodeDesk, devices: Collection[bytes]) -> int:
@@ -145,12 +147,12 @@ async def medical_holdings(node: DeskPort, device: bytes) -> dict[str, int]:
     stays = any(
         each != device and (row := member(state, each)) and not row.revoked for each in shelf
     )
-    on_shelf = (UnitState.HELD, UnitState.RETURNED)
+    on_shelf = (PackState.HELD, PackState.RETURNED)
     return {
         "patients": only,
         "shared_patients": shared,
         "packs": 0 if stays else sum(len(packs_in(desk, shelf, each)) for each in on_shelf),
-        "packs_sent": len(packs_in(desk, (device,), UnitState.IN_TRANSIT)),
+        "packs_sent": len(packs_in(desk, (device,), PackState.IN_TRANSIT)),
         "lots": len(loose_goods(desk, place)) if place else 0,
         "claims": open_claims(desk, (device,)),
     }

@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.local import LocalTable
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.oversight.closure.holdings import Readership, keys_of
 from p2pmed.medical.record.cards import CardKind, cards_of
 from p2pmed.medical.record.consent import Grant
 from p2pmed.medical.record.facilities import current_facility_key
 from p2pmed.medical.record.keys.category_keys import EVERY_CATEGORY
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
-from p2pmed.medical.record.policy import SENSITIVE, Audience
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES, Audience
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.mesh.membership import member
 
@@ -48,13 +48,17 @@ def reader_key(node: Records, to: bytes) -> bytes:
     row = member(node.state(), to)
     assert row is not None  # it was checked
     shared = current_facility_key(node.state(), row.place) if row.place else None
-    return shared if shared and box_id(shared) in keys_of(node.desk, (to,)) else row.box_key
+    return shared if shared and public_key_id(shared) in keys_of(node.desk, (to,)) else row.box_key
 
 
 async def sort_patients(node: Records, leaving: Collection[bytes], to: bytes) -> Patients:
     """Decrypts no record. Raises ``Locked``."""
     policy, theirs = node.consent.facility.policy(), keys_of(node.desk, (to,))
-    usual = [c for c in EVERY_CATEGORY if c not in SENSITIVE and Audience.READERS in policy[c]]
+    usual = [
+        c
+        for c in EVERY_CATEGORY
+        if c not in RESTRICTED_CATEGORIES and Audience.READERS in policy[c]
+    ]
     readership, found = Readership(node.desk, leaving), Patients()
     async for patient, every, others in readership.patients():
         await yield_to_loop()

@@ -17,7 +17,7 @@ from p2pmed.functions.function import CLINICS, Says, act
 from p2pmed.functions.hooks import load
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, FRONT_DESK_ROLES
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.ledger.author_log import accounts_log_of
 from p2pmed.ledger.drafts import Draft
@@ -51,17 +51,17 @@ from p2pmed.medical.supply.drugs import (
     OPENED,
     SHIPMENTS,
     DestroyPacks,
+    PackState,
     Ship,
-    UnitState,
+    pack_key,
     shelf_of,
-    unit_key,
 )
 from p2pmed.medical.supply.shops import facility_of
-from p2pmed.medical.supply.stockbook import EndKind, StockMove, cite_deliveries, shelves
-from p2pmed.mesh.county import closed_into
+from p2pmed.medical.supply.stockbook import MovementEndKind, StockMove, cite_deliveries, shelves
+from p2pmed.mesh.county import absorbing_ledger
 from p2pmed.mesh.membership import MEMBERS, member
-from p2pmed.mesh.seats import STANDING, nodes_of
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.seats import STANDING, validator_keys
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import say, say_check
 from p2pmed.values import asdict
 from p2pmed.wire.codec import Wire
@@ -109,7 +109,7 @@ class Closure:
         self._desk = node.desk
         self._running = asyncio.Lock()
 
-    @act(ANYBODY, example="'Tam clinic'", words=formatters.planned)
+    @act(ALL_STAFF, example="'Tam clinic'", words=formatters.planned)
     async def plan(
         self, to: Successor, *, write_off: WriteOff = False, alone: Alone = False
     ) -> ClosurePlan:
@@ -173,7 +173,7 @@ class Closure:
                 waits += (say("some patients or goods are still here: refused, or new"),)
             return ClosureProgress(**asdict(plan), waits=waits, finished=not (waits or plan.to_do))
 
-    @act(DESK | ADMINISTRATOR, example="3f2a", does="Save")
+    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example="3f2a", does="Save")
     async def withhold(
         self,
         patient: Patient,
@@ -242,7 +242,7 @@ class Closure:
             SlotNote(slot=slot.id, what=Note.PASSED, about=to, reason=REASON)
             for slot in slots_near(desk)
             if slot.row and slot.row.start > desk.now_ms()
-            if slot.state is SlotState.FREE and acts_as(desk.state(), desk.key, slot.owner)
+            if slot.state is SlotState.FREE and acts_as_device(desk.state(), desk.key, slot.owner)
         ]
         holds = [
             (entry.envelope.subject, PrescriptionRelease(prescription=facts.id))
@@ -323,10 +323,12 @@ class Closure:
             k[:4].hex() for k, r in SHIPMENTS.scan(state) if r.to in leaving and not r.received
         ]
         lots = shelves(state, place) if place else ()
-        coming += [each.item for each in lots if each.end.kind is EndKind.WAY and each.quantity > 0]
+        coming += [
+            each.item for each in lots if each.end.kind is MovementEndKind.WAY and each.quantity > 0
+        ]
         if coming:
             yield say("receive what is on its way here, or have it taken back: {0}", _some(coming))
-        returned = packs_in(self._desk, leaving, UnitState.RETURNED)
+        returned = packs_in(self._desk, leaving, PackState.RETURNED)
         if returned and not closing.write_off:
             yield say("destroy the packs that patients returned (--write-off): {0}", len(returned))
         for function in (*functions(), *self._node.functions) if closing.is_facility else ():
@@ -364,7 +366,7 @@ class Closure:
         referrals = (as_it_stands(state, key, r) for key, r in REFERRALS.scan(state))
         if sent := sum(r.author in leaving and not r.closed for r in referrals):
             yield say("referrals from here, whose results will not reach the successor: {0}", sent)
-        if packs := packs_in(self._desk, leaving, UnitState.IN_TRANSIT):
+        if packs := packs_in(self._desk, leaving, PackState.IN_TRANSIT):
             yield say("packs that were sent, and not received yet: {0}", len(packs))
         if not closing.place:
             yield say("another device stays at this place, and keeps its loose goods")
@@ -375,12 +377,12 @@ class Closure:
         """Those that go to another mesh, whose ledger does not execute what was given here."""
         if self._ledger_of(closing.to) == self._node.ledger or self._merge_target(closing):
             return []
-        state, kept = self._node.state(), (UnitState.HELD, UnitState.IN_TRANSIT)
+        state, kept = self._node.state(), (PackState.HELD, PackState.IN_TRANSIT)
         return [
             f"{pack.serial} ({row.left}/{row.size})"
             for each in kept
             for pack in packs_in(self._desk, closing.leaving, each)
-            if (row := OPENED.get(state, unit_key(pack.gtin, pack.serial)))
+            if (row := OPENED.get(state, pack_key(pack.gtin, pack.serial)))
         ]
 
     # --- the seat, and waiting ----------------------------------------------------------------
@@ -388,7 +390,7 @@ class Closure:
     def _validators(self) -> list[bytes]:
         """Of the home ledger, by its certified blocks."""
         epoch = self._desk.chains.epoch(self._node.ledger) if self._node.ledger else None
-        return nodes_of(epoch) if epoch else []
+        return validator_keys(epoch) if epoch else []
 
     def _is_needed(self, closing: _Closing) -> bool:
         """Whether the ledger must go on, and has no other seat."""
@@ -483,8 +485,8 @@ class Closure:
             epoch = desk.chains.epoch(ledger)
             stay = (
                 epoch
-                and not closed_into(epoch)
-                and set(nodes_of(epoch)).isdisjoint(closing.leaving)
+                and not absorbing_ledger(epoch)
+                and set(validator_keys(epoch)).isdisjoint(closing.leaving)
             )
             if stay and desk.villages.ordered_next(ledger, log) >= end:
                 return True
@@ -497,8 +499,8 @@ def _counted(patients: int, bodies: Sequence[Wire]) -> Handover:
         patients=patients,
         packs=sum(len(body.units) for body in bodies if isinstance(body, Ship)),
         packs_written_off=sum(len(body.units) for body in bodies if isinstance(body, DestroyPacks)),
-        lots=ends.count(EndKind.WAY),
-        lots_written_off=ends.count(EndKind.WASTE),
+        lots=ends.count(MovementEndKind.WAY),
+        lots_written_off=ends.count(MovementEndKind.WASTE),
         holds=sum(isinstance(body, PrescriptionRelease) for body in bodies),
         slots=sum(isinstance(body, SlotNote) for body in bodies),
     )

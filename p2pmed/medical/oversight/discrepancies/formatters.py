@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, device_text, minute_text
+from p2pmed.functions.columns import column_lines, device_text, minute_text
 from p2pmed.sentences import say, say_code
 
 
@@ -36,4 +36,9 @@ def _row_lines(row: Mapping[str, Any]) -> list[str]:
     if row["ruling"]:
         by = say(" by {0}", device_text(row["decided"])) if row["decided"] else ""
         means = [say("  decided{0}: {1}", by, say(row["means"][row["ruling"]]))]
-    return [head, *(say("  {0}", each) for each in row["about"]), *columns(facts, empty=""), *means]
+    return [
+        head,
+        *(say("  {0}", each) for each in row["about"]),
+        *column_lines(facts, empty=""),
+        *means,
+    ]

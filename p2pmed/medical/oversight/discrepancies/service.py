@@ -9,7 +9,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import minute_text, verdict_lines
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.functions.typed_lookups import find_one, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.medical.oversight.discrepancies import formatters
@@ -95,7 +95,7 @@ class Discrepancies:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(ANYBODY, command="discrepancies", alone=True, words=formatters.listed)
+    @act(ALL_STAFF, command="discrepancies", alone=True, words=formatters.listed)
     def unresolved(self) -> Unresolved:
         """List the pairs of conflicting entries (discrepancies) that people must resolve."""
         return Unresolved(tuple(map(self._contradiction_of, self._desk.discrepancies())))
@@ -119,7 +119,7 @@ class Discrepancies:
             decided=row.get("decided"),
         )
 
-    @act(ANYBODY, command="decisions", alone=True, words=formatters.listed)
+    @act(ALL_STAFF, command="decisions", alone=True, words=formatters.listed)
     def decided(self) -> Unresolved:
         """List conflicting entries that were decided; a later decision replaces an earlier one."""
         return Unresolved(tuple(map(self._contradiction_of, self._decisions())))

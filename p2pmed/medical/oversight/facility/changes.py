@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.oversight.facility.answers import WaitingChange
 from p2pmed.medical.oversight.facility.rules import FacilityDecide
@@ -96,7 +96,9 @@ def _ended_key(node: FacilitiesContext, change: WaitingChange) -> bytes:
 
 
 def _place_of(node: FacilitiesContext, key: bytes) -> str:
-    places = (row.place for _, row in MEMBERS.scan(node.state()) if box_id(row.box_key) == key)
+    places = (
+        row.place for _, row in MEMBERS.scan(node.state()) if public_key_id(row.box_key) == key
+    )
     return facility_of_key(node.state(), key) or next(places, "")
 
 
@@ -145,7 +147,7 @@ async def _with_entry(node: FacilitiesContext, change: WaitingChange) -> Waiting
 def _reader_in(node: FacilitiesContext, change: WaitingChange, body: Any) -> str:
     """Whom a change lets read, or whose access it ends."""
     if isinstance(body, AccessGrant):
-        return _holder(node, box_id(body.grantee_key))
+        return _holder(node, public_key_id(body.grantee_key))
     if not (key := _ended_key(node, change)):
         return ""
     place = _place_of(node, key)
@@ -182,7 +184,7 @@ async def _versions(node: FacilitiesContext, patient: bytes, names: Sequence[byt
     items = await node.timelines.held_items(patient, only={*names})
     if any(each.is_restricted and each.kind != "Patient" for each in items):
         return [say("a confidential entry: see the record")]  # it stays off lists
-    reported = await describe_items(node, items, today(node).isoformat())
+    reported = await describe_items(node, items, clinic_today(node).isoformat())
     if reported.keys() != {*names}:
         return []
     shown = [reported[each][0] for each in names]
@@ -197,4 +199,6 @@ def _holder(node: FacilitiesContext, key: bytes) -> str:
     state = node.state()
     if place := facility_of_key(state, key):
         return holders_named(state, place)
-    return next((row.name for _, row in MEMBERS.scan(state) if box_id(row.box_key) == key), "")
+    return next(
+        (row.name for _, row in MEMBERS.scan(state) if public_key_id(row.box_key) == key), ""
+    )

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
 from p2pmed.medical.care import inbox, prescriptions  # their names load when they are first used
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.oversight.facility.changes import decision, open_changes
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.records import RecordAmend
@@ -81,7 +81,7 @@ def _takes_nothing_away(before: TimelineItem, after: TimelineItem) -> bool:
     """Whether a version is the result of a pending test, or the same visit again."""
     if before.retracted or before.restriction not in (None, after.restriction):
         return False
-    old, new = (members_of(each.resource or b"") for each in (before, after))
+    old, new = (json_members_of(each.resource or b"") for each in (before, after))
     if before.kind == "Encounter":
         return old == new and before.restriction == after.restriction
     if not (inbox.is_pending(old) and inbox.is_result(new)):

@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import REQUEST_ERRORS
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.insurance.scheme import SchemeReport
 from p2pmed.medical.oversight.closure import is_last_at_place, loose_goods
@@ -16,8 +16,8 @@ from p2pmed.medical.oversight.facility.rules import FacilityJoin, may_join, succ
 from p2pmed.medical.record.access.parties import claimants
 from p2pmed.medical.supply.stockbook import (
     BROUGHT_ALONG,
-    EndKind,
     MovementEnd,
+    MovementEndKind,
     MovementReason,
     StockMove,
     moves_of,
@@ -55,7 +55,7 @@ def _open_succession(node: FacilitiesContext) -> Admission | None:
     """
     for admission, old in successions(node.state(), node.key):
         is_named = named_clinic(node.desk, node.key) == old.place
-        if old.revoked and (is_named or box_id(old.box_key) in node.sessions._boxes()):
+        if old.revoked and (is_named or public_key_id(old.box_key) in node.sessions._boxes()):
             return admission
     return None
 
@@ -88,7 +88,7 @@ def _hand_over(node: FacilitiesContext, former: str, place: str) -> tuple[list[D
 
 def _stock_moves(desk: NodeDesk, former: str, place: str) -> Iterator[tuple[StockMove, StockMove]]:
     """For each lot, its dispatch from the former place and its receipt at the clinic."""
-    today, way = desk.days.this_day(), MovementEnd(place=place, kind=EndKind.WAY)
+    today, way = desk.days.this_day(), MovementEnd(place=place, kind=MovementEndKind.WAY)
     for lot in loose_goods(desk, former):
         sent = moves_of(
             desk.state(),

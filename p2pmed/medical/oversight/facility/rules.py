@@ -9,15 +9,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final
 
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.concerns import Concerns, EntryReach
-from p2pmed.kinds.declarations import Family, no_patient, transaction
+from p2pmed.kinds.declarations import Family, refuse_named_patient, transaction
 from p2pmed.kinds.entry_ids import EntryId, OptionalEntryId, UndoneEntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, always_urgent
-from p2pmed.kinds.roles import CARE_ROLES, SUPERVISORS
+from p2pmed.kinds.roles import CARE_ROLES, SUPERVISOR_ROLES
 from p2pmed.kinds.tables import put_newest
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.facilities import HOLDERS, facility_keys, holds_key
 from p2pmed.mesh.colleagues import (
@@ -32,7 +32,7 @@ from p2pmed.mesh.colleagues import (
     Joined,
     NamedClinic,
     admitted_by,
-    is_at,
+    is_at_facility,
     note_joined,
 )
 from p2pmed.mesh.departures import (
@@ -51,7 +51,7 @@ from p2pmed.mesh.extracts import readdress
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.pharmacies import is_only_pharmacy
 from p2pmed.mesh.successors import named_elsewhere
-from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, TimeMs, Wire
 
 
 class FacilityAdmit(Wire):
@@ -74,7 +74,7 @@ class FacilityExpel(Wire):
     """``facility.expel``: the author's clinic puts one of its own devices out."""
 
     device: Bytes32
-    epoch: Count
+    epoch: NonNegativeInt
     """Of the ``facility.key`` that follows, and leaves the device out."""
 
 
@@ -97,7 +97,7 @@ class FacilityDecide(Wire):
 
 
 _transaction: Final = Family(
-    ordered=False, roles=CARE_ROLES, since=SINCE, traits=(Trait.AUTOMATIC,)
+    ordered=False, roles=CARE_ROLES, since=SINCE, traits=(TransactionTrait.AUTOMATIC,)
 )
 
 
@@ -112,13 +112,13 @@ def may_move(who: Member, admitter: Member) -> bool:
     """Whether a device may take the place of the facility that has admitted it."""
     # A supervisor's powers go by its place, and a pharmacy must not become a clinic.
     is_alike = is_only_pharmacy(who) == is_only_pharmacy(admitter)
-    return is_alike and SUPERVISORS.isdisjoint(who.roles)
+    return is_alike and SUPERVISOR_ROLES.isdisjoint(who.roles)
 
 
 @_transaction(
     FACILITY_REQUEST,
     FacilityAsk,
-    no_patient,
+    refuse_named_patient,
     urgent=always_urgent,
     concerns=Concerns(to=lambda body: body.place),
     title="request to join a clinic",
@@ -130,7 +130,7 @@ def _record_request(act: Act[FacilityAsk], view: View) -> None:
 
 
 def _check_admit(act: Act[FacilityAdmit], view: View) -> Checked:
-    if no_patient(act, view) or act.body.device == act.entry.author:
+    if refuse_named_patient(act, view) or act.body.device == act.entry.author:
         return Rejection.MALFORMED
     if not act.member.place or not holds_key(view, act.member):
         return Rejection.NOT_THE_PARTY
@@ -165,7 +165,7 @@ def _check_join(act: Act[FacilityJoin], view: View) -> Checked:
         return Rejection.REFERENCE_MISMATCH
     if not may_join(view, act.entry.author, row):
         return Rejection.NOT_THE_PARTY
-    return no_patient(act, view)
+    return refuse_named_patient(act, view)
 
 
 def _admission(act: Act[FacilityJoin], view: Readable) -> Admission | None:
@@ -173,7 +173,7 @@ def _admission(act: Act[FacilityJoin], view: Readable) -> Admission | None:
     device, name = act.entry.author, act.body.admission
     if row := ADMISSIONS.get(view, device, name):
         given = HOLDERS.get(view, row.key)
-        return row if given and box_id(act.member.box_key) in given.holders else None
+        return row if given and public_key_id(act.member.box_key) in given.holders else None
     return next((each for each, _ in successions(view, device) if each.id == name), None)
 
 
@@ -221,7 +221,7 @@ def _join(act: Act[FacilityJoin], view: View) -> None:
 
 
 def _check_expel(act: Act[FacilityExpel], view: View) -> Checked:
-    if no_patient(act, view) or act.body.device == act.entry.author:
+    if refuse_named_patient(act, view) or act.body.device == act.entry.author:
         return Rejection.MALFORMED
     who, place = member(view, act.body.device), act.member.place
     if who is None or not place or who.place != place or not facility_keys(view, place):
@@ -237,7 +237,7 @@ def _is_answer(act: Act[FacilityExpel], view: Readable) -> bool:
     """
     if rows := expulsions_of(view, act.member):
         return all(row.by == act.body.device for row in rows)
-    own, keys = box_id(act.member.box_key), facility_keys(view, act.member.place)
+    own, keys = public_key_id(act.member.box_key), facility_keys(view, act.member.place)
     held = [at for at, row in enumerate(keys) if own in _holders(view, row.entry)]
     return bool(held) and all(row.author == act.body.device for row in keys[held[-1] + 1 :])
 
@@ -255,7 +255,7 @@ def _holders(view: Readable, key: bytes) -> tuple[bytes, ...]:
     since=12,
     concerns=Concerns(is_about_author=True),  # its references may be about a patient
     title="a computer is put out of its clinic",
-    traits=(Trait.AUTOMATIC,),
+    traits=(TransactionTrait.AUTOMATIC,),
 )
 def _expel(act: Act[FacilityExpel], view: View) -> None:
     """Refused `reference_mismatch` unless the device is of the author's place, which has a key;
@@ -265,27 +265,27 @@ def _expel(act: Act[FacilityExpel], view: View) -> None:
     author, body, place = act.entry.author, act.body, act.member.place
     who = member(view, body.device)
     assert who is not None  # it was checked
-    earlier = EXPULSIONS.get(view, box_id(act.member.box_key), body.device)
+    earlier = EXPULSIONS.get(view, public_key_id(act.member.box_key), body.device)
     is_mutual = earlier is not None or not holds_key(view, act.member)
     EXPULSIONS.put(
-        view, Expulsion(author, place, body.epoch, is_mutual), box_id(who.box_key), author
+        view, Expulsion(author, place, body.epoch, is_mutual), public_key_id(who.box_key), author
     )
     if is_mutual:
         epoch = earlier.epoch if earlier else body.epoch
         back = Expulsion(body.device, place, epoch, is_mutual=True)
-        EXPULSIONS.put(view, back, box_id(act.member.box_key), body.device)
+        EXPULSIONS.put(view, back, public_key_id(act.member.box_key), body.device)
 
 
 def _check_point(act: Act[FacilityPoint], view: View) -> Checked:
     body = act.body
-    if no_patient(act, view) or body.device == act.entry.author:
+    if refuse_named_patient(act, view) or body.device == act.entry.author:
         return Rejection.MALFORMED
     return _colleague_fault(act, view, body.device)
 
 
 def _colleague_fault(act: Act[Any], view: Readable, device: bytes) -> Checked:
     who = member(view, device)
-    if who is None or not is_at(view, act.member.place, who.place):
+    if who is None or not is_at_facility(view, act.member.place, who.place):
         return Rejection.REFERENCE_MISMATCH
     is_holder = holds_key(view, act.member) and not is_beyond_point(view, act.entry)
     return None if is_holder else Rejection.NOT_THE_PARTY
@@ -299,7 +299,7 @@ def _colleague_fault(act: Act[Any], view: Readable, device: bytes) -> Checked:
     roles=CARE_ROLES,
     since=13,
     concerns=Concerns(is_about_author=True),
-    traits=(Trait.AUTOMATIC,),
+    traits=(TransactionTrait.AUTOMATIC,),
 )
 def _point(act: Act[FacilityPoint], view: View) -> None:
     """Refused `reference_mismatch` unless the device is of the author's place, `not_the_party`

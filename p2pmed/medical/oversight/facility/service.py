@@ -11,7 +11,7 @@ from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import DeviceKey, NamedFacility
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.functions.typed_lookups import find_by_digits, own_place
 from p2pmed.functions.upkeep import Upkeep
 from p2pmed.functions.wide_parameters import IdOrHex
@@ -87,7 +87,7 @@ class Facilities:
         self._retry: asyncio.TimerHandle | None = None
         node.sessions._device_staff.at_change.append(lambda name: self._due.set())
 
-    @act(ANYBODY, words=clinic_lines, reads_to="list")
+    @act(ALL_STAFF, words=clinic_lines, reads_to="list")
     async def show(self) -> ClinicComputers:
         """Show this clinic's computers, and those that wait to be admitted."""
         desk, holders = self._desk, self._holders()

@@ -14,14 +14,14 @@ import msgspec
 
 from p2pmed.errors import DecodeError
 from p2pmed.functions.local import LocalTable
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.medical.insurance.scheme import Kept
 from p2pmed.medical.oversight.reports import Wrap
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.ended_access import has_ended
-from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.consent import patient_grants
 from p2pmed.medical.record.declines import DECLINE, AccessDecline
 from p2pmed.medical.record.facilities import WRAPS, facility_keys
 from p2pmed.medical.record.keys.colleague_keys import WRAPS_AT_ONCE, seal_secrets
@@ -46,7 +46,9 @@ class WrapSharing:
     def __init__(self, node: Records) -> None:
         facility = node.consent.facility
         self._node, self._key = node, lookups.own_key(node)
-        self._shared = {box_id(row.public) for row in facility_keys(node.state(), facility.place)}
+        self._shared = {
+            public_key_id(row.public) for row in facility_keys(node.state(), facility.place)
+        }
         secrets = node.opener.secrets().items()
         self._own = {name: box for name, box in secrets if name not in self._shared}
         is_open = len(facility.policies.shared_unasked()) == len(Category)
@@ -55,7 +57,7 @@ class WrapSharing:
     async def run(self) -> None:
         """Search each log from where the last pass ended. It may be cancelled at any time."""
         desk = self._node.desk
-        if box_id(self._key) not in self._shared or not desk.knows(WRAPS, 1):
+        if public_key_id(self._key) not in self._shared or not desk.knows(WRAPS, 1):
             return
         await self._share_withheld()
         kinds = desk.types.having(SealedFor.FACILITY)
@@ -115,7 +117,7 @@ class WrapSharing:
         patient = entry.envelope.subject
         if not patient or entry.kind == DECLINE:
             return False
-        rows = (each.row for each in grants(self._node.state(), patient))
+        rows = (each.row for each in patient_grants(self._node.state(), patient))
         ended = [row.revoked for row in rows if row.grantee in self._shared]
         if ended and all(ended):
             return True

@@ -17,7 +17,7 @@ from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
 from p2pmed.medical.record.facility_notes import NOTE
 from p2pmed.mesh.colleagues import JOINED, has_admission
 from p2pmed.mesh.departures import is_beyond_point, points
-from p2pmed.mesh.successors import acts_as, with_predecessors
+from p2pmed.mesh.successors import acts_as_device, with_predecessors
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -144,7 +144,7 @@ class ClinicStaff:
         """In 0.8.0, a laptop that got the key without an admission decided only for itself."""
         desk, state = self._desk, self._desk.state()
         is_admitted = all(has_admission(state, each) for each in (desk.key, device))
-        if is_admitted or acts_as(state, desk.key, device):
+        if is_admitted or acts_as_device(state, desk.key, device):
             raw = OLDER.get(desk.disk, device)
             theirs = StaffList(codec.decode(raw, _OlderNote).accounts if raw else ())
             theirs.merge(accounts)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.columns import column_lines, verdict_lines
 from p2pmed.sentences import join_sentences, say, say_check, say_code
 
 
@@ -28,7 +28,7 @@ def stopped(answer: Mapping[str, Any]) -> list[str]:
             "Until these have theirs, what they dispense or claim is refused, emergencies do not "
             "open, and their records are marked:"
         ),
-        *columns(rows, empty=""),
+        *column_lines(rows, empty=""),
     ]
 
 
@@ -51,7 +51,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["qualifications"]
     ]
-    lines = columns(rows, empty=say("none was issued: nobody is asked for one"))
+    lines = column_lines(rows, empty=say("none was issued: nobody is asked for one"))
     return [*lines, *_elsewhere(answer)]
 
 

@@ -14,7 +14,7 @@ from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.functions.typed_lookups import find_one, moment_ms, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, IntOrDate
 from p2pmed.kinds.fields import DAY_MS
@@ -179,7 +179,7 @@ class Qualifications:
         receipt, elsewhere = await self._node.submit(body), self._elsewhere(person)
         return Issued(receipt=receipt, person=person, stops=stops, elsewhere=elsewhere)
 
-    @act(ANYBODY, example="5d1e... --scope record", words=stopped)
+    @act(ALL_STAFF, example="5d1e... --scope record", words=stopped)
     def stops(self, person: Person, scopes: Scopes) -> Stops:
         """List whose work would need a qualification once this person gets the first one."""
         scopes, rules = tuple(scopes), cast("NodeDesk", self._node.desk).kind("qual.issue", 1)
@@ -229,7 +229,7 @@ class Qualifications:
             validated_body(lambda: QualificationRevoke(qualification=qualification, reason=reason))
         )
 
-    @act(ANYBODY, name="list", words=listed, shows=_shown)
+    @act(ALL_STAFF, name="list", words=listed, shows=_shown)
     def overview(
         self,
         person: Annotated[Person | None, Says(help="only this person's qualifications")] = None,

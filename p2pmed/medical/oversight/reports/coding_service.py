@@ -23,7 +23,7 @@ from p2pmed.medical.catalogue.topics import can_wait
 from p2pmed.medical.catalogue.uncoded_words import coded
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import read_resource
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.oversight.reports import formatters, period_reader
 from p2pmed.medical.oversight.reports.answers import Coded, ToBeCoded, Uncoded
 from p2pmed.medical.oversight.reports.chosen_codes import CODED
@@ -31,7 +31,7 @@ from p2pmed.medical.oversight.reports.facts import CODED_WITH, FACTS, IS_DIAGNOS
 from p2pmed.medical.patient.importing import WayBack
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.returned_records import CORRECTED, returned_entry
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import first_version
 from p2pmed.medical.supply.medicines import all_allergens, all_substances, kept_name, medicine_name
 from p2pmed.sentences import say
@@ -257,7 +257,7 @@ class Coding:
             row = catalogue.rows.get(rows[0]) or catalogue.named(rows[0], ["allergen"])
             if row is None or len(rows) > 1 or len(text) > 80 or not is_plain:
                 raise Invalid(NO_NAME)
-            return kept_name(text, row), folded(text), hints_at(row.name()) is not None
+            return kept_name(text, row), folded(text), hinted_restriction(row.name()) is not None
         own, meant = typed(catalogue, kind, text), picked(catalogue, kind, rows[0])
         name, row = own.words, meant.row
         if isinstance(own, LabResult) and isinstance(meant, LabResult):
@@ -287,7 +287,7 @@ class Coding:
         category = read_resource(encode_json(first)).category
         was_closed = node.closing.is_closed(record)
         is_returned = returned_entry(node, record) is not None
-        if category in SENSITIVE and not (was_closed or is_returned):
+        if category in RESTRICTED_CATEGORIES and not (was_closed or is_returned):
             await node.closing.close(patient, record, category=category)  # the words tell it too
         written.add(encode_json(first), instead=record, reason=CORRECTED if is_returned else CODED)
         origin = {"source": CODED_WITH + first_version(node.state(), record).hex()}

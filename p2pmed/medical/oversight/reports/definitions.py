@@ -9,7 +9,7 @@ from typing import Final
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import Calendar
-from p2pmed.functions.importing.cells import Cells, cannot_be
+from p2pmed.functions.importing.cells import RowCells, cannot_be
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.countries import GENERAL, country_of, file_of
@@ -82,7 +82,7 @@ def read_lines(
     """
     lines: dict[str, Line] = {}
 
-    def read(cells: Cells) -> Line:
+    def read(cells: RowCells) -> Line:
         line = _line(cells)
         _must_fit(line, cells.where, lines, (known or {}).get(line.count))
         return lines.setdefault(line.row, line)
@@ -107,7 +107,7 @@ def codes_in(cell: str, count: str) -> tuple[str, ...]:
     return tuple(filter(None, re.split(r"[\s,;]+", cell.upper() if count in BY_ILLNESS else cell)))
 
 
-def _line(cells: Cells) -> Line:
+def _line(cells: RowCells) -> Line:
     return cells.made(
         Line,
         label=cells["label"] or cells["row"],

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.exports import running_version
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.countries import countries
 from p2pmed.medical.oversight.reports.definitions import starter
@@ -56,7 +56,7 @@ async def stands(node: Records, signed: Sums, now: Count) -> bool:
 async def _has_new_entries(node: Records, signed: Sums, now: Count) -> bool:
     """Whether the facility has written something since the signature that bears on the period."""
     desk = node.desk
-    first, last = ((day - EPOCH).days for day in (now.period.first, now.period.last))
+    first, last = ((day - DAY_ZERO).days for day in (now.period.first, now.period.last))
     async for entry in desk.paced(_since(node, signed)):
         if entry.id in now.records or entry.kind in _OF_ANY_PERIOD:
             return True

@@ -13,7 +13,7 @@ from typing import Final
 
 import msgspec
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.vaccines import TD, Shot, Vaccine, Verdict, accepts, schedule_progress
 from p2pmed.medical.catalogue import Catalogue, ConceptRow, shipped_catalogue
@@ -506,7 +506,7 @@ def _process(visit: Fact, reported: Sequence[Fact]) -> Iterator[str]:
     if any(each.what == "illness" for each in reported):
         yield "diagnosed"
     if is_late(
-        visit.at or (visit.day - EPOCH.toordinal()) * DAY_MS, visit.saved_ms or visit.written_ms
+        visit.at or (visit.day - DAY_ZERO.toordinal()) * DAY_MS, visit.saved_ms or visit.written_ms
     ):
         yield "late"
     for minutes in visit.numbers:

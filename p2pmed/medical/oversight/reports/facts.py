@@ -44,7 +44,7 @@ from p2pmed.medical.fhir.subject import names_own_patient
 from p2pmed.medical.patient.chart import TOLD_IN, Says, clues_in, days_of, is_cure, moment_of
 from p2pmed.medical.patient.importing import is_from_own_system
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.origins import NO_ORIGIN, event_in, origin_in
+from p2pmed.medical.record.origins import NO_ORIGIN, origin_event_in, origin_in
 from p2pmed.medical.supply.medicines import (
     LIST,
     MedicineResolver,
@@ -206,7 +206,7 @@ def facts_in(record: OpenedRecord, catalogue: Catalogue | None = None) -> Iterat
 
 def _visit_in(members: Mapping[str, Any]) -> str:
     """The id of the Encounter that a record names, or of the visit that it follows."""
-    return origin_in(members).follows or event_in(members).rpartition(":")[2]
+    return origin_in(members).follows or origin_event_in(members).rpartition(":")[2]
 
 
 def _with_first_diagnosis(fact: Fact, members: Mapping[str, Any]) -> Iterator[Fact]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final, TypeAlias
 
-from p2pmed.functions.columns import columns, gap_lines, verdict_lines
+from p2pmed.functions.columns import column_lines, gap_lines, verdict_lines
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.oversight.reports.tally import MEASURES
 from p2pmed.sentences import join_sentences, say, say_as, say_check, say_instead
@@ -81,7 +81,7 @@ def to_be_coded(answer: ResultJson) -> list[str]:
         for e in answer["lines"]
     ]
     more = [say("and {0} more", answer["more"])] if answer["more"] else []
-    return [*columns(rows, empty=say("Nothing needs a diagnosis code.")), *more]
+    return [*column_lines(rows, empty=say("Nothing needs a diagnosis code.")), *more]
 
 
 def _option(option: ResultJson) -> str:
@@ -203,7 +203,7 @@ def _numbers(answer: ResultJson) -> list[str]:
         for row in answer["stock"]
     ]
     title = f"{answer['period']}: {answer['first']} - {answer['last']}"
-    return [title, *columns(rows, empty=""), *(columns(stock, empty="") if stock else ())]
+    return [title, *column_lines(rows, empty=""), *(column_lines(stock, empty="") if stock else ())]
 
 
 def report(answer: ResultJson) -> list[str]:
@@ -234,7 +234,7 @@ def register(answer: ResultJson) -> list[str]:
         (str(e["number"]), *(e[n] for n in names), say("proposed") if e.get("is_proposed") else "")
         for e in lines
     ]
-    return [*columns(rows, empty=say("No visits.")), *uncounted_lines(answer["not_counted"])]
+    return [*column_lines(rows, empty=say("No visits.")), *uncounted_lines(answer["not_counted"])]
 
 
 def signed(answer: ResultJson) -> list[str]:

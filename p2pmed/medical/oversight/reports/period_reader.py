@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 import msgspec
 
 from p2pmed.aio.loop_yield import yield_to_loop
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.views import OpenedRecord
 from p2pmed.kinds.fields import DAY_MS
@@ -24,7 +24,7 @@ from p2pmed.medical.catalogue.results import TESTS
 from p2pmed.medical.catalogue.suitability import Who
 from p2pmed.medical.catalogue.topics import explains_itself
 from p2pmed.medical.catalogue.uncoded_words import waiting_in
-from p2pmed.medical.clinic_time import clock_time, today
+from p2pmed.medical.clinic_time import clinic_today, clock_time
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.fhir.json import parse_json
@@ -135,7 +135,7 @@ async def uncounted(
 
 def who_of(node: Records, patients: Sequence[bytes]) -> Who:
     """The sex and age that fit all of several patients, at any time of the last year."""
-    found, day = list[Who](), today(node)
+    found, day = list[Who](), clinic_today(node)
     for patient in patients:
         rows = node.views.query(
             FACTS, "SELECT who FROM report_person WHERE patient = ?", (patient,)
@@ -278,7 +278,9 @@ def _undated_deaths(node: Records, since_ms: int) -> int:
 
 
 def _begins_ms(node: Records, period: Period, after: int) -> int:
-    return node.desk.days.begins_ms(((period.last if after else period.first) - EPOCH).days + after)
+    return node.desk.days.begins_ms(
+        ((period.last if after else period.first) - DAY_ZERO).days + after
+    )
 
 
 async def histories(
@@ -427,7 +429,7 @@ def _referrals(node: Records, period: Period) -> Iterator[tuple[bytes, Fact]]:
         if entry is not None and since <= (wall := entry.envelope.wall) < until:
             near = wall // DAY_MS
             day = max(e for e in (near - 1, near, near + 1) if desk.days.begins_ms(e) <= wall)
-            day += EPOCH.toordinal()
+            day += DAY_ZERO.toordinal()
             fact = Fact(
                 what="referral", day=day, record=sent, first=sent, written_ms=wall, here=True
             )
@@ -458,7 +460,7 @@ def prescribed_at(node: ReportsContext, history: History) -> dict[bytes, list[st
     visits = sorted((e for e in history.of("visit") if e.here), key=lambda each: each.written_ms)
     found = dict[bytes, list[str]]()
     for day, moment, medicine, name in lines:
-        if of_day := [each for each in visits if each.day == day + EPOCH.toordinal()]:
+        if of_day := [each for each in visits if each.day == day + DAY_ZERO.toordinal()]:
             at = 0 if name else visit_before(moment, [each.written_ms for each in of_day])
             visit = history.visits_named(of_day[at].day).get(name, of_day[at])
             found.setdefault(visit.record, []).append(medicine or HIDDEN)

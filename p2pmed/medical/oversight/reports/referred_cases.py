@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.views import OpenedRecord
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import reread_resource
 from p2pmed.medical.oversight.reports.events import illness_of
@@ -53,7 +53,7 @@ async def _on_the_chart(node: ReportsContext, patient: bytes) -> list[Fact]:
     with (
         suppress(Denied, NotFound),
         node.sessions.unattended(),
-        partly(),
+        skipping_unreachable(),
     ):  # nothing of them is shown
         opened = await node.charts._open(patient)
         current = {each.record for each in (await node.charts._build(opened)).problems.items}

@@ -13,12 +13,12 @@ import msgspec
 
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.concerns import INVOLVED
-from p2pmed.kinds.declarations import Family, no_patient, well_formed
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.declarations import Family, refuse_named_patient, well_formed
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.kinds.published_tables import PublishedTable
 from p2pmed.kinds.registry import Act, Kind, Member
-from p2pmed.kinds.roles import CARE_ROLES, SUPERVISORS
-from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.roles import CARE_ROLES, SUPERVISOR_ROLES
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.traits import SealedFor
@@ -41,7 +41,7 @@ Words = Annotated[tuple[Word, ...], msgspec.Meta(max_length=24)]
 class Line(Wire, kw_only=True):
     """One row of a report; ``definitions.py`` says what its words mean."""
 
-    row: Code
+    row: CodeText
     label: Annotated[str, msgspec.Meta(max_length=80)]
     count: Word
     codes: Words = ()
@@ -118,21 +118,21 @@ class Wrap(Wire):
 class ReportSign(Wire, kw_only=True):
     """``report.sign``: the sums of the author's place for a period; they replace earlier ones."""
 
-    period: Code
+    period: CodeText
     revision: Annotated[int, msgspec.Meta(ge=1, le=10_000)]
     wraps: Annotated[tuple[Wrap, ...], msgspec.Meta(min_length=1, max_length=READERS_MAX)]
     sealed: Annotated[bytes, msgspec.Meta(max_length=SEALED_BYTES_MAX)]
 
 
-class _DefinedRow(Newest):
+class _DefinedRow(NewestWinsRow):
     definition: ReportDefine
 
 
-class _CompressedRow(Newest):
+class _CompressedRow(NewestWinsRow):
     definition: CompressedReportDefine
 
 
-class SignedRow(Newest):
+class SignedRow(NewestWinsRow):
     """A place's newest report of a period."""
 
     author: Bytes32
@@ -140,7 +140,7 @@ class SignedRow(Newest):
 
 
 def _is_own(member: Member, key: bytes) -> bool:
-    return not SUPERVISORS.isdisjoint(member.roles) and key[:-6] == member.place.encode()
+    return not SUPERVISOR_ROLES.isdisjoint(member.roles) and key[:-6] == member.place.encode()
 
 
 _DEFINED: Final = PublishedTable("report_definition", _DefinedRow, b"Rd", _is_own)
@@ -177,7 +177,7 @@ def signed_under(state: Readable, period: str, office: str) -> Iterator[tuple[st
     return ((place, row) for place, row in rows if place_covers(office, place))
 
 
-@_transaction("report.define", ReportDefine, no_patient, roles=SUPERVISORS)
+@_transaction("report.define", ReportDefine, refuse_named_patient, roles=SUPERVISOR_ROLES)
 def _define(act: Act[ReportDefine], view: View) -> None:
     """It names no patient, and holds at the places under its author's."""
     row = _DefinedRow(hlc=act.entry.envelope.hlc, id=act.entry.id, definition=act.body)
@@ -189,7 +189,7 @@ def _define(act: Act[ReportDefine], view: View) -> None:
     CompressedReportDefine,
     well_formed,
     version=2,
-    roles=SUPERVISORS,
+    roles=SUPERVISOR_ROLES,
     since=9,
     traits=(NotSealed.PUBLIC,),
 )
@@ -209,7 +209,7 @@ def _key(author: Member, definition: ReportDefine) -> bytes:
 @_transaction(
     "report.sign",
     ReportSign,
-    no_patient,
+    refuse_named_patient,
     roles=CARE_ROLES,
     title="signing of a report",
     concerns=INVOLVED,

@@ -19,11 +19,11 @@ from p2pmed.medical.oversight.reports.rules import (
     ReportSign,
     Wrap,
 )
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.sentences import say
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, TimeMs, Wire
 from p2pmed.wire.compressed_tables import compress, decompress, fits
 
 DOMAIN: Final = "report"
@@ -34,7 +34,7 @@ _CONTENT_BYTES_MAX: Final = SEALED_BYTES_MAX - PAD_BYTES - 1
 _NOTED: Final = ("uncoded", "no_outcome", "no_cause", "proposed", "undiagnosed", "imported")
 PROPOSED: Final = "?proposed:"
 """Among ``Sums.names``, before a row."""
-_SUMS: Final = Envelope(padding=PAD_BYTES)
+_SUMS: Final = ReaderEnvelope(padding=PAD_BYTES)
 
 Text = Annotated[str, msgspec.Meta(max_length=256)]
 
@@ -55,11 +55,13 @@ class Sums(Wire, kw_only=True):
     """Those of stock, and the others that are not zero."""
     names: Annotated[tuple[tuple[Text, Text], ...], msgspec.Meta(max_length=1_000)]
     """Of items."""
-    not_counted: tuple[Count, Count, Count]
+    not_counted: tuple[NonNegativeInt, NonNegativeInt, NonNegativeInt]
     """Closed, undated, on phones."""
     by: Text
     at: TimeMs
-    read: Annotated[tuple[tuple[Bytes32, Count], ...], msgspec.Meta(max_length=READERS_MAX)]
+    read: Annotated[
+        tuple[tuple[Bytes32, NonNegativeInt], ...], msgspec.Meta(max_length=READERS_MAX)
+    ]
     """How many transactions of each of the facility's devices had come."""
 
     @property
@@ -99,7 +101,7 @@ def seal_sums(
     sealed = _SUMS.seal_once(key, codec.encode(sums) if is_short else compress(sums))
     if len(sealed) > SEALED_BYTES_MAX:
         raise Invalid(say("the report has too many numbers: define fewer rows or items"))
-    wraps = tuple(Wrap(sealing.box_id(each), _keys(*of).wrap(each, key)) for each in readers)
+    wraps = tuple(Wrap(sealing.public_key_id(each), _keys(*of).wrap(each, key)) for each in readers)
     return ReportSign(period=of[2], revision=of[3], wraps=wraps, sealed=sealed)
 
 
@@ -115,5 +117,5 @@ def open_sums(
     return None
 
 
-def _keys(network: bytes, place: str, period: str, revision: int) -> Envelope:
-    return Envelope(DOMAIN, (network, place, period, str(revision)))
+def _keys(network: bytes, place: str, period: str, revision: int) -> ReaderEnvelope:
+    return ReaderEnvelope(DOMAIN, (network, place, period, str(revision)))

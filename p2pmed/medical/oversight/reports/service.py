@@ -19,7 +19,7 @@ from p2pmed.exports import running_version
 from p2pmed.functions.answers import plain
 from p2pmed.functions.argument_types import Day
 from p2pmed.functions.as_of import NewsGap
-from p2pmed.functions.calendars import EPOCH, Calendar
+from p2pmed.functions.calendars import DAY_ZERO, Calendar
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.lock_modes import TurnMode
@@ -28,9 +28,9 @@ from p2pmed.functions.sheet_files import file_of
 from p2pmed.functions.table_files import IgnoredContent, table_lines
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.roles import Role
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.care.referrals import SENT
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.repeats import remembering
 from p2pmed.medical.oversight.reports import (
@@ -86,7 +86,7 @@ from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
 from p2pmed.storage.files import make_folder
 from p2pmed.storage.named_files import local_path
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.values import Moment, replace
 
 if TYPE_CHECKING:
@@ -133,7 +133,7 @@ class Reports:
     def period(self, text: str = "") -> tuple[Period, ReportDefine]:
         """Find a reporting period and its report definition; ``Invalid`` for a future one."""
         text = text or self.periods(weekly=False)[1].name
-        day, weekly = today(self._node), "W" in text.upper()
+        day, weekly = clinic_today(self._node), "W" in text.upper()
         for definition in self._definitions(weekly):
             must_be_understood(definition)
             try:
@@ -142,7 +142,7 @@ class Reports:
                 if definition is self._starter(weekly):
                     raise
                 continue
-            if definition.since <= (period.last - EPOCH).days and period.first <= day:
+            if definition.since <= (period.last - DAY_ZERO).days and period.first <= day:
                 is_shipped = definition is self._starter(weekly)
                 return period, (is_shipped and self._signed_form(period)) or definition
         raise Invalid.of("period", "{0} has not begun", text)
@@ -158,8 +158,8 @@ class Reports:
 
     def periods(self, *, weekly: bool, count: int = 6) -> list[Period]:
         """The last ``count`` weekly or monthly reporting periods, the current one first."""
-        day = today(self._node)
-        now = next(e for e in self._definitions(weekly) if e.since <= (day - EPOCH).days)
+        day = clinic_today(self._node)
+        now = next(e for e in self._definitions(weekly) if e.since <= (day - DAY_ZERO).days)
         must_be_understood(now)
         found = [period_on(day, Calendar(now.calendar), weekly=weekly)]
         while len(found) < count:
@@ -193,8 +193,8 @@ class Reports:
         day = desk.days.this_day() if since is None else since
         whole = ReportDefine(weekly=weekly, calendar=calendar.value, since=day, lines=lines)
         desk.must_know([whole])
-        first = period_on(EPOCH + timedelta(day), calendar, weekly=weekly)
-        whole = msgspec.structs.replace(whole, since=max(0, (first.first - EPOCH).days))
+        first = period_on(DAY_ZERO + timedelta(day), calendar, weekly=weekly)
+        whole = msgspec.structs.replace(whole, since=max(0, (first.first - DAY_ZERO).days))
         body = await desk.by_size(len(table), rules.defining, whole)
         receipt = await write_table(desk, SHEET, [body], len(lines))
         return Defined(receipt=receipt, since=first.name, left_out=left_out)
@@ -266,14 +266,14 @@ class Reports:
             period=period.name,
             first=period.first.isoformat(),
             last=period.last.isoformat(),
-            is_over=period.last < today(node),
+            is_over=period.last < clinic_today(node),
             is_starter=definition not in self._definitions(period.is_week)[:-1],
             rows=tuple(tally.report_rows(definition, cells, proposed)),
             stock=tuple(tally.stock_rows(stock, names)),
             not_counted=gaps,
             gaps=self._gaps(place, period),
             absent=node.desk.asking.silent_since(
-                place, node.desk.days.begins_ms((period.last - EPOCH).days + 1)
+                place, node.desk.days.begins_ms((period.last - DAY_ZERO).days + 1)
             ),
             not_deducted=named(kept_back, node.medicines.rows()) if keeps_stock else (),
             signed=_signature(row, before) if row else None,
@@ -284,7 +284,9 @@ class Reports:
         return report, sums
 
     def _is_sealed_to_county(self, row: rules.SignedRow) -> bool:
-        return {each.reader for each in row.report.wraps}.issuperset(map(box_id, self._county()))
+        return {each.reader for each in row.report.wraps}.issuperset(
+            map(public_key_id, self._county())
+        )
 
     def _stock(
         self, definition: ReportDefine, period: Period, signed: tally.Cells
@@ -405,7 +407,7 @@ class Reports:
         Without a period, those of the last 90 days. Restricted entries are left out.
         """
         self._must_read_records()
-        node, day = self._node, today(self._node)
+        node, day = self._node, clinic_today(self._node)
         span = self.period(period)[0]
         span = span if period else replace(span, first=day - timedelta(UNCOUNTED_DAYS), last=day)
         await node.codes.current()
@@ -437,7 +439,9 @@ class Reports:
     async def paper_referrals(self, days: int, patience_s: float) -> list[tuple[bytes, date]]:
         """Who got a letter on paper here in the last ``days``, and when; the newest first."""
         self._must_read_records()
-        return await period_reader.paper_referrals(self._node, today(self._node), days, patience_s)
+        return await period_reader.paper_referrals(
+            self._node, clinic_today(self._node), days, patience_s
+        )
 
     @act(
         CARE,
@@ -477,7 +481,10 @@ class Reports:
         return [place for place in treating if self._gaps(place, period)]
 
     def _gaps(self, place: str, period: Period) -> tuple[NewsGap, ...]:
-        desk, days = self._node.desk, ((period.first - EPOCH).days, (period.last - EPOCH).days + 1)
+        desk, days = (
+            self._node.desk,
+            ((period.first - DAY_ZERO).days, (period.last - DAY_ZERO).days + 1),
+        )
         return desk.asking.gaps_between(place, *map(desk.days.begins_ms, days))
 
     async def submit_sums(
@@ -540,7 +547,7 @@ class Reports:
         shown = self.register if register else self.show
         answer = self.totals(period) if totals else await shown(period)
         content = file_of(sheets.table_of(answer), file.suffix[1:].lower())
-        await asyncio.to_thread(write_new, file, content)
+        await asyncio.to_thread(write_new_file, file, content)
         return SavedFiles(files=(str(file),))
 
     # --- at the county ------------------------------------------------------------------------
@@ -628,7 +635,7 @@ class Reports:
         }
         await asyncio.to_thread(make_folder, folder)
         for file, content in files.items():
-            await asyncio.to_thread(write_new, file, content)
+            await asyncio.to_thread(write_new_file, file, content)
         notes = tuple(note for _, _, some in found for note in some)
         return SavedFiles(files=tuple(map(str, files)), notes=notes)
 

@@ -7,7 +7,7 @@ from collections.abc import Container, Mapping
 from fractions import Fraction
 from typing import TYPE_CHECKING
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.oversight.reports.answers import NotDeducted
 from p2pmed.medical.oversight.reports.periods import Period
@@ -40,7 +40,7 @@ def stock_cells(
     Need and order are those of the stock table: today's, or those at the end of the period.
     """
     lines, today = [e for e in definition.lines if e.count == "stock"], desk.days.this_day()
-    first, last = ((day - EPOCH).days for day in (period.first, period.last))
+    first, last = ((day - DAY_ZERO).days for day in (period.first, period.last))
     since, until = full_months(min(today, last + 1))
     listed = {code for line in lines for code in line.codes}  # a form may ask for one product
     coming = _coming(desk, last, listed)
@@ -90,7 +90,7 @@ def has_stock_book(desk: Desk, definition: ReportDefine) -> bool:
 
 async def not_deducted(node: ReportsContext, period: Period) -> Counter[str]:
     """Bring the stock book's undeducted hand-outs up to date, and count those of a period."""
-    first, last = ((day - EPOCH).days for day in (period.first, period.last))
+    first, last = ((day - DAY_ZERO).days for day in (period.first, period.last))
     today = node.desk.days.this_day()
     since = min(first, full_months(min(today, last + 1))[0])
     await node.medicines.loose.note_undeducted((since, last))

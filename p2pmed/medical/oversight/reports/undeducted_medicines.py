@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.oversight.reports.facts import FACTS
 
 if TYPE_CHECKING:
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 async def undeducted(node: Records, first: int, last: int) -> tuple[list[tuple[int, str]], bool]:
     """See ``Hooks.undeducted``. A long backlog of records is read in the background."""
-    unread, epoch = await node.views.refresh(FACTS, patience_s=0), EPOCH.toordinal()
+    unread, epoch = await node.views.refresh(FACTS, patience_s=0), DAY_ZERO.toordinal()
     sql = """SELECT day - ?1, medicine FROM report_undeducted
         WHERE day BETWEEN ?2 AND ?3 GROUP BY first"""
     rows = node.views.query(FACTS, sql, (epoch, first + epoch, last + epoch))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, TypeAlias
 
-from p2pmed.functions.columns import columns, day, device_text, local_iso_time
+from p2pmed.functions.columns import column_lines, day, device_text, local_iso_time
 from p2pmed.medical.patient.audit import PURPOSES
 from p2pmed.sentences import say, say_check, say_code
 
@@ -94,5 +94,5 @@ def audited(answer: ResultJson) -> list[str]:
     """All sections."""
     lines = [f"{answer['first']} - {answer['last']}"]
     for heading, rows in sections(answer):
-        lines += ["", heading, *columns(rows, empty=say("nothing"))]
+        lines += ["", heading, *column_lines(rows, empty=say("nothing"))]
     return lines

@@ -13,13 +13,13 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId
-from p2pmed.kinds.fields import Code
+from p2pmed.kinds.fields import CodeText
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS
+from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import View
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, TimeMs, Wire
 
 HEADS_MAX: Final = 400
 
@@ -29,14 +29,14 @@ class Head(Wire):
 
     author: Bytes32
     incarnation: Bytes16
-    seq: Count
+    seq: NonNegativeInt
     id: EntryId
 
 
 class ArchiveSeal(Wire, kw_only=True):
     """``archive.seal``: these were the logs of a place, and of those under it, until a moment."""
 
-    period: Code
+    period: CodeText
     place: Annotated[str, msgspec.Meta(max_length=256)]
     until: TimeMs
     heads: Annotated[tuple[Head, ...], msgspec.Meta(min_length=1, max_length=HEADS_MAX)]
@@ -58,7 +58,7 @@ def _check(act: Act[ArchiveSeal], view: View) -> Checked:
     if act.entry.envelope.subject:
         return Rejection.MALFORMED
     own, place = act.member.place, act.body.place
-    oversees = not OVERSEERS.isdisjoint(act.member.roles) and place_covers(own, place)
+    oversees = not OVERSEER_ROLES.isdisjoint(act.member.roles) and place_covers(own, place)
     return None if own == place or oversees else Rejection.NOT_THE_PARTY
 
 
@@ -67,7 +67,7 @@ def _check(act: Act[ArchiveSeal], view: View) -> Checked:
     ArchiveSeal,
     _check,
     ordered=False,
-    roles=CARE_ROLES | OVERSEERS,
+    roles=CARE_ROLES | OVERSEER_ROLES,
     since=6,
     concerns=INVOLVED,
 )

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Annotated
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Conflict, Invalid
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.typed_lookups import own_place, validated_body
 from p2pmed.identity.credentials import place_covers
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.ledger.author_log import is_copy_log
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.oversight.qualifications import KnownQualification
@@ -33,7 +33,7 @@ from p2pmed.medical.oversight.supervision.readings import BY_READER, READINGS
 from p2pmed.medical.oversight.supervision.rules import HEADS_MAX, SEALS, ArchiveSeal, SealRow
 from p2pmed.mesh.competence import flags
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import say
 from p2pmed.values import Moment
 
@@ -56,7 +56,7 @@ class Supervision:
         node, desk, office = self._node, self._desk, own_place(self._desk)
         span, _ = node.reports.period(period)
         (since, until), me = self._moments(span.name), member(desk.state(), desk.key)
-        oversees = me is not None and not OVERSEERS.isdisjoint(me.roles)
+        oversees = me is not None and not OVERSEER_ROLES.isdisjoint(me.roles)
         await node.catch_up()
         await desk.views.refresh(READINGS)
         return Audited(
@@ -69,7 +69,7 @@ class Supervision:
             readers=tuple(
                 e
                 for e in self._readers(since, until)
-                if oversees or acts_as(desk.state(), desk.key, e.by.device)
+                if oversees or acts_as_device(desk.state(), desk.key, e.by.device)
             ),
             unreviewed=tuple(self._unreviewed(since, until)),
             lapsed=tuple(self._lapsed(office)),
@@ -114,7 +114,7 @@ class Supervision:
 
     def _moments(self, period: str) -> tuple[int, int]:
         (span, _), begins = self._node.reports.period(period), self._desk.days.begins_ms
-        return begins((span.first - EPOCH).days), begins((span.last - EPOCH).days + 1)
+        return begins((span.first - DAY_ZERO).days), begins((span.last - DAY_ZERO).days + 1)
 
     def _is_under(self, office: str, device: bytes) -> bool:
         return place_covers(office, self._desk.describe(device).place or "")

@@ -12,7 +12,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.app.web.pages.uploads import sent
 from p2pmed.errors import ConfigError, Invalid, P2pmedError
 from p2pmed.functions.typed_lookups import day_text
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.pictures import Picture
 from p2pmed.medical.pages.site_types import Site
@@ -45,7 +45,7 @@ def add_files(site: Site) -> None:
             "file.html",
             400 if fault else 200,
             person=await site.person(request, strip=True),
-            last_day=today(site.node).isoformat(),
+            last_day=clinic_today(site.node).isoformat(),
             fault=fault,
         )
 

@@ -6,7 +6,7 @@ import io
 from typing import Any, Final
 
 from p2pmed.errors import Invalid
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 
 PIXELS_MAX: Final = 65_000_000
 """A picture may unpack to a thousand times its file. Phones of 64 megapixels make 9248 by 6936."""
@@ -21,7 +21,7 @@ def opened_photo(raw: bytes) -> Any:
 
     Raises ``Invalid``.
     """
-    Extra.PHOTO.require()
+    OptionalExtra.PHOTO.require()
     from PIL import Image, ImageOps
 
     try:

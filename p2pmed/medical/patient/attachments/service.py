@@ -35,13 +35,13 @@ from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.program_arguments import wrong_type
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import ANYBODY, CARE
+from p2pmed.functions.roles import ALL_STAFF, CARE
 from p2pmed.functions.typed_lookups import find_one
 from p2pmed.functions.wide_parameters import OneOrMore, TextOrDate
 from p2pmed.kinds.concerns import topic_of
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.fhir.resources import has_media
 from p2pmed.medical.patient.attachments.answers import (
@@ -403,7 +403,7 @@ class Attachments:
         """
         node, desk = self._node, self._node.desk
         harmless = desk.types.having(EffectOnReads.NONE)
-        with partly():
+        with skipping_unreachable():
             entries = (*desk.about(patient), *desk.logs.copies.about(patient))
         stamp = node.sessions._number, sum(each.kind not in harmless for each in entries)
         if patient not in self._named or self._named[patient][0] != stamp:
@@ -414,7 +414,7 @@ class Attachments:
         return [each for each in self._named[patient][1] if not are_dropped(node.state(), each[1])]
 
     async def _read_files(self, patient: bytes) -> list[tuple[bytes, Sequence[bytes]]]:
-        with reads_to("select"), partly():
+        with reads_to("select"), skipping_unreachable():
             items = await self._node.timelines.held_items(patient, purpose=Purpose.UPKEEP)
         now = (e for e in items if has_media(e.resource) and not (e.retracted or e.superseded))
         links = ((e.id, each.link) for e in now for each in attached_in(e.resource or b""))
@@ -565,7 +565,7 @@ class Attachments:
             "nodes_that_may_be_lost": spread.lost_nodes(nodes),
         }
 
-    @act(ANYBODY)
+    @act(ALL_STAFF)
     def status(self) -> AttachmentStatus:
         """Show disk space, copies and transfers of attachments."""
         engine, now = self._engine, self._node.desk.clock.now()

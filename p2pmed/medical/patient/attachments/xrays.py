@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.values import Redacted
 
 BYTES_MAX: Final = 128 * 1024 * 1024
@@ -84,7 +84,7 @@ def drawn(raw: bytes, side: int) -> bytes:
 @contextmanager
 def opened(raw: bytes, *, pixels: bool) -> Iterator[Any]:
     """A file for pydicom; whatever fails within the block raises ``ConfigError``."""
-    Extra.XRAY.require()
+    OptionalExtra.XRAY.require()
     import pydicom
 
     try:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING
 
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.patient.audit.answers import RightChanged
 from p2pmed.medical.record.access.rights import change_in, is_void_grant
 from p2pmed.medical.record.cards import cards_of
-from p2pmed.medical.record.consent import Purpose, grant_row, grants
+from p2pmed.medical.record.consent import Purpose, grant_row, patient_grants
 from p2pmed.medical.record.declines import DECLINES
 from p2pmed.medical.record.delegation import DELEGATION_PURPOSE
 from p2pmed.medical.record.facilities import facility_of_key
@@ -56,8 +56,10 @@ class _Readers:
 
     def __init__(self, node: Records, patient: bytes) -> None:
         self._node, state = node, node.state()
-        self._known = {box_id(row.box_key): (row.name, row.place) for _, row in MEMBERS.scan(state)}
-        rows = (each.row for each in grants(state, patient))
+        self._known = {
+            public_key_id(row.box_key): (row.name, row.place) for _, row in MEMBERS.scan(state)
+        }
+        rows = (each.row for each in patient_grants(state, patient))
         self._guardians = {row.grantee for row in rows if row.purpose == DELEGATION_PURPOSE}
 
     def named(self, entry: Entry, what: str, key: bytes) -> tuple[str, str]:
@@ -117,7 +119,7 @@ async def _changes(
     node: Records, patient: bytes
 ) -> AsyncIterator[tuple[Entry | None, str, bytes, bytes]]:
     """Each transaction, what it did, to which grant or link, and the id of the reader's key."""
-    rows = {each.id: each.row for each in grants(node.state(), patient)}
+    rows = {each.id: each.row for each in patient_grants(node.state(), patient)}
     for name, row in rows.items():
         if row.purpose != REGISTRATION_PURPOSE:
             yield node.find(row.entry), _how_granted(node, patient, row), name, row.grantee
@@ -132,7 +134,7 @@ async def _changes(
     async for entry in node.desk.paced(node.desk.about(patient)):
         if is_void_grant(node, entry):
             key = getattr(node.body(entry), "grantee_key", b"")
-            yield entry, "void", entry.id, box_id(key) if key else b""
+            yield entry, "void", entry.id, public_key_id(key) if key else b""
         elif (what := change_in(node, entry)) in elsewhere:
             continue
         elif what == "revoked":

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, local_iso_time
+from p2pmed.functions.columns import column_lines, local_iso_time
 from p2pmed.sentences import join_sentences, say
 
 PURPOSES: Final = {
@@ -60,7 +60,7 @@ def reads(answer: Mapping[str, Any], *, with_patient: bool = False) -> list[str]
         for e in answer.get("cards", ())
     ]
     rows = [(*[e[0]["patient"][:12] or "-"] * with_patient, *_visit(e)) for e in visits.values()]
-    read = columns(rows, empty=say("nobody except the author"))
+    read = column_lines(rows, empty=say("nobody except the author"))
     return [*read, *cards, *map(_change, answer.get("changes", ()))]
 
 

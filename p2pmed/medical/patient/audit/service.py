@@ -19,7 +19,7 @@ from p2pmed.functions.argument_types import DeviceKey
 from p2pmed.functions.function import act
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.identity.sealing import BoxSecret, unpad
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.audit.answers import CardMade, ReadRow, ReadsOf
 from p2pmed.medical.patient.audit.formatters import reads_of_device
@@ -28,7 +28,7 @@ from p2pmed.medical.record.access.known_patients import must_be_known
 from p2pmed.medical.record.access.medicine_names import case_keys
 from p2pmed.medical.record.cards import CardKind, cards_of, fallback_number
 from p2pmed.medical.record.consent import Purpose
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.reads import (
     BY_PHONE,
@@ -39,7 +39,7 @@ from p2pmed.medical.record.reads import (
 )
 from p2pmed.medical.record.searches import SEARCHES, AuditSearch, are_reported, day_key, how_many
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import Moment, Redacted, replace
 
 if TYPE_CHECKING:
@@ -121,7 +121,7 @@ class Audit:
         if (raw := BY_PHONE.get(node.desk.disk, event.entry)) is None:
             return None
         with contextlib.suppress(Locked):
-            envelope = Envelope(CARRIER_DOMAIN, (node.network,))
+            envelope = ReaderEnvelope(CARRIER_DOMAIN, (node.network,))
             if padded := envelope.unwrap(raw, node.sessions._boxes().values()):
                 return unpad(padded).decode()
         return ""
@@ -257,8 +257,8 @@ class Audit:
     def _by(self, reader: bytes) -> Iterator[ReadEvent | None]:
         state = self._node.state()
         me = member(state, self._node.key)
-        is_own = acts_as(state, self._node.key, reader)
-        if not is_own and (me is None or OVERSEERS.isdisjoint(me.roles)):
+        is_own = acts_as_device(state, self._node.key, reader)
+        if not is_own and (me is None or OVERSEER_ROLES.isdisjoint(me.roles)):
             raise Denied(
                 "only a supervisor may see which records other staff have read",
                 hint="a patient can see who read their record with `p2pmed patient reads`",

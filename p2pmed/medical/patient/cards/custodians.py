@@ -38,7 +38,7 @@ from p2pmed.medical.record.custody import (
     release_digest,
     releases,
 )
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.key_custody import (
     GENERATIONS_MAX,
     Holding,
@@ -275,7 +275,7 @@ class Custodians:
                     "this facility is not one of those that can approve a new card for that patient"
                 )
             share = shares[0]
-        envelope = Envelope(RELEASE_DOMAIN, (network, patient, request, bytes([share.point])))
+        envelope = ReaderEnvelope(RELEASE_DOMAIN, (network, patient, request, bytes([share.point])))
         wrapped = envelope.wrap(row.requester_key, share.data)
         said_digest = release_digest(patient, request, share.point, wrapped)
         body = CardRelease(
@@ -299,7 +299,7 @@ class Custodians:
         holding = self._holding(row.custody) if row else None
         if row is None or holding is None:
             raise NotFound("no such request is known here")
-        own = self._node.opener.secrets().get(sealing.box_id(row.requester_key))
+        own = self._node.opener.secrets().get(sealing.public_key_id(row.requester_key))
         if own is None:
             raise Denied("that request was made by another device")
         if row.custody != self._current(patient)[0]:
@@ -315,7 +315,7 @@ class Custodians:
             if not isinstance(body, CardRelease):
                 continue
             # A custodian's rubbish takes nothing away from the others' shares.
-            envelope = Envelope(RELEASE_DOMAIN, (network, patient, request, bytes([point])))
+            envelope = ReaderEnvelope(RELEASE_DOMAIN, (network, patient, request, bytes([point])))
             if (data := envelope.unwrap(body.wrapped, [own])) is not None:
                 shares.append(SecretShare(point, data))
                 entries.append(release.entry)

@@ -26,7 +26,7 @@ from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ANYBODY, CARE, DESK
+from p2pmed.functions.roles import ALL_STAFF, CARE, FRONT_DESK_ROLES
 from p2pmed.functions.typed_lookups import day_text, find_one, moment_text
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.identity import sealing
@@ -656,7 +656,12 @@ class Cards:
         return await self.custodians.release(patient, request, person, secrets=[secret])
 
     @act(
-        DESK, name="issue", example="3f2a --out card.svg", does="Make", partly=True, reads_to="show"
+        FRONT_DESK_ROLES,
+        name="issue",
+        example="3f2a --out card.svg",
+        does="Make",
+        partly=True,
+        reads_to="show",
     )
     async def make(
         self, patient: Patient | None = None, *, card: PresentedCard | None = None, pin: NewPin = ""
@@ -672,7 +677,7 @@ class Cards:
             raise Invalid("whose card?", hint="name the patient, or scan the card (--card)")
         return _made(patient, await self.first(patient, pin=pin))
 
-    @act(DESK, name="enrol", typed=False, words=alike, reads_to="list")
+    @act(FRONT_DESK_ROLES, name="enrol", typed=False, words=alike, reads_to="list")
     async def register(
         self,
         fhir: PatientFile = None,
@@ -720,7 +725,7 @@ class Cards:
             family=_printed(made.family) if made.family else None,
         )
 
-    @act(ANYBODY, name="list", example="3f2a", reads=True, words=listed)
+    @act(ALL_STAFF, name="list", example="3f2a", reads=True, words=listed)
     def overview(self, patient: Patient) -> CardsOf:
         """A patient's cards."""
         rows = [
@@ -734,7 +739,7 @@ class Cards:
         ]
         return CardsOf(patient=patient, cards=tuple(rows))
 
-    @act(DESK, name="revoke", example="3f2a 77c0", partly=True, reads_to="decide")
+    @act(FRONT_DESK_ROLES, name="revoke", example="3f2a 77c0", partly=True, reads_to="decide")
     async def report_lost(
         self,
         patient: Patient,
@@ -748,7 +753,7 @@ class Cards:
         """Report a card lost."""
         return await self.revoke(id, reason=reason)
 
-    @act(ANYBODY, name="scan", example="card.txt", words=scanned, good="good", shows=_shown)
+    @act(ALL_STAFF, name="scan", example="card.txt", words=scanned, good="good", shows=_shown)
     def read(
         self, card: Annotated[CardText, Says(help="the scanned text")]
     ) -> ScannedCard | ScannedEmergency:
@@ -788,7 +793,7 @@ class Cards:
             as_of=self._node.desk.asking.as_of(_shown(self._node.desk, card)),
         )
 
-    @act(ANYBODY, name="fallback", example="0421337", words=listed)
+    @act(ALL_STAFF, name="fallback", example="0421337", words=listed)
     def whose(
         self, number: Annotated[Short, Says(help="the seven digits under the code")]
     ) -> CardsFound:
@@ -860,12 +865,12 @@ class Cards:
 
     # --- lost, and made again ---------------------------------------------------------------
 
-    @act(DESK, name="request", example="3f2a", wrote="request", reads_to="decide")
+    @act(FRONT_DESK_ROLES, name="request", example="3f2a", wrote="request", reads_to="decide")
     async def ask_custodians(self, patient: Patient, *, reason: CareReason = "lost") -> Receipt:
         """Ask a patient's key holders to approve a replacement card."""
         return await self.custodians.request(patient, reason=reason)
 
-    @act(ANYBODY, name="requests", words=request_lines)
+    @act(ALL_STAFF, name="requests", words=request_lines)
     def asked(self) -> ShareRequests:
         """List requests to approve the replacement of lost cards."""
         found = self.custodians.asked()
@@ -874,7 +879,7 @@ class Cards:
         )
 
     @act(
-        DESK,
+        FRONT_DESK_ROLES,
         name="release",
         example="77c0 --person nurse.keys",
         reads_to="decide",
@@ -907,7 +912,13 @@ class Cards:
             return await self.release_by_family(patient, name, card, people[0])
         return await self.custodians.release(patient, name, people[0])
 
-    @act(DESK, name="reissue", example="77c0 --out card.svg", does="Make", reads_to="show")
+    @act(
+        FRONT_DESK_ROLES,
+        name="reissue",
+        example="77c0 --out card.svg",
+        does="Make",
+        reads_to="show",
+    )
     async def make_again(self, request: LostCard, *, pin: NewPin = "") -> MadeCard:
         """Issue the replacement card after two key holders have approved.
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from p2pmed.functions.calendars import EPOCH
-from p2pmed.functions.typed_lookups import day_of, day_text
+from p2pmed.functions.calendars import DAY_ZERO
+from p2pmed.functions.typed_lookups import day_number_of, day_text
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
@@ -88,7 +88,9 @@ def pregnancy_ends(members: Mapping[str, Any]) -> list[int]:
     """The days on which, by this resource, a pregnancy was over."""
     clues = clues_in(b"", members) if members.get("resourceType") in ENDS_PREGNANCY else ()
     is_told = stands_in_summary(members) and not is_of_another(members)
-    return [e.day - EPOCH.toordinal() for e in clues if is_told and e.says is Says.ENDED and e.day]
+    return [
+        e.day - DAY_ZERO.toordinal() for e in clues if is_told and e.says is Says.ENDED and e.day
+    ]
 
 
 def needless_on(booking: Booking, ends: Iterable[tuple[int, int]]) -> int:
@@ -179,12 +181,12 @@ def _end(booking: Booking, came: int, moved: int, today: int) -> Standing | None
 
 def _booking(record: bytes, members: Mapping[str, Any], writing: Writing) -> Booking | None:
     is_open = members.get("resourceType") == APPOINTMENT and status_of(members) in OPEN
-    if not is_open or not (day := day_of(occurred_day(members))):
+    if not is_open or not (day := day_number_of(occurred_day(members))):
         return None
     return Booking(
         record=record,
         day=day,
-        created=day_of(text_or_empty(members.get("created"))) or 0,
+        created=day_number_of(text_or_empty(members.get("created"))) or 0,
         writing=writing,
         is_plan=is_plan(members),
         needs=_needs(members),
@@ -200,13 +202,13 @@ def _needs(members: Mapping[str, Any]) -> tuple[str, ...]:
 def _visits(records: Iterable[tuple[bytes, Mapping[str, Any], Writing]]) -> Iterator[Contact]:
     for _, members, writing in records:
         if members.get("resourceType") == "Encounter" and status_of(members) == "finished":
-            yield Contact(day_of(occurred_day(members)) or 0, writing.place)
+            yield Contact(day_number_of(occurred_day(members)) or 0, writing.place)
 
 
 def _measurements(observations: Iterable[SourceRecord]) -> Iterator[Contact]:
     for _, members in observations:
         if members.keys() & {"valueQuantity", "valueString"} and not is_from_home(members):
-            day = day_of(occurred_day(members)) or 0
+            day = day_number_of(occurred_day(members)) or 0
             yield from (Contact(day, "", code) for code in measured_codes(members))
 
 

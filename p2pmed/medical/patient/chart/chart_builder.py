@@ -8,7 +8,7 @@ from functools import cached_property
 from itertools import chain
 from typing import Any, Final
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.catalogue import Catalogue, diagnosis_in, shipped_catalogue
 from p2pmed.medical.catalogue.medicines import MedicineCodes, StoredCodes
 from p2pmed.medical.fhir.display.codes import codes_in
@@ -62,7 +62,7 @@ GONE: Final = frozenset(
 class Chart(Redacted, kw_only=True, dict=True):
     """One patient's clinical summary on one day. Rarely needed facts are computed lazily."""
 
-    day: date = EPOCH
+    day: date = DAY_ZERO
     age: Age
     pregnancy: Pregnancy
     weight: Weight
@@ -226,7 +226,10 @@ def barred_by(members: Mapping[str, Any]) -> tuple[ChartItem, ...]:
     if _cannot_bar(members) or not _counts(members):
         return ()
     own: list[SourceRecord] = [(b"", members)]
-    day, catalogue = max(first_day(occurred_day(members)) or EPOCH, EPOCH), shipped_catalogue()
+    day, catalogue = (
+        max(first_day(occurred_day(members)) or DAY_ZERO, DAY_ZERO),
+        shipped_catalogue(),
+    )
     problems = problems_of(own, day, closed=False, catalogue=catalogue)
     illnesses = illnesses_of(problems, _visits(own), _observations(own)[0], day, catalogue)
     return must_not_have(own, illnesses, catalogue, closed=False).items

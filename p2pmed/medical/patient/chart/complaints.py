@@ -20,7 +20,7 @@ from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.secrecy import is_opened
 from p2pmed.medical.patient.chart.inheritance import COMPLAINT, stays_open
 from p2pmed.medical.patient.chart.medicines import MEDICINE
-from p2pmed.medical.record.origins import Origin, event_in, is_dose, with_origin
+from p2pmed.medical.record.origins import EntryOrigin, is_dose, origin_event_in, with_origin
 from p2pmed.medical.record.typed.fields import LOINC, Coding, codeable_concept, fhir_json
 
 Members: TypeAlias = Mapping[str, Any]
@@ -33,7 +33,7 @@ def open_illnesses(catalogue: Catalogue, public: Iterable[Members], visit: str) 
     for members in public:
         if members.get("resourceType") == "Condition":
             found.append(diagnosis_in(catalogue, members))
-        elif members.get("resourceType") == "Encounter" and event_in(members) != visit:
+        elif members.get("resourceType") == "Encounter" and origin_event_in(members) != visit:
             reasons = reasons_in(catalogue, members)
             found += (each for each in reasons if each.row and each.row.kind != "complaint")
     return {*map(_name, found)}
@@ -106,7 +106,7 @@ def warning_apart(members: Members) -> tuple[Members, list[bytes]]:
         detail=f"{concept_text(members.get(MEDICINE))} was given. {notes}",
     )
     rest = {name: value for name, value in members.items() if name != "note"}
-    return rest, [with_origin(warning, Origin(event=event_in(members)))]
+    return rest, [with_origin(warning, EntryOrigin(event=origin_event_in(members)))]
 
 
 def not_among(parts: Sequence[bytes], entries: Iterable[Members]) -> list[bytes]:

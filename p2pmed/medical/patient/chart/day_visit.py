@@ -9,7 +9,7 @@ from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.origins import origins_of
 from p2pmed.medical.record.access.case_texts import is_of_this_place
-from p2pmed.medical.record.origins import NO_ORIGIN, VISIT_ID, Origin, event_in
+from p2pmed.medical.record.origins import NO_ORIGIN, VISIT_ID, EntryOrigin, origin_event_in
 from p2pmed.medical.record.records import first_version
 
 if TYPE_CHECKING:
@@ -17,14 +17,14 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.chart.service import OpenedChart
 
 
-def last_event_of(node: Records, opened: OpenedChart, day: str) -> Origin:
+def last_event_of(node: Records, opened: OpenedChart, day: str) -> EntryOrigin:
     """The ids of the Encounter that this facility saved last for an ISO ``day``, and of its visit.
 
     They are ``event`` and ``follows``; both are empty without one. A writer stores what it needs.
     """
     authors = {each.id: each.author for each in opened.items if each.kind == "Encounter"}
     events = [
-        (record, event_in(members))
+        (record, origin_event_in(members))
         for record, members in opened.records
         if record in authors and (status_of(members), occurred_day(members)) == ("finished", day)
     ]
@@ -33,12 +33,14 @@ def last_event_of(node: Records, opened: OpenedChart, day: str) -> Origin:
         return NO_ORIGIN
     record, name = max(own, key=lambda each: _first_written(node, each[0]))
     visit = origins_of(opened).visit[record]
-    return Origin(event=name, follows=event_in(opened.said.members[visit]))
+    return EntryOrigin(event=name, follows=origin_event_in(opened.said.members[visit]))
 
 
-def following_its_day(node: Records, opened: OpenedChart, at: str) -> Callable[[object], Origin]:
+def following_its_day(
+    node: Records, opened: OpenedChart, at: str
+) -> Callable[[object], EntryOrigin]:
     """For ``medicines.hand_out``: each medicine follows the visit of the day of ``at``, if any."""
-    origin = Origin(follows=last_event_of(node, opened, at[:10]).follows)
+    origin = EntryOrigin(follows=last_event_of(node, opened, at[:10]).follows)
     return lambda _: origin
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, death, is_set_by_gap, sex, sync_lines
+from p2pmed.functions.columns import column_lines, death, is_set_by_gap, sex, sync_lines
 from p2pmed.medical.patient.search import outdated, page_lines, status_mark
 from p2pmed.medical.patient.timelines import missing
 from p2pmed.sentences import join_sentences, say
@@ -82,7 +82,7 @@ def matches(answer: Mapping[str, Any]) -> list[str]:
     ]
     lines = [
         _meant(join_sentences(", ", answer["counts_as"])),
-        *columns(rows, empty=say("no patient was found")),
+        *column_lines(rows, empty=say("no patient was found")),
     ]
     uncoded = say("entries without a code were searched by their text only")
     return lines + page_lines(answer) + [uncoded] * answer["has_uncoded"]

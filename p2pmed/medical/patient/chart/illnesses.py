@@ -33,7 +33,7 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.problems import is_cure
 from p2pmed.medical.patient.chart.results import RECENT_DAYS
 from p2pmed.medical.patient.chart.sources import ChartItems, SourceRecord
-from p2pmed.medical.record.origins import event_in
+from p2pmed.medical.record.origins import origin_event_in
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Redacted
 
@@ -66,7 +66,7 @@ def is_diagnosed(illness: NamedIllness, problems: ChartItems) -> bool:
     """
     members = illness.resource
     is_reason = members.get("resourceType") == "Encounter" or REASON in own_codes(members)
-    if not (is_reason and (visit := event_in(members))):
+    if not (is_reason and (visit := origin_event_in(members))):
         return False
     visits = (
         json_objects([e.resource.get("encounter")]) for e in (*problems.items, *problems.past)

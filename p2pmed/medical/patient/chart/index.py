@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from p2pmed.errors import InvalidArgument
 from p2pmed.functions.answers import notes_of
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.typed_lookups import day_of
+from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.functions.views import View
 from p2pmed.medical.catalogue import diagnosis_in
 from p2pmed.medical.fhir.category import Category
@@ -96,7 +96,7 @@ async def _filed(node: ChartsContext, patient: bytes, *, is_announced: bool) -> 
             hits += ((term, hit) for term in sorted(found[item.id] - UNCODED_TERMS))
             marks |= set() if item.is_restricted else found[item.id] & UNCODED_TERMS
     until = await charts._next_change(opened, statuses, chart)
-    return _Filed(hits, marks, (until - EPOCH).days if until else None)
+    return _Filed(hits, marks, (until - DAY_ZERO).days if until else None)
 
 
 def _hit_of(item: TimelineItem, opened: OpenedChart, status: Standing, person: bytes) -> Hit | None:
@@ -114,7 +114,7 @@ def _hit_of(item: TimelineItem, opened: OpenedChart, status: Standing, person: b
         standing=status,
         restricted=item.is_restricted,
     )
-    first = day_rank(day_of(said.day) or 0) if is_appointment else person
+    first = day_rank(day_number_of(said.day) or 0) if is_appointment else person
     return Hit(first + item.id, item.restriction or Category.GENERAL, record)
 
 

@@ -28,7 +28,7 @@ from p2pmed.medical.patient.chart.illnesses import passed_in
 from p2pmed.medical.patient.chart.pregnancy_clues import clues_in
 from p2pmed.medical.patient.chart.refills import ORDERS, OrderHistory, OrderLink
 from p2pmed.medical.patient.chart.refills import Heir as Heir
-from p2pmed.medical.record.origins import VISIT_ID, event_in, origin_in
+from p2pmed.medical.record.origins import VISIT_ID, origin_event_in, origin_in
 from p2pmed.values import replace
 
 Members: TypeAlias = Mapping[str, Any]
@@ -79,7 +79,9 @@ def _beside_refills(
     heirs: Sequence[Heir], refills: Mapping[bytes, Category]
 ) -> dict[bytes, Category]:
     """The note and the warnings of a visit with a restricted refill are likely to name it."""
-    visits = {event_in(e.members): refills[e.names[0]] for e in heirs if e.names[0] in refills}
+    visits = {
+        origin_event_in(e.members): refills[e.names[0]] for e in heirs if e.names[0] in refills
+    }
     return _of_visits((e for e in heirs if e.members.get("resourceType") in NOTES), visits)
 
 
@@ -162,7 +164,7 @@ def restricted_visits(
         is_event = each.members.get("resourceType") == "Encounter"
         is_source = each.names[0] in now and (is_event or names_illness(each.members))
         # An empty id means "no visit". As a key it would match every visit that follows none.
-        if not ((is_event or is_source) and (event := event_in(each.members))):
+        if not ((is_event or is_source) and (event := origin_event_in(each.members))):
             continue
         if is_event:
             later[event] = origin_in(each.members).follows
@@ -198,7 +200,7 @@ def _refills(
         category = next(filter(None, map(passed.get, (named, *continued, refilled))), None)
         if category is None:
             # Another facility may have restricted an open treatment without knowing its order.
-            if order.is_foreign and refilled and event_in(order.members) in visits:
+            if order.is_foreign and refilled and origin_event_in(order.members) in visits:
                 passed.pop(name, None)
         elif not (name in passed or order.is_settled or stays_open(order.members)):
             passed[name] = found[name] = category

@@ -18,7 +18,7 @@ from p2pmed.medical.patient.chart.chart_builder import GONE
 from p2pmed.medical.patient.chart.earlier.guessed_origins import next_dates
 from p2pmed.medical.patient.chart.medicines import ORDERED, fills_order, orders_of
 from p2pmed.medical.record.attendance import attendance_in
-from p2pmed.medical.record.origins import NO_ORIGIN, VISIT_ID, event_in, origin_in
+from p2pmed.medical.record.origins import NO_ORIGIN, VISIT_ID, origin_event_in, origin_in
 from p2pmed.medical.record.referrals import ResultReturn
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ class Origins:
 
     def _event_name(self, record: bytes) -> tuple[str, str]:
         """Another program may use one id on several days."""
-        name = event_in(members := self._members[record])
+        name = origin_event_in(members := self._members[record])
         return name, "" if VISIT_ID.fullmatch(name) else occurred_day(members)
 
     @cached_property
@@ -120,7 +120,7 @@ class Origins:
     def _current_encounters(self) -> dict[str, bytes]:
         """The current Encounters by their ids."""
         events = (e for e in self._items if e.kind == "Encounter" and GONE.isdisjoint(e.marks))
-        return {event_in(self._members[each.id]): each.id for each in events}
+        return {origin_event_in(self._members[each.id]): each.id for each in events}
 
     @cached_property
     def order(self) -> dict[bytes, bytes]:

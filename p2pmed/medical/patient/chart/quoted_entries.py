@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.secrecy import STAY_OPEN
 from p2pmed.medical.patient.timelines import TimelineItem, for_this_role
 from p2pmed.medical.record.access.quoted_copies import EntryCopy, current_copies
@@ -72,7 +72,7 @@ async def _of_letter(
 def _item(patient: bytes, copy: EntryCopy, reported: Category | None) -> TimelineItem:
     """It is as restricted as a record that came with its key; ``reported`` is the letter's
     category."""
-    kind = str(members_of(copy.resource).get("resourceType"))
+    kind = str(json_members_of(copy.resource).get("resourceType"))
     return TimelineItem(
         id=copy.record,
         patient=patient,

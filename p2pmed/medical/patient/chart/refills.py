@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 from p2pmed.medical.catalogue.medicines import OTHER, UNKNOWN, MedicineCodes
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.repeats import cached_by_resource, remembering
-from p2pmed.medical.fhir.secrecy import hints_at, with_restriction_choices
+from p2pmed.medical.fhir.secrecy import hinted_restriction, with_restriction_choices
 from p2pmed.medical.patient.chart.medicines import (
     ADMINISTERED,
     MEDICINES,
@@ -27,7 +27,7 @@ from p2pmed.medical.patient.chart.treatments import (
     says_lasting,
     supply_days,
 )
-from p2pmed.medical.record.origins import event_in, origin_in
+from p2pmed.medical.record.origins import origin_event_in, origin_in
 from p2pmed.values import Redacted
 
 ORDERS: Final = frozenset({*MEDICINES, ADMINISTERED})
@@ -149,7 +149,7 @@ def _may_be_same(one: ChartItem, other: ChartItem) -> bool:
 
 
 def _is_same_event(one: ChartItem, other: ChartItem) -> bool:
-    return event_in(one.resource) == event_in(other.resource) != ""
+    return origin_event_in(one.resource) == origin_event_in(other.resource) != ""
 
 
 def _refilled(
@@ -218,4 +218,4 @@ def _mentions_illness(order: ChartItem) -> bool:
 @cached_by_resource
 def _illness_of(name: str) -> Category | None:
     with with_restriction_choices():  # by the name alone, whatever a writer is choosing
-        return hints_at(name)
+        return hinted_restriction(name)

@@ -11,7 +11,7 @@ from p2pmed.aio.threads import in_thread_if_many
 from p2pmed.errors import Conflict
 from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.as_of import OWN, AsOf
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.function import act
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
@@ -20,10 +20,10 @@ from p2pmed.functions.typed_lookups import day_text
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.catalogue import Catalogue
 from p2pmed.medical.catalogue.medicines import MedicineCodes
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display import resource_description
 from p2pmed.medical.fhir.display.stored_summary import describe_person
-from p2pmed.medical.fhir.json import members_of, parse_json
+from p2pmed.medical.fhir.json import json_members_of, parse_json
 from p2pmed.medical.fhir.subject import names_own_patient
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.patient.chart import (
@@ -236,7 +236,7 @@ class Charts:
         """Internal: the first day on which today's standings may be others; ``None`` for never."""
         if DATED.isdisjoint(each.kind for each in opened.items):
             return None
-        same, other = today(self._node), today(self._node) + timedelta(FAR_DAYS)
+        same, other = clinic_today(self._node), clinic_today(self._node) + timedelta(FAR_DAYS)
         medicines = (chart or await self._build(opened)).medicines.items
         if (last := await self._record_statuses(opened, other)) == now:
             return None
@@ -263,7 +263,7 @@ class Charts:
             with reads_to("select"):
                 whole = items if is_whole else await self._timeline(patient)
                 found = await self._record_statuses(await self._open_items(patient, whole))
-        day = today(self._node)
+        day = clinic_today(self._node)
         return [
             replace(each, standing=status_today(self._node.state(), each, day, found))
             async for each in self._node.desk.paced(items)
@@ -302,7 +302,7 @@ class Charts:
             registration=registration,
             died=died,
             items=tuple(items),
-            said=await said_of(node, items, today(node).isoformat()),
+            said=await said_of(node, items, clinic_today(node).isoformat()),
             missing=node.timelines.missing(patient),
             awaited=node.timelines.is_awaited(patient, items),
             has_closed_medicines=is_list_closed(node, patient),
@@ -313,7 +313,7 @@ class Charts:
 
     async def _shown(self, patient: bytes, opened: OpenedChart) -> PatientChart:
         """Internal: what ``show`` answers, of a record that is open already."""
-        day = today(self._node)
+        day = clinic_today(self._node)
         who, chart = (
             describe_person(opened.registration, day.isoformat()),
             await self._build(opened),
@@ -407,7 +407,7 @@ class Charts:
         self, opened: OpenedChart, *, day: date | None = None, unwritten: Iterable[bytes] = ()
     ) -> Chart:
         """Build a chart as ``of`` does, without blocking other tasks if the record is long."""
-        day, new = day or today(self._node), tuple(unwritten)
+        day, new = day or clinic_today(self._node), tuple(unwritten)
 
         async def make() -> Chart:
             return await in_thread_if_many(
@@ -460,7 +460,7 @@ class Charts:
         kinds = (members.get("resourceType") for members in opened.said.members.values())
         is_needed = new or any(each in MEDICINES or each == ALLERGY for each in kinds)
         codes = node.hooks.resolver() if is_needed else None
-        return opened, day or today(node), new, codes, node.codes.catalogue()
+        return opened, day or clinic_today(node), new, codes, node.codes.catalogue()
 
     async def _missing_from(
         self, opened: OpenedChart, shown: Iterable[TimelineItem]
@@ -494,7 +494,7 @@ class Charts:
             await check_dates(self._node, [("day", day_text(day))], patient)
         last = now if or_last or not died else now - 1
         if days := days_of(died):
-            last = min(now, (days[1] - EPOCH).days)
+            last = min(now, (days[1] - DAY_ZERO).days)
         if day is None and (or_last or not died):
             return last
         if day is None or day > last:
@@ -528,7 +528,7 @@ def status_today(
         return None
     if not GONE.isdisjoint(item.marks):
         return _GONE
-    return unlisted_standing(members_of(item.resource), day)
+    return unlisted_standing(json_members_of(item.resource), day)
 
 
 def weighted_count(items: Sequence[TimelineItem]) -> int:

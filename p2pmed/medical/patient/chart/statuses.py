@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import date
 from typing import Any, Final
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.no_allergy import none_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
@@ -51,7 +51,7 @@ def statuses_of(
     chart: Chart, records: Iterable[SourceRecord], writings: Mapping[bytes, Writing]
 ) -> dict[bytes, Standing]:
     """The standing of each of the ``records`` of which a chart was made."""
-    today, number = str(chart.day), (chart.day - EPOCH).days
+    today, number = str(chart.day), (chart.day - DAY_ZERO).days
     listed = {
         **dict(_of_allergies(chart.must_not_have)),
         **{each.record: _current(each) for each in chart.problems.items},

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.functions.typed_lookups import day_of
+from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.medical.catalogue.medicines import MedicineCodes, ProductCode
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.resources import occurred_day
@@ -56,5 +56,5 @@ def supply_in(
 
 
 def _days_before_start(members: Mapping[str, Any]) -> int:
-    start, given = day_of(start_of(members)), day_of(occurred_day(members))
+    start, given = day_number_of(start_of(members)), day_number_of(occurred_day(members))
     return max(0, start - given) if start and given else 0

@@ -22,7 +22,7 @@ from p2pmed.medical.fhir.secrecy import (
     with_restriction_choices,
 )
 from p2pmed.medical.patient.chart import LONGEST_DAYS, Heir, Says, clues_in, names_illness
-from p2pmed.medical.record.origins import event_in, origin_in
+from p2pmed.medical.record.origins import origin_event_in, origin_in
 
 VISITS: Final = ("Encounter", "Appointment")
 OF_THE_CHART: Final = ("Condition", "MedicationStatement")
@@ -139,8 +139,8 @@ def prescribed_before(entries: Sequence[Heir]) -> list[bytes]:
 def _open_visits(entries: Sequence[Heir]) -> set[str]:
     """The ids of the visits that have a diagnosis or a reason, and no restricted one."""
     named = [e for e in entries if not e.is_withdrawn and diagnosed_on(e.members) is not None]
-    restricted = {event_in(each.members) for each in named if each.restriction}
-    return {event_in(each.members) for each in named} - restricted - {""}
+    restricted = {origin_event_in(each.members) for each in named if each.restriction}
+    return {origin_event_in(each.members) for each in named} - restricted - {""}
 
 
 def _belongs_to(order: Members, visits: set[str]) -> bool:

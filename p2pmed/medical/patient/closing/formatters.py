@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.functions.columns import TableLine, columns, line_for_each
+from p2pmed.functions.columns import TableLine, column_lines, line_for_each
 from p2pmed.sentences import say, say_as, say_code
 
 ONLY_HERE: Final = say(
@@ -25,7 +25,7 @@ def audience(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["texts"]
     ]
-    return columns(rows, empty=say("read by {0}", ", ".join(answer["open_to"])))
+    return column_lines(rows, empty=say("read by {0}", ", ".join(answer["open_to"])))
 
 
 def refiled(answer: Mapping[str, Any]) -> list[str]:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.functions.purposes import reads_to
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.patient.chart import LONGEST_DAYS, TOLD_IN, Says, clues_in
@@ -20,7 +20,7 @@ from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.access.record_category import as_chosen
 from p2pmed.medical.record.access.refiled_categories import current_category
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.closing.context import ClosingContext
@@ -35,7 +35,7 @@ async def ends_among(
     node: ClosingContext, resources: Iterable[Resource], *, only_recent: bool
 ) -> list[Ending]:
     """The restricted ends of pregnancies among ``resources``."""
-    closed = (e for e in resources if e.category in SENSITIVE and e.type in TOLD_IN)
+    closed = (e for e in resources if e.category in RESTRICTED_CATEGORIES and e.type in TOLD_IN)
     return [
         (e.raw, e.category)
         for e in closed
@@ -45,7 +45,7 @@ async def ends_among(
 
 async def is_pregnancy_end(node: ClosingContext, raw: bytes, *, only_recent: bool) -> bool:
     """Whether a resource ends a pregnancy; ``only_recent``: one that time alone has not ended."""
-    since = today(node).toordinal() - LONGEST_DAYS if only_recent else 0
+    since = clinic_today(node).toordinal() - LONGEST_DAYS if only_recent else 0
     return await node.desk.by_size(len(raw), _end_day, raw) > since
 
 
@@ -121,7 +121,7 @@ async def _stored(
         raw, category = item.resource or b"", current_category(node, item.id)
         if (
             category
-            and category in SENSITIVE
+            and category in RESTRICTED_CATEGORIES
             and await is_pregnancy_end(node, raw, only_recent=only_recent)
         ):
             ends.append((raw, category))
@@ -140,7 +140,7 @@ async def _restricted(
         found = dict.fromkeys(ended, category) | found
     return [
         as_chosen(each.resource, found[each.name])
-        if each.name in found and each.resource.category not in SENSITIVE
+        if each.name in found and each.resource.category not in RESTRICTED_CATEGORIES
         else each.resource
         for each in arriving
     ]

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from p2pmed.medical.catalogue import Catalogue
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.json import encode_json, members_of, parse_json
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.json import encode_json, json_members_of, parse_json
+from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.patient.chart import (
     complaint_entry,
     not_among,
@@ -17,7 +17,7 @@ from p2pmed.medical.patient.chart import (
     warning_apart,
     without_reasons,
 )
-from p2pmed.medical.record.origins import VISIT_ID, event_in
+from p2pmed.medical.record.origins import VISIT_ID, origin_event_in
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines import TimelineItem
@@ -40,11 +40,11 @@ def revealing_entries(
 ) -> list[SplitEntry]:
     """List the open entries of these ``visits`` that have telling words, or had in a version."""
     valid = (each for each in items if not (each.superseded or each.retracted))
-    current = [(each, members_of(each.resource)) for each in valid if each.resource]
+    current = [(each, json_members_of(each.resource)) for each in valid if each.resource]
     public = [members for each, members in current if not each.is_restricted]
     by_id, found = {each.id: each for each in items}, list[SplitEntry]()
     for visit in filter(VISIT_ID.fullmatch, visits):
-        own = [each for each in current if event_in(each[1]) == visit]
+        own = [each for each in current if origin_event_in(each[1]) == visit]
         known = open_illnesses(catalogue, public, visit)
         found += _of_visit(catalogue, own, by_id, known, visits[visit])
     return found
@@ -68,7 +68,8 @@ def _of_visit(
         ):
             new = not_among(parts, (each for _, each in entries))
             labelled = [
-                encode_json({**parse_json(raw, "record"), "meta": meta_of(category)}) for raw in new
+                encode_json({**parse_json(raw, "record"), "meta": category_meta(category)})
+                for raw in new
             ]
             yield SplitEntry(item, category, encode_json(rest), labelled)
 
@@ -79,5 +80,5 @@ def _open_versions(
     """An entry's versions back to the last restricted one, which hides all before it."""
     item: TimelineItem | None = newest
     while item and item.resource and not item.is_restricted:
-        yield members_of(item.resource)
+        yield json_members_of(item.resource)
         item = by_id.get(item.replaces)

@@ -20,23 +20,20 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import ANYBODY, CARE
+from p2pmed.functions.roles import ALL_STAFF, CARE
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.keys import short_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.argument_types import CategoryName
-from p2pmed.medical.catalogue import Catalogue, typed_diagnosis, typed_result
-from p2pmed.medical.clinic_time import today
-from p2pmed.medical.fhir.categories import FINDINGS, category_of
-from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.fhir.labels import NARROWEST, without_secrecy
+from p2pmed.medical.clinic_time import clinic_today
+from p2pmed.medical.fhir.categories import FINDINGS
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.fhir.resources import Resource, reread_resource
 from p2pmed.medical.fhir.secrecy import (
     RestrictedWords,
-    hints_at,
-    secret_in,
+    hinted_restriction,
     secret_of,
     with_restriction_choices,
 )
@@ -52,8 +49,6 @@ from p2pmed.medical.patient.closing.answers import (
     TextAudience,
 )
 from p2pmed.medical.patient.closing.copies import (
-    OF_THE_CHART,
-    VISITS,
     Source,
     diagnosed_on,
     pregnancy_ended_by,
@@ -65,6 +60,13 @@ from p2pmed.medical.patient.closing.earlier.reasons import exposed_reasons
 from p2pmed.medical.patient.closing.earlier.returned_results import exposed_results
 from p2pmed.medical.patient.closing.findings import SOURCES, derived_from
 from p2pmed.medical.patient.closing.letters import letters_with
+from p2pmed.medical.patient.closing.new_categories import (
+    Steps,
+    follow_up_versions,
+    secret_by_names,
+    secret_category,
+    unlabelled_resource,
+)
 from p2pmed.medical.patient.closing.pregnancy_ends import (
     ends_among,
     is_pregnancy_end,
@@ -90,8 +92,8 @@ from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.facilities import holders_named
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.origins import event_in
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.origins import origin_event_in
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import RecordAmend, all_versions, later_versions, record_row
 from p2pmed.medical.record.retractions import amendment, sealed_ahead
 from p2pmed.mesh.membership import member
@@ -106,12 +108,9 @@ if TYPE_CHECKING:
 TEXTS_MAX: Final = 200
 PREVIEW_CHARS_MAX: Final = 65_536
 """Of all texts of one preview, which are judged without a pause."""
-_FREE_TEXT_TYPES: Final = ("Condition", "Encounter", "Observation", "ServiceRequest")
-_TEXT_CHARS_MAX: Final = 400
 ELSEWHERE: Final = "only the place that wrote it can close or open it"
 
 
-Steps: TypeAlias = list[tuple[bytes, Category]]
 Texts: TypeAlias = Annotated[
     OneOrMore[str],
     Says(help="a reason, diagnosis, test or note", limit=10_000, items=TEXTS_MAX),
@@ -129,7 +128,7 @@ class Closing:
         self._nameless = NamelessEntries(node)
 
     @act(
-        ANYBODY,
+        ALL_STAFF,
         example="3f2a 'HIV test: negative' Cough",
         reads=True,
         previews=True,
@@ -149,15 +148,19 @@ class Closing:
         if node.desk.reads_records() and (closed := node.restricted.known(patient)).words:
             by_words, judged = judged, _judged(texts, medicines, closed)
             if judged != by_words:
-                node.reader.reading_soon([(patient, NARROWEST)])
+                node.reader.reading_soon([(patient, NARROWEST_CATEGORY)])
         needed = sorted(
-            {Category.GENERAL, NARROWEST, *(secret or usual for _, secret, usual in judged)}
+            {
+                Category.GENERAL,
+                NARROWEST_CATEGORY,
+                *(secret or usual for _, secret, usual in judged),
+            }
         )
         readers = {each: self.readers(patient, each) for each in needed}
         held = {each for each in needed if any(open_category_keys(self._node, patient, each))}
         return Audiences(
             open_to=readers[Category.GENERAL],
-            closed_to=readers[NARROWEST],
+            closed_to=readers[NARROWEST_CATEGORY],
             corrections_to=self._referred_to(patient),
             texts=tuple(
                 TextAudience(
@@ -174,7 +177,9 @@ class Closing:
     def readers(self, patient: bytes, category: Category, record: bytes = b"") -> tuple[str, ...]:
         """Names of those who can read a category now, or got ``record``, besides the patient."""
         rows = self._node.consent.readers_of(patient, category, record)
-        if category in SENSITIVE and not any(open_category_keys(self._node, patient, category)):
+        if category in RESTRICTED_CATEGORIES and not any(
+            open_category_keys(self._node, patient, category)
+        ):
             own = {each.id for each in self._node.opener.grants(patient)}
             rows = tuple(row for row in rows if row.grant not in own)
         names = (e.name or say("unknown reader {0}", short_id(e.grant)[:9]) for e in rows)
@@ -200,15 +205,19 @@ class Closing:
 
         Another facility's entry only stays off this facility's own pages and papers.
         """
-        if category is not None and category not in SENSITIVE:
+        if category is not None and category not in RESTRICTED_CATEGORIES:
             raise Invalid.of(
                 "category",
                 "that is not one of the choices",
-                hint=say("one of {0}", ", ".join(sorted(SENSITIVE))),
+                hint=say("one of {0}", ", ".join(sorted(RESTRICTED_CATEGORIES))),
             )
         with at_hand(self._node, patient, card):
             raw = await self._resource(patient, record)
-            chosen = category or await in_thread_if_large(len(raw), _secret_of, raw) or NARROWEST
+            chosen = (
+                category
+                or await in_thread_if_large(len(raw), secret_category, raw)
+                or NARROWEST_CATEGORY
+            )
             note_saved_so_far(
                 say("making some entries confidential"),
                 say("make the earlier entries of this illness confidential too"),
@@ -222,7 +231,7 @@ class Closing:
         """Make a confidential entry visible to everyone who can read the record."""
         with at_hand(self._node, patient, card):
             raw = await self._resource(patient, record)
-            raw, usual = await in_thread_if_large(len(raw), _unlabelled, raw)
+            raw, usual = await in_thread_if_large(len(raw), unlabelled_resource, raw)
             return await self._with_copies(patient, record, raw, usual)
 
     @act(
@@ -306,7 +315,7 @@ class Closing:
                 patient=patient,
                 record=item.id,
                 kind=item.kind,
-                category=NARROWEST,
+                category=NARROWEST_CATEGORY,
                 closed=False,
                 why_not=advice,
             )
@@ -376,7 +385,7 @@ class Closing:
 
         A prescription, a booking or a pack needs its ``patient``.
         """
-        return self._category(record, patient) in SENSITIVE
+        return self._category(record, patient) in RESTRICTED_CATEGORIES
 
     def readers_of(self, record: bytes, patient: bytes = b"") -> tuple[str, ...]:
         """Names of those who can read a record that this device reads."""
@@ -423,7 +432,10 @@ class Closing:
         state = self._node.state()
         if record_row(state, record) is None:
             return False
-        if self._node.patients._category_of(self._node.find(record)) in (None, *SENSITIVE):
+        if self._node.patients._category_of(self._node.find(record)) in (
+            None,
+            *RESTRICTED_CATEGORIES,
+        ):
             return False
         versions = filter(None, map(self._node.find, later_versions(state, record)))
         bodies = map(self._node.body, versions)
@@ -433,7 +445,7 @@ class Closing:
         self, items: list[TimelineItem]
     ) -> dict[bytes, tuple[TimelineItem, Category]]:
         """By the newest version: closing that one closes those before it too."""
-        found, judge = {}, partial(_secret_by_names, await self._node.codes.current())
+        found, judge = {}, partial(secret_by_names, await self._node.codes.current())
         for item in items:
             if (raw := item.resource) and (
                 secret := await in_thread_if_large(len(raw), judge, raw)
@@ -513,7 +525,7 @@ class Closing:
         node = self._node
         resources = await decide(node, patient, [each.resource for each in arriving])
         arriving = [replace(e, resource=now) for e, now in zip(arriving, resources, strict=True)]
-        kinds = {(each.type, each.category in SENSITIVE) for each in resources}
+        kinds = {(each.type, each.category in RESTRICTED_CATEGORIES) for each in resources}
         brings_source = any(kind in SOURCES for kind, is_closed in kinds if is_closed)
         if not brings_source and not any(kind in FINDINGS for kind, _ in kinds):
             return resources
@@ -545,7 +557,7 @@ class Closing:
                 except Denied, NotFound:
                     continue
             category = node.opener.category_of(entry, rings[patient])
-            if category is not None and category in SENSITIVE:
+            if category is not None and category in RESTRICTED_CATEGORIES:
                 found[entry.id] = category
         return found
 
@@ -585,7 +597,7 @@ class Closing:
             every = await node.timelines.held_items(patient, person=True, bundles=True)
         items = [each for each in every if "/" not in each.kind]
         others = await self._repeating(items, record, raw, to)
-        if to in SENSITIVE:
+        if to in RESTRICTED_CATEGORIES:
             heirs = await self._heirs(every, record, raw, to) - {each.id for each, _ in others}
             others += [(e, [(e.resource, to)]) for e in items if e.resource and e.id in heirs]
         # A nameless entry beside one with the pseudonym, or beside another, would say whose it is.
@@ -596,7 +608,7 @@ class Closing:
             else:
                 copies += 1
         await node.restricted.words(patient)  # for the next preview
-        if to not in SENSITIVE:
+        if to not in RESTRICTED_CATEGORIES:
             return replace(done, copies=copies)
         reported += await self._split_visits(patient, await _visits_of(raw, others, to))
         left_open, stay = len(reported), {each.record for each in reported}
@@ -617,7 +629,7 @@ class Closing:
         """
         node = self._node
         is_panel = b'"result"' in raw or b'"hasMember"' in raw
-        is_chosen = is_panel and not await in_thread_if_large(len(raw), _secret_of, raw)
+        is_chosen = is_panel and not await in_thread_if_large(len(raw), secret_category, raw)
         if is_chosen:
             closed = await self._closed_among(each.id for each in items if each.id != record)
             is_chosen = record not in await derived_from(node, items, closed)
@@ -636,7 +648,7 @@ class Closing:
                 continue
             first = self._nameless.entry(item.id)
             if own and first and own.id != first.id and apart.are_versions(own, first):
-                if to in SENSITIVE and not self.is_closed(item.id, item.patient):
+                if to in RESTRICTED_CATEGORIES and not self.is_closed(item.id, item.patient):
                     found.setdefault(first.id, (item, [(item.resource, to)]))
                 continue
             if own and first and own.envelope.subject == first.envelope.subject:
@@ -644,14 +656,14 @@ class Closing:
             if first:
                 await yield_to_loop()  # its key is searched among all the patient's names
             is_closed = self.is_closed(item.id, item.patient)
-            judge = partial(_steps, is_closed=is_closed, is_nameless=first is not None)
+            judge = partial(follow_up_versions, is_closed=is_closed, is_nameless=first is not None)
             with with_restriction_choices():  # by the words alone
                 steps = await in_thread_if_large(
                     len(item.resource), judge, source, item.kind, item.resource, to
                 )
             if steps:
                 found.setdefault(first.id if first else item.id, (item, steps))
-        if to in SENSITIVE:
+        if to in RESTRICTED_CATEGORIES:
             sources, ended = (
                 _with_ids(record, found.values()),
                 await self._of_pregnancy(items, raw, to),
@@ -699,7 +711,7 @@ class Closing:
 
     async def restricted_today(self, patient: bytes) -> Category | None:
         """The category of a restricted diagnosis of one of today's visits at this place."""
-        node, day = self._node, str(today(self._node))
+        node, day = self._node, str(clinic_today(self._node))
         entries = (
             e
             for each in linked_pseudonyms(node.state(), patient)
@@ -725,7 +737,7 @@ class Closing:
         ``noted`` are further visits, by their ids, of which only the complaints are closed.
         """
         visits = dict(noted or {})
-        for each in (e for e in written if e.category in SENSITIVE):
+        for each in (e for e in written if e.category in RESTRICTED_CATEGORIES):
             if diagnosed_on(await parse_record(each.raw)) is None:
                 continue
             with reads_to("select"):
@@ -930,7 +942,7 @@ def _judged(
     """Each text with its secret, and its usual category."""
     with closed.in_force():
         return [
-            *((text, hints_at(text), Category.GENERAL) for text in texts),
+            *((text, hinted_restriction(text), Category.GENERAL) for text in texts),
             *((text, secret_of(text), Category.MEDICATION) for text in medicines),
         ]
 
@@ -944,56 +956,8 @@ async def _visits_of(
     for item, _ in closed_with:
         if item.resource and item.kind in ("Condition", "Encounter", *ORDERS):
             found.append(await parse_record(item.resource))
-    return dict.fromkeys(map(event_in, found), to)
+    return dict.fromkeys(map(origin_event_in, found), to)
 
 
 def _with_ids(record: bytes, copies: Iterable[tuple[TimelineItem, Steps]]) -> set[bytes]:
     return {record, *(item.id for item, _ in copies)}
-
-
-def _secret_of(raw: bytes) -> Category | None:
-    return secret_in(parse_json(raw, "record"))
-
-
-def _secret_by_names(catalogue: Catalogue, raw: bytes) -> Category | None:
-    """By its codes and words, or by a restricted row that this clinic's own wording names."""
-    members = parse_json(raw, "record")
-    if (secret := secret_in(members)) or members.get("resourceType") not in _FREE_TEXT_TYPES:
-        return secret
-    reasons = members.get("reasonCode")
-    concepts = [members.get("code"), *(reasons if isinstance(reasons, list) else ())]
-    texts = [each.get("text") for each in concepts if isinstance(each, dict)]
-    rows = (
-        read(catalogue, text).row
-        for text in texts
-        if isinstance(text, str) and len(text) <= _TEXT_CHARS_MAX
-        for read in (typed_diagnosis, typed_result)
-    )
-    return secret_of("", [row.secret for row in rows if row and row.secret])
-
-
-def _unlabelled(raw: bytes) -> tuple[bytes, Category]:
-    """A resource without its labels of secrecy, and its usual category."""
-    members = parse_json(raw, "record")
-    bare = without_secrecy(members)
-    usual = category_of(bare["resourceType"], bare, "", words=False)
-    return raw if bare == members else encode_json(bare), usual
-
-
-def _steps(
-    source: Source, kind: str, raw: bytes, to: Category, *, is_closed: bool, is_nameless: bool
-) -> Steps:
-    """The new versions that another entry needs when ``source`` is moved."""
-    members = parse_json(raw, "record")
-    if to not in SENSITIVE:
-        is_end = is_closed and kind in OF_THE_CHART and source.is_repeated_by(members, raw)
-        bare = without_secrecy(members) if is_end else {}
-        usual = category_of(kind, bare, "") if is_end else NARROWEST
-        return [] if usual in SENSITIVE else [(encode_json(bare), usual)]
-    if is_closed:
-        return []
-    if is_nameless and kind in VISITS:
-        return [(raw, to)] if source.is_in_booking(members) else []
-    if (rest := source.taken_out_of(members)) is not None:
-        return [(raw, to), (encode_json(rest), Category.GENERAL)]  # the first hides those before it
-    return [(raw, to)] if source.is_repeated_by(members, raw) else []

@@ -8,13 +8,13 @@ from p2pmed.errors import Denied, Invalid
 from p2pmed.functions.receipts import Receipt
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.fhir.labels import NARROWEST
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.record.access.medicine_names import closed_keys, open_category_keys
 from p2pmed.medical.record.access.refiled_categories import filing_of, first_of, key_of_name
 from p2pmed.medical.record.category_changes import Filing, seal_filing
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.closing.context import ClosingContext
@@ -39,7 +39,8 @@ class NamelessEntries:
             entry.id
             for entry in self._node.timelines.apart.entries(patient)
             if self.entry(entry.id) and filing_of(self._node, patient, entry) is None
-            if self.category(patient, first_of(self._node, entry)) not in (None, *SENSITIVE)
+            if self.category(patient, first_of(self._node, entry))
+            not in (None, *RESTRICTED_CATEGORIES)
         }
 
     def category(self, patient: bytes, entry: Entry) -> Category | None:
@@ -64,7 +65,7 @@ class NamelessEntries:
         for key in closed_keys(self._node, patient):
             if own := own_key(entry, key):
                 return key.category, own
-        return NARROWEST, None
+        return NARROWEST_CATEGORY, None
 
     async def refile(
         self, patient: bytes, entry: Entry, to: Category, *, beside_others: bool = False
@@ -82,14 +83,14 @@ class NamelessEntries:
         owner, found = next((each for each in owners if each[1]), (patient, None))
         if found is None:
             raise Invalid("you cannot change who reads this kind of entry")
-        to = to if to in SENSITIVE else found[0]
+        to = to if to in RESTRICTED_CATEGORIES else found[0]
         now, own = self.category(owner, entry), self._as_written(owner, entry)[1]
-        secrets = SENSITIVE & {to, now}
+        secrets = RESTRICTED_CATEGORIES & {to, now}
         if own is None or not all(any(open_category_keys(node, owner, each)) for each in secrets):
             raise Denied(
                 "this computer has no access to this entry", hint="ask the patient for access"
             )
-        filing = Filing(to, b"" if to in SENSITIVE else own)
+        filing = Filing(to, b"" if to in RESTRICTED_CATEGORIES else own)
         bound = name + entry.id if beside_others else name
         body = seal_filing(filing, found[1], bound, node.desk.entropy)
         draft = Draft(body=body, subject=name, refs=(entry.id,))

@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound
-from p2pmed.functions.calendars import EPOCH, lived_date
+from p2pmed.functions.calendars import DAY_ZERO, lived_date
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.patient.consent.kept_contacts import keep_contact, sealed_decline
 from p2pmed.medical.record.access.clinic import clinic_of
@@ -19,7 +19,7 @@ from p2pmed.medical.record.access.ended_access import (
 from p2pmed.medical.record.access.lookups import ending_refs
 from p2pmed.medical.record.access.recall_contacts import declined_called, drop_contact
 from p2pmed.medical.record.cards import cards_of
-from p2pmed.medical.record.consent import AccessRevoke, Grant, grants
+from p2pmed.medical.record.consent import AccessRevoke, Grant, patient_grants
 from p2pmed.medical.record.declines import DECLINE, declined_patients
 from p2pmed.medical.record.key_authority import is_grantee, is_managing, own_grants
 from p2pmed.medical.record.keys.keyring import WrappedKeys
@@ -27,7 +27,7 @@ from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.names.name_spelling import name_words
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 
 if TYPE_CHECKING:
     from p2pmed.functions.receipts import Receipt
@@ -46,7 +46,9 @@ class Declining:
         clinic = clinic_of(self._node.desk)
         # One that was put out still reads by the clinic's grants, but may not end them.
         own = {*self._node.sessions._boxes(), *(() if clinic.is_apart else clinic.key_ids())}
-        return [each for each in grants(self._node.state(), patient) if each.row.grantee in own]
+        return [
+            each for each in patient_grants(self._node.state(), patient) if each.row.grantee in own
+        ]
 
     async def decline(self, patient: bytes, *, keeps_contact: bool) -> Receipt:
         """End all of the clinic's grants in one commit; the receipt of its last entry."""
@@ -81,7 +83,7 @@ class Declining:
     def birth_date(self, text: str | None) -> str:
         """A typed birth date as a FHIR date, read as a registration reads it; empty for none."""
         days = self._node.desk.days
-        today = EPOCH + timedelta(days=days.this_day())
+        today = DAY_ZERO + timedelta(days=days.this_day())
         try:
             return lived_date(text, days.calendar, today, "birth date") if text else ""
         except INPUT_ERRORS as error:
@@ -191,4 +193,4 @@ class Declining:
         node, state = self._node, self._node.state()
         if (me := member(state, node.key)) is None or me.revoked:
             return False
-        return is_grantee(state, me, grant.row) or acts_as(state, node.key, grant.row.author)
+        return is_grantee(state, me, grant.row) or acts_as_device(state, node.key, grant.row.author)

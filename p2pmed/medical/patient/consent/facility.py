@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.roles import STAFF
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.drafts import Draft
@@ -253,7 +253,9 @@ class Facility:
         """The working devices that a key was given to, wherever they are."""
         state = self._node.state()
         boxes = given.holders if (given := HOLDERS.get(state, row.entry)) else ()
-        found = (k for k, e in MEMBERS.scan(state) if box_id(e.box_key) in boxes and not e.revoked)
+        found = (
+            k for k, e in MEMBERS.scan(state) if public_key_id(e.box_key) in boxes and not e.revoked
+        )
         return {each for each in found if not is_dropped(state, each)}
 
     def _named_among(self, devices: Sequence[bytes]) -> list[bytes]:
@@ -283,7 +285,9 @@ class Facility:
         rows = facility_keys(state, place)
         epoch = rows[-1].epoch + 1 if rows else 0
         held = self._node.opener.secrets()
-        older = [box_id(row.public) for row in reversed(rows) if box_id(row.public) in held]
+        older = [
+            public_key_id(row.public) for row in reversed(rows) if public_key_id(row.public) in held
+        ]
         public, wraps = self._node.sessions._vault.make_facility(
             older,
             [who.box_key for device in sorted(chosen) if (who := member(state, device))],
@@ -344,8 +348,8 @@ class Facility:
         """
         state = self._node.state()
         clinic = clinic_of(self._node.desk)
-        newest = box_id(clinic.key) if clinic.key else b""
-        older = {box_id(row.public) for row in facility_keys(state, self.place)} - {newest}
+        newest = public_key_id(clinic.key) if clinic.key else b""
+        older = {public_key_id(row.public) for row in facility_keys(state, self.place)} - {newest}
         found = self._node.consent.own_place.without_facility()
         for patient in lookups.known(self._node):
             grantees = {grant.row.grantee for grant in active_grants(state, patient)}
@@ -366,7 +370,7 @@ class Facility:
         """
         desk, own, policy = self._node.desk, lookups.own_key(self._node), self.policy()
         is_shared = all(Audience.FACILITY in policy[each] for each in Category)
-        is_safe = desk.knows(CUSTODY, 1) and box_id(own) not in exposed_keys(desk)
+        is_safe = desk.knows(CUSTODY, 1) and public_key_id(own) not in exposed_keys(desk)
         return own if is_shared and is_safe else self._node.keys.box_public
 
     async def set_policy(self, rows: Mapping[Category, Iterable[Audience]]) -> Receipt:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, device_text, local_iso_time, verdict_lines
+from p2pmed.functions.columns import column_lines, device_text, local_iso_time, verdict_lines
 from p2pmed.sentences import join_sentences, say, say_code, say_count
 
 CLOSING: Final = say(
@@ -41,7 +41,7 @@ def readers(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["requests"]
     ]
-    return [*columns(rows, empty=say("nobody has access")), *requested]
+    return [*column_lines(rows, empty=say("nobody has access")), *requested]
 
 
 def _request(row: Mapping[str, Any]) -> tuple[str, str, str]:
@@ -85,7 +85,7 @@ def policy(answer: Mapping[str, Any]) -> list[str]:
         (say_code(name), join_sentences(", ", map(say_code, to)))
         for name, to in answer["policy"].items()
     ]
-    return columns(rows, empty=say("nothing"))
+    return column_lines(rows, empty=say("nothing"))
 
 
 def renewed(answer: Mapping[str, Any]) -> list[str]:

@@ -11,7 +11,7 @@ from p2pmed.functions.calendars import calendar_day
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says
 from p2pmed.functions.typed_lookups import day_text
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.argument_types import CategoryName
 from p2pmed.medical.patient.consent.requests import AccessRequestView
 from p2pmed.medical.record.consent import active_grants
@@ -89,7 +89,7 @@ def note_linked(desk: Desk, patient: bytes, reader: bytes) -> None:
     closed = {
         e.hex()
         for e in others
-        if box_id(reader) not in (g.row.grantee for g in active_grants(state, e, now))
+        if public_key_id(reader) not in (g.row.grantee for g in active_grants(state, e, now))
     }
     if closed and (call := running_call()):
         call.notes["linked_not_granted"] = sorted(

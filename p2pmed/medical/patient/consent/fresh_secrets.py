@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied, NotFound
 from p2pmed.identity.release import version_order
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
@@ -83,7 +83,9 @@ class SecretSharing:
         secrets = fresh_secrets(node, patient)
         wanted = self._readers(patient, exposed_keys(node.desk)) if secrets else []
         for each in secrets:
-            missing = [e for e in wanted if box_id(e) not in (*each.wraps, *each.body.barred)]
+            missing = [
+                e for e in wanted if public_key_id(e) not in (*each.wraps, *each.body.barred)
+            ]
             if missing and (secret := node.opener.fresh_keys.open(patient, each)):
                 body = replace(each.body, is_new=False)
                 drafts += self._drafts(KeyRing(patient, [secret]), body, missing)
@@ -163,8 +165,8 @@ class SecretSharing:
         keys += (row.public for place in sorted(places) for row in facility_keys(state, place))
         hers = (e for e in patient_keys(state, patient) if exposed.holds_patient_key([e]))
         found = [
-            *(e for e in map(box_id, keys) if e in exposed),
-            *(box_id(e.patient_key) for e in hers),
+            *(e for e in map(public_key_id, keys) if e in exposed),
+            *(public_key_id(e.patient_key) for e in hers),
         ]
         return tuple(found[-BARRED_MAX:])
 
@@ -173,7 +175,9 @@ class SecretSharing:
         state, exposed = self._node.state(), exposed_keys(self._node.desk)
         there = ((e, row) for e, row in MEMBERS.scan(state) if row.place in places)
         staying = (
-            e for e, row in there if e != self._node.key and box_id(row.box_key) not in exposed
+            e
+            for e, row in there
+            if e != self._node.key and public_key_id(row.box_key) not in exposed
         )
         versions = filter(None, (version_order(version_of(state, each)) for each in staying))
         return all(each[:2] >= _FIRST_VERSION for each in versions)
@@ -184,10 +188,12 @@ class SecretSharing:
         ids, listed = self._key_ids(patient), node.desk.listed_places()
         keys = [lookups.own_key(node), exposed.patient_key(patient)]
         keys += (each.row.grantee_key for each in active_grants(state, patient))
-        keys += (row.box_key for _, row in MEMBERS.scan(state) if box_id(row.box_key) in ids)
+        keys += (row.box_key for _, row in MEMBERS.scan(state) if public_key_id(row.box_key) in ids)
         keys += (heir for key, heir in exposed.lost.succeeded.items() if key in ids)
         for place in sorted(self._places(patient, exposed)):
             keys += exposed.safe_keys_at(place) or getattr(listed.get(place), "keys", ())
         for place in sorted({*filter(None, (emergency_of(state, each) for each in ids))}):
-            keys += (e.public for e in emergency_keys(state, place) if box_id(e.public) in ids)
+            keys += (
+                e.public for e in emergency_keys(state, place) if public_key_id(e.public) in ids
+            )
         return exposed.safe(filter(None, keys)) or [node.keys.box_public]

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.recall_contacts import (
     BILLS_MAX,
@@ -58,7 +58,7 @@ async def sealed_decline(
         contact = replace(contact, lots=tuple(sorted(contact.lots, key=lambda e: -e[2])[:64]))
         raw = codec.encode(KeptAfterDecline((contact,), keeps_contact, sheets, bills))
     key = lookups.own_key(node)
-    return AccessDecline(box_id(key), contact_envelope(node, patient).wrap(key, raw))
+    return AccessDecline(public_key_id(key), contact_envelope(node, patient).wrap(key, raw))
 
 
 async def _contact(node: ConsentContext, patient: bytes) -> Contact | None:

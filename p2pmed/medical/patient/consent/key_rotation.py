@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.patient.consent.fresh_secrets import SecretSharing
 from p2pmed.medical.record.access.clinic import clinic_of
@@ -82,7 +82,9 @@ def _new_holders(
 
 
 def _has_inherited(state: Readable, who: Member, boxes: Sequence[bytes]) -> bool:
-    return box_id(who.box_key) not in boxes and any(is_or_succeeds(state, who, e) for e in boxes)
+    return public_key_id(who.box_key) not in boxes and any(
+        is_or_succeeds(state, who, e) for e in boxes
+    )
 
 
 class KeyRotator:
@@ -302,7 +304,7 @@ class KeyRotator:
         if not clinic.left or self._has_rivals():
             return
         rows = facility_keys(node.state(), clinic.place)
-        newest = {box_id(row.public) for row in rows if row.epoch == rows[-1].epoch}
+        newest = {public_key_id(row.public) for row in rows if row.epoch == rows[-1].epoch}
         if not newest.isdisjoint(exposed_keys(node.desk).left_at(clinic.place)):
             await node.consent.facility.renew()
             await node.catch_up()
@@ -312,7 +314,7 @@ class KeyRotator:
         node, state = self._node, self._node.state()
         lost, me = lost_keys(state), member(state, node.key)
         rows = facility_keys(state, me.place) if lost and me and me.place and not me.revoked else []
-        if not me or not rows or box_id(rows[-1].public) not in lost.dead | lost.exposed:
+        if not me or not rows or public_key_id(rows[-1].public) not in lost.dead | lost.exposed:
             return
         if holds_key(state, me) and self._is_own_key(rows[-1]):
             facility = node.consent.facility
@@ -322,7 +324,9 @@ class KeyRotator:
     def _is_own_key(self, row: FacilityKeyRow) -> bool:
         """Whether a key of this place is this facility's, or was a lost colleague's or rival's."""
         node, clinic = self._node, clinic_of(self._node.desk)
-        if box_id(row.public) in node.opener.secrets() or is_dropped(node.state(), row.author):
+        if public_key_id(row.public) in node.opener.secrets() or is_dropped(
+            node.state(), row.author
+        ):
             return True
         return row in clinic.key_rows() or clinic.had(row.author)
 

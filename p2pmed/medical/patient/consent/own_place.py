@@ -27,11 +27,11 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import REQUEST_ERRORS, Denied, NotFound, P2pmedError
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.closed_places import LASTING
-from p2pmed.medical.record.consent import active_grants, grants
+from p2pmed.medical.record.consent import active_grants, patient_grants
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.facilities import FacilityKeyRow, facility_keys
 from p2pmed.medical.record.keys.keyring import Category
@@ -82,7 +82,7 @@ class OwnPlace:
         was never given.
         """
         state = self._node.state()
-        shared = {box_id(row.public) for row in self._keys()}
+        shared = {public_key_id(row.public) for row in self._keys()}
         if not shared:
             return []
         place, found = self._node.consent.facility.place, []
@@ -91,7 +91,7 @@ class OwnPlace:
             author = member(state, row.author) if row else None
             if author is None or author.place != place:
                 continue
-            if shared.isdisjoint(grant.row.grantee for grant in grants(state, patient)):
+            if shared.isdisjoint(grant.row.grantee for grant in patient_grants(state, patient)):
                 found.append(patient)
         return found
 
@@ -100,12 +100,12 @@ class OwnPlace:
 
         Raises ``Locked``.
         """
-        own, former = box_id(self._node.keys.box_public), self.unsucceeded()
+        own, former = public_key_id(self._node.keys.box_public), self.unsucceeded()
         if not former:
             return []
         found = []
         for patient in lookups.known(self._node) if patients is None else patients:
-            rows = [grant.row for grant in grants(self._node.state(), patient)]
+            rows = [grant.row for grant in patient_grants(self._node.state(), patient)]
             current = {row.grantee for row in rows if not row.revoked}
             if not former.isdisjoint(current) and own not in {row.grantee for row in rows}:
                 found.append(patient)
@@ -113,7 +113,7 @@ class OwnPlace:
 
     def unsucceeded(self) -> set[bytes]:
         """The ids of the keys that this device took over from devices that it does not succeed."""
-        state, own = self._node.state(), box_id(self._node.keys.box_public)
+        state, own = self._node.state(), public_key_id(self._node.keys.box_public)
         me, former = member(state, self._node.key), self._node.sessions._boxes().keys() - {own}
         return {key for key in former if not (me and is_or_succeeds(state, me, key))}
 
@@ -153,9 +153,11 @@ class OwnPlace:
             return 0
         others = (member(state, e) for e in node.consent.facility.holders() if e != node.key)
         theirs = {
-            box_id(e.box_key) for e in others if e and is_pooled(state, e.place, box_id(e.box_key))
+            public_key_id(e.box_key)
+            for e in others
+            if e and is_pooled(state, e.place, public_key_id(e.box_key))
         }
-        shared, patients = {box_id(row.public) for row in self._keys()}, lookups.known(node)
+        shared, patients = {public_key_id(row.public) for row in self._keys()}, lookups.known(node)
         count = sum([self._is_unshared(e, theirs, shared) async for e in node.desk.paced(patients)])
         self._all_here = None if count else stamp
         return count
@@ -163,7 +165,9 @@ class OwnPlace:
     def _is_unshared(self, patient: bytes, own: Container[bytes], shared: Container[bytes]) -> bool:
         """Whether a grant to one of the keys ``own`` outlasts all that the facility ever had."""
         state = self._node.state()
-        ends = [_end(each.row) for each in grants(state, patient) if each.row.grantee in shared]
+        ends = [
+            _end(each.row) for each in patient_grants(state, patient) if each.row.grantee in shared
+        ]
         if math.inf in ends or is_erased(state, patient):
             return False
         rows = (each.row for each in active_grants(state, patient, self._node.desk.now_ms()))
@@ -171,7 +175,7 @@ class OwnPlace:
         return any(_end(row) > max(ends, default=0) for row in treating)
 
     def _to_share(self, patients: Sequence[bytes]) -> list[bytes]:
-        shared = {box_id(row.public) for row in self._keys()}
+        shared = {public_key_id(row.public) for row in self._keys()}
         if not (shared and self._node.consent.facility.is_pooled()):
             return self.without_facility(patients)
         own = self._node.opener.secrets().keys() - shared

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.record.access.clinic import Clinic, clinic_of
 from p2pmed.medical.record.facilities import HOLDERS, FacilityPolicy, policy_entry, policy_of
@@ -49,7 +49,7 @@ class SharingPolicies:
         newest = next(clinic.key_rows(), None) if clinic.key else None
         given = HOLDERS.get(state, newest.entry) if newest else None
         boxes = given.holders if given else ()
-        coming = (key for key, row in MEMBERS.scan(state) if box_id(row.box_key) in boxes)
+        coming = (key for key, row in MEMBERS.scan(state) if public_key_id(row.box_key) in boxes)
         policy = self._with_brought(clinic, {self._desk.key, *coming})
         return tuple(each for each in Category if Audience.FACILITY in policy[each])
 

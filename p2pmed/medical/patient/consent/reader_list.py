@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.patient.consent.answers import AccessBasis, ReaderRow, RequestRow
 from p2pmed.medical.patient.consent.requests import AccessRequestView
 from p2pmed.medical.record.access.clinic import clinic_of
@@ -67,9 +67,9 @@ class _ReaderList:
         self._node, self._patient, self._state = node, patient, node.state()
         self._grants = {each.grant: each for each in node.consent.known_readers(patient)}
         self._own, self._exposed = clinic_of(node.desk).key_ids(), exposed_keys(node.desk)
-        self._devices = {box_id(row.box_key): key for key, row in MEMBERS.scan(self._state)}
+        self._devices = {public_key_id(row.box_key): key for key, row in MEMBERS.scan(self._state)}
         heirs = lost_keys(self._state).succeeded.items()
-        self._devices |= {key: self._devices[box_id(heir)] for key, heir in heirs}
+        self._devices |= {key: self._devices[public_key_id(heir)] for key, heir in heirs}
 
     def rows(self) -> tuple[ReaderRow, ...]:
         """Referrals and emergencies come first here, since their rows take in their grants."""
@@ -98,7 +98,7 @@ class _ReaderList:
         exposed = self._exposed
         if who is None or row.basis is AccessBasis.EMERGENCY:
             return False
-        if not exposed.has_left(box_id(who.box_key)):
+        if not exposed.has_left(public_key_id(who.box_key)):
             return False
         has_fresh_keys = self._node.desk.knows(FRESH, 1)
         return has_fresh_keys or not exposed.has_newest_keys(self._patient, only_left=True)
@@ -206,7 +206,7 @@ class _ReaderList:
             known = self._node.desk.describe(device)
             return device, known.name, known.place
         rows = self._node.desk.listed_places().values() if key else ()
-        found = ((None, row.name, row.place) for row in rows if key in map(box_id, row.keys))
+        found = ((None, row.name, row.place) for row in rows if key in map(public_key_id, row.keys))
         return next(found, (None, None, None))
 
 

@@ -13,7 +13,7 @@ from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import DecodeError, Denied, NotFound
 from p2pmed.functions.desk import Desk
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.record.access.ended_access import declined_anywhere
 from p2pmed.medical.record.consent import AccessGrant, Grant, active_grants, grant_row
 from p2pmed.medical.record.delegation import AccessDelegate
@@ -33,7 +33,7 @@ class Reader(Redacted, kw_only=True):
 
     grant: bytes
     grantee: bytes
-    """``box_id`` of the reader's key."""
+    """``public_key_id`` of the reader's key."""
     key: bytes
     """X25519 public key; empty if only who manages the consent could say."""
     facility: str
@@ -108,7 +108,7 @@ class Readers:
                 if row.entry not in reported:
                     reported[row.entry] = self._granted_categories(row.entry, ring)
                 scopes[name], (by_key, is_passed_on) = None, reported[row.entry]
-                for key in (each for each in by_key if box_id(each) == row.grantee):
+                for key in (each for each in by_key if public_key_id(each) == row.grantee):
                     # Its author could name any category: it passes on only what it was given.
                     most = of_sources(name) - {Category.CONSENT} if is_passed_on else set(ALL)
                     given = (each for each in ALL if each.value in by_key[key])

@@ -18,7 +18,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access.exposed_keys import exposed_keys
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.delegation import REQUEST_PURPOSE, REQUESTS, AccessRequest, AskedOf
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.patients import patient_keys, patient_row
 from p2pmed.mesh.membership import member
@@ -86,12 +86,17 @@ class Requests:
         if registrar is not None:
             keys.append(registrar.box_key)
             exposed = exposed_keys(self._node.desk)
-            if sealing.box_id(registrar.box_key) in exposed:  # its clinic answers in its stead
+            if (
+                sealing.public_key_id(registrar.box_key) in exposed
+            ):  # its clinic answers in its stead
                 hers = filter(None, [exposed.patient_key(patient)])
                 keys = [*hers, *exposed.safe_keys_at(registrar.place)] or keys
-        envelope = Envelope(DOMAIN, (network, patient, REQUEST_PURPOSE), PAD_BYTES)
+        envelope = ReaderEnvelope(DOMAIN, (network, patient, REQUEST_PURPOSE), PAD_BYTES)
         wraps = tuple(
-            AskedOf(grantee=sealing.box_id(key), wrapped=envelope.wrap(key, codec.encode(content)))
+            AskedOf(
+                grantee=sealing.public_key_id(key),
+                wrapped=envelope.wrap(key, codec.encode(content)),
+            )
             for key in dict.fromkeys(keys)
         )
         body = AccessRequest(
@@ -125,7 +130,7 @@ class Requests:
         entry = self._node.find(request)
         body = self._node.body(entry) if entry else None
         secrets = self._node.opener.secrets(patient)
-        envelope = Envelope(DOMAIN, (self._node.network, patient, REQUEST_PURPOSE), PAD_BYTES)
+        envelope = ReaderEnvelope(DOMAIN, (self._node.network, patient, REQUEST_PURPOSE), PAD_BYTES)
         for raw in envelope.all_for(body.wraps if isinstance(body, AccessRequest) else (), secrets):
             with contextlib.suppress(DecodeError):
                 return codec.decode(raw, _Content)

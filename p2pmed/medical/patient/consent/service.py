@@ -22,9 +22,9 @@ from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, FRONT_DESK_ROLES
 from p2pmed.functions.wide_parameters import OneOrMore, TextOrDate
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.argument_types import Card, CategoryName, DeviceKey, Patient, ReaderKey
@@ -101,8 +101,8 @@ from p2pmed.medical.record.consent import (
     Grant,
     Purpose,
     current_epoch,
-    grants,
     is_outdated,
+    patient_grants,
 )
 from p2pmed.medical.record.consent import active_grants as grants_in_force
 from p2pmed.medical.record.delegation import DELEGATION_PURPOSE, AccessDelegate, period_under
@@ -118,7 +118,7 @@ from p2pmed.medical.record.policy import ORDINARY, Audience
 from p2pmed.medical.record.proofs import signed_message
 from p2pmed.medical.record.scopes import reader_note_key, seal_reader_note
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.request import PAGE, current_request
 from p2pmed.sentences import say
 
@@ -187,7 +187,7 @@ class Consent:
         policy, dead = self.facility.policy(), lost_keys(self._node.state()).dead
         device, facility = self._node.keys.box_public, self.own_key()
         audiences = [(device, Audience.DEVICE), *((key, Audience.READERS) for key in named)]
-        if box_id(facility) not in dead:
+        if public_key_id(facility) not in dead:
             audiences.append((facility, Audience.FACILITY))
         emergency = emergency_key(self._node.desk, self._node.key)
         if emergency is not None:
@@ -371,7 +371,7 @@ class Consent:
         ``Denied`` if it is another's.
         """
         state = self._node.state()
-        found = next((g for g in grants(state, patient) if g.id == grant), None)
+        found = next((g for g in patient_grants(state, patient) if g.id == grant), None)
         if found is None or found.row.revoked or patient_row(state, patient) is None:
             self._node.desk.refuse_unknown(patient)
             raise NotFound("that access does not exist, or has ended", hint="see `patient readers`")
@@ -381,7 +381,7 @@ class Consent:
             epoch, wraps = self.new_epoch(patient, ended=frozenset({grant}), above=found.row.epoch)
         except Denied, NotFound:
             own = found.row.grantee in self._node.opener.secrets()
-            if not own and not acts_as(state, self._node.key, found.row.author):
+            if not own and not acts_as_device(state, self._node.key, found.row.author):
                 raise
             epoch, wraps = found.row.epoch + 1, ()
         body = AccessRevoke(grant=grant, epoch=epoch, wraps=wraps, proof=b"")
@@ -472,11 +472,11 @@ class Consent:
         ]
         wanted, lost = dict[bytes, set[Category]](), lost_keys(state)
         for key, scope in self._readers.scopes(patient, current).values():
-            if box_id(reader := newest_key(self._node.desk, key)) in lost.dead:
-                is_inherited = box_id(key) in self._node.opener.secrets()
-                heir = lost.succeeded.get(box_id(key), b"")
+            if public_key_id(reader := newest_key(self._node.desk, key)) in lost.dead:
+                is_inherited = public_key_id(key) in self._node.opener.secrets()
+                heir = lost.succeeded.get(public_key_id(key), b"")
                 reader = self._node.keys.box_public if is_inherited else heir
-            if reader and not is_outdated(state, box_id(reader), lost):
+            if reader and not is_outdated(state, public_key_id(reader), lost):
                 wanted.setdefault(reader, set()).update(scope)
         return epoch, self._epoch_wraps(ring, fresh, wanted, patient_key)
 
@@ -525,7 +525,9 @@ class Consent:
         rows = [row for row in own_grants(state, patient, me) if not row.revoked]
         rows.sort(key=lambda row: (not is_managing(state, patient, row), row.entry))
         places = facility_keys(state, me.place) if me.place else []
-        shared = [each.entry for each in places if rows and box_id(each.public) == rows[0].grantee]
+        shared = [
+            each.entry for each in places if rows and public_key_id(each.public) == rows[0].grantee
+        ]
         newest = lookups.facility_refs(self._node) if shared else ()
         return tuple(dict.fromkeys((*(row.entry for row in rows[:1]), *shared, *newest)))
 
@@ -536,7 +538,7 @@ class Consent:
         return lookups.refs(self._node, patient, *others)
 
     @act(
-        DESK,
+        FRONT_DESK_ROLES,
         name="grant",
         example='3f2a "County hospital" --category laboratory',
         wrote="grant",
@@ -594,7 +596,7 @@ class Consent:
             )
 
     @act(
-        DESK,
+        FRONT_DESK_ROLES,
         example="3f2a --card card.txt --category hiv_sti",
         wrote="grant",
         does="Open",
@@ -654,7 +656,7 @@ class Consent:
         ends = [each.row.until for each in self._node.opener.grants(patient)]
         return max(ends, default=0) if all(ends) else 0
 
-    @act(DESK, name="revoke", example="3f2a 77c0", reads_to="decide", warns=ENDINGS)
+    @act(FRONT_DESK_ROLES, name="revoke", example="3f2a 77c0", reads_to="decide", warns=ENDINGS)
     async def withdraw(
         self,
         patient: Patient,
@@ -700,7 +702,7 @@ class Consent:
         with at_hand(self._node, patient, card or kept_key(self._node, patient)):
             return await end_accesses(self._node, patient, grant, reader)
 
-    @act(DESK, example="3f2a --until 0", wrote="grant", does="Save", reads_to="decide")
+    @act(FRONT_DESK_ROLES, example="3f2a --until 0", wrote="grant", does="Save", reads_to="decide")
     async def allow(
         self,
         patient: Patient | None = None,
@@ -745,10 +747,11 @@ class Consent:
         """Whether a grant is to one of this clinic's keys, or to one that this device holds."""
         keys = clinic_of(self._node.desk).key_ids().union(self._node.opener.secrets())
         return any(
-            e.id == grant and e.row.grantee in keys for e in grants(self._node.state(), patient)
+            e.id == grant and e.row.grantee in keys
+            for e in patient_grants(self._node.state(), patient)
         )
 
-    @act(ANYBODY, name="readers", example="3f2a", reads=True, words=reader_lines)
+    @act(ALL_STAFF, name="readers", example="3f2a", reads=True, words=reader_lines)
     def overview(
         self,
         patient: Patient,
@@ -769,7 +772,7 @@ class Consent:
         """Internal: as ``overview``, with those to whom the entry ``record`` was sent."""
         return who_reads(self._node, patient, category, record)
 
-    @act(DESK, name="delegate", example="--card child.txt --guardian-card mother.txt")
+    @act(FRONT_DESK_ROLES, name="delegate", example="--card child.txt --guardian-card mother.txt")
     async def make_guardian(
         self,
         *,
@@ -800,7 +803,7 @@ class Consent:
             )
         return Delegated(receipt=receipt, patient=card.patient)
 
-    @act(ANYBODY, name="reads", example="3f2a", reads=True, words=reads)
+    @act(ALL_STAFF, name="reads", example="3f2a", reads=True, words=reads)
     async def read_by(self, patient: Patient) -> ReadsOf:
         """Show who has read a patient's record.
 
@@ -819,7 +822,7 @@ class Consent:
         return await earlier_rights(self._node)
 
     @act(
-        DESK,
+        FRONT_DESK_ROLES,
         name="request",
         example="3f2a --category laboratory --words 'for the operation'",
         wrote="request",
@@ -958,7 +961,7 @@ class Consent:
         """
         return await self.restricted_keys.share()
 
-    @act(DESK, name="passphrase", example="3f2a --category mental_health")
+    @act(FRONT_DESK_ROLES, name="passphrase", example="3f2a --category mental_health")
     async def lock(
         self,
         patient: Patient,

@@ -16,7 +16,7 @@ from p2pmed.errors import Invalid, NotFound, Unavailable
 from p2pmed.functions.argument_types import Card, Patient
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import CARE, DESK
+from p2pmed.functions.roles import CARE, FRONT_DESK_ROLES
 from p2pmed.functions.typed_lookups import find_by_digits, find_one
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.kinds.fields import DAY_MS
@@ -42,7 +42,7 @@ from p2pmed.medical.record.disputes import (
 )
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.patients import PatientRegister
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.proofs import signed_message
 from p2pmed.medical.record.records import RecordAdd, RecordAmend, record_row
 from p2pmed.medical.record.sealed_body import SealedContent, seal_body
@@ -94,7 +94,7 @@ class Disputes:
     # --- as people say it -------------------------------------------------------------------
 
     @act(
-        DESK,
+        FRONT_DESK_ROLES,
         name="dispute",
         example="--card wang.txt 77c0 --words 'I never took this drug'",
         writes_words=True,
@@ -273,7 +273,7 @@ class Disputes:
         category = ring.find(body.sealed.key_id).category
         requested = self._node.patients._category_of(self._node.find(dispute)) if dispute else None
         for kept in (current_category(self._node, record), requested):
-            category = kept if kept is not None and kept in SENSITIVE else category
+            category = kept if kept is not None and kept in RESTRICTED_CATEGORIES else category
         category = amended_category(category, decided.category or Category.GENERAL)
         draft = seal_body(
             check_passphrase(words),

@@ -17,7 +17,7 @@ from p2pmed.errors import Conflict, Denied, NotFound
 from p2pmed.identity import sealing
 from p2pmed.identity.persons import Countersignature, PersonKeys
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.record.consent import EPOCH_KEYS, Purpose, grants
+from p2pmed.medical.record.consent import EPOCH_KEYS, Purpose, patient_grants
 from p2pmed.medical.record.drafts import wraps_in
 from p2pmed.medical.record.emergency import OPEN_PURPOSE, EmergencyOpen, Reason, open_digest
 from p2pmed.medical.record.emergency_requests import (
@@ -29,7 +29,7 @@ from p2pmed.medical.record.emergency_requests import (
     EmergencySecond,
     Given,
 )
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.key_authority import MANAGING
 from p2pmed.medical.record.keys.fresh_secrets import secret_entries
 from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY, Category
@@ -149,7 +149,7 @@ class EmergencyRequests:
         if not given and not lending:
             raise Denied("this person cannot approve emergency access to this patient's record")
         message = open_digest(patient, row.author, row.reason, row.categories, row.until)
-        envelope = Envelope(PARTIAL_DOMAIN, (node.network, patient, request), PAD_BYTES)
+        envelope = ReaderEnvelope(PARTIAL_DOMAIN, (node.network, patient, request), PAD_BYTES)
         body = EmergencySecond(
             ask=request,
             second=self._word(by, message),
@@ -197,8 +197,10 @@ class EmergencyRequests:
                     "no colleague has agreed yet",
                     hint="a colleague can agree with `p2pmed emergency second`",
                 )
-        own = node.sessions._boxes()[sealing.box_id(node.keys.box_public)]
-        envelope = Envelope(PARTIAL_DOMAIN, (node.network, requested.patient, request), PAD_BYTES)
+        own = node.sessions._boxes()[sealing.public_key_id(node.keys.box_public)]
+        envelope = ReaderEnvelope(
+            PARTIAL_DOMAIN, (node.network, requested.patient, request), PAD_BYTES
+        )
         given = codec.decode(envelope.must_unwrap(wrapped, own), list[Given])
         row = requested.row
         body = EmergencyOpen(
@@ -246,9 +248,9 @@ class EmergencyRequests:
         """
         sessions, network = self._node.sessions, self._node.network
         vault = sessions._vault if lent else sessions._own_vault
-        boxes = lent or (sealing.box_id(sessions._person_box),)
+        boxes = lent or (sealing.public_key_id(sessions._person_box),)
         for key in self._node.emergency.published():
-            name = sealing.box_id(key.public)
+            name = sealing.public_key_id(key.public)
             ephemerals = [ephemeral_of(wrapped) for wrapped in self.wraps(patient, name)][
                 -PARTIALS_MAX:
             ]
@@ -263,7 +265,9 @@ class EmergencyRequests:
         """Everything wrapped to ``grantee`` of a patient's keys, by grants in force and epochs."""
         state = self._node.state()
         row = patient_row(state, patient)
-        granted = [each.row.entry for each in grants(state, patient) if not each.row.revoked]
+        granted = [
+            each.row.entry for each in patient_grants(state, patient) if not each.row.revoked
+        ]
         epochs = [name for name, _ in EPOCH_KEYS.scan(state, patient)]
         first = [row.entry] if row else []
         for name in dict.fromkeys([*first, *granted, *epochs, *secret_entries(state, patient)]):

@@ -29,7 +29,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
 from p2pmed.functions.typed_lookups import find_by_digits
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
@@ -82,7 +82,7 @@ from p2pmed.medical.record.emergency import (
     review_digest,
 )
 from p2pmed.medical.record.emergency_requests import EMERGENCY_REQUESTS, Given
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.key_authority import MANAGING
 from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY, Category
 from p2pmed.medical.record.keys.wraps import SHARE_DOMAIN
@@ -170,8 +170,8 @@ class Emergencies:
             Holder(
                 point=point,
                 person=person,
-                grantee=sealing.box_id(staff[person]),
-                wrapped=Envelope(SHARE_DOMAIN, self._context(public, point)).wrap(
+                grantee=sealing.public_key_id(staff[person]),
+                wrapped=ReaderEnvelope(SHARE_DOMAIN, self._context(public, point)).wrap(
                     staff[person], share
                 ),
             )
@@ -292,7 +292,7 @@ class Emergencies:
         Yields their ids. The keys are removed if the block fails.
         """
         vault = self._node.sessions._vault
-        names = tuple(map(sealing.box_id, vault.lend(person.box_secret for person in staff)))
+        names = tuple(map(sealing.public_key_id, vault.lend(person.box_secret for person in staff)))
         try:
             yield names
         except BaseException:
@@ -371,7 +371,7 @@ class Emergencies:
             held = [holder for holder in body.holders if holder.grantee in own]
             if len(held) + max(map(len, others.values()), default=0) < body.threshold:
                 continue
-            found[sealing.box_id(body.public)] = KeptTogether(
+            found[sealing.public_key_id(body.public)] = KeptTogether(
                 vault=self._node.sessions._vault,
                 public=body.public,
                 shares=tuple(OwnShare(each.grantee, each.point, each.wrapped) for each in held),
@@ -675,7 +675,7 @@ class Emergencies:
             ask=receipt.id, **self._event_json(await self.asks.open(receipt.id, by=signer))
         )
 
-    @act(ANYBODY, name="asked", words=request_lines, reads_to="list")
+    @act(ALL_STAFF, name="asked", words=request_lines, reads_to="list")
     async def requests(self) -> Asks:
         """List colleagues' requests for a second approval of an emergency access."""
         return Asks(tuple([await self._request_row(each) for each in self.asks.waiting()]))
@@ -712,7 +712,7 @@ class Emergencies:
             **self._event_json(await self.asks.open(ask, by=next(iter(people), None)))
         )
 
-    @act(ANYBODY, name="holder", words=holder)
+    @act(ALL_STAFF, name="holder", words=holder)
     def code(self) -> HolderCode:
         """Show your code for becoming a holder of the emergency key."""
         who = self._node.sessions._status()
@@ -756,7 +756,7 @@ class Emergencies:
             )
         return await self.review(opening, finding, people[0])
 
-    @act(ANYBODY, name="list", reads=True, words=listed)
+    @act(ALL_STAFF, name="list", reads=True, words=listed)
     def overview(
         self,
         patient: Annotated[

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.fhir.display.parts import json_objects
-from p2pmed.medical.fhir.json import encode_json, members_of
+from p2pmed.medical.fhir.json import encode_json, json_members_of
 from p2pmed.medical.fhir.labels import kept_as
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.fhir.whole_reports import entry_name, is_whole_report, report_lines
@@ -49,12 +49,14 @@ async def quoting_reports(
     Only records that this device can decrypt are searched.
     """
     chosen = await node.timelines.held_items(patient, only=going) if going else []
-    lines = {entry_name(members_of(e.resource)) for e in chosen if e.resource and e.id in going}
+    lines = {
+        entry_name(json_members_of(e.resource)) for e in chosen if e.resource and e.id in going
+    }
     if not (lines := lines - {""}):
         return QuotingReports()
     records, remainders = list[bytes](), list[Resource]()
     items = node.desk.paced(await node.timelines.held_items(patient), 16)
-    every = [(item, members_of(item.resource or b"{}")) async for item in items]
+    every = [(item, json_members_of(item.resource or b"{}")) async for item in items]
     reports = {entry_name(members) for _, members in every if _lists(members, lines)} - {""}
     async for item, members in node.desk.paced(every, 16):
         if (name := entry_name(members)) in lines:

@@ -20,7 +20,7 @@ from p2pmed.errors import REQUEST_ERRORS, Denied, Invalid, InvalidTransaction, N
 from p2pmed.functions.argument_types import Patient, People
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.functions.typed_lookups import find_by_digits, moment_text
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.persons import Countersignature
@@ -255,7 +255,7 @@ class Erasure:
         )
         return _row(next(each for each in self.known(patient) if each.shred == receipt.id))
 
-    @act(ANYBODY, name="list", words=listed)
+    @act(ALL_STAFF, name="list", words=listed)
     def overview(
         self,
         patient: Annotated[

@@ -14,7 +14,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, COUNTER
 from p2pmed.functions.wide_parameters import OneOrMore
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.patient.gaps import formatters
 from p2pmed.medical.record.access.gap_marks import marks_of
@@ -122,7 +122,7 @@ class Gaps:
             patient, at = entry.envelope.subject, Moment(entry.envelope.wall)
             with reads_to("list"):
                 raw = await node.people.details(patient) if node.sessions.unlocked else None
-            name = describe_person(raw or b"{}", str(today(node)))["name"] or ""
+            name = describe_person(raw or b"{}", str(clinic_today(node)))["name"] or ""
             found.append(LostFile(patient=patient, name=name, record=entry.id, attached=at))
         return tuple(found)
 
@@ -130,7 +130,7 @@ class Gaps:
         node = self._node
         # Read as a list: an audit entry about each would tell every member who was named.
         raw = await node.people.listed(patients) if patients and node.sessions.unlocked else {}
-        day = str(today(node))
+        day = str(clinic_today(node))
         return tuple(describe_person(raw.get(e) or b"{}", day)["name"] or "" for e in patients)
 
     async def _named(self, answers: GapAnswers) -> tuple[bytes, ...]:

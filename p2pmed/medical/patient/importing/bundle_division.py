@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from p2pmed.medical.fhir.json import encode_json, members_of
+from p2pmed.medical.fhir.json import encode_json, json_members_of
 from p2pmed.medical.fhir.labels import kept_as
 from p2pmed.medical.fhir.rest.served_resources import references
 from p2pmed.medical.patient.importing.documents import Document
@@ -55,7 +55,7 @@ def _bundle(document: Document, places: Sequence[int]) -> bytes:
     """Write a Bundle of some resources, each labelled as the whole document restricted it."""
     bundle, listed = document.bundle, list[tuple[int, dict[str, Any]]]()
     for entry in (bundle.entries[each] for each in places):
-        resource = kept_as(members_of(entry.resource.raw), entry.resource.category)
+        resource = kept_as(json_members_of(entry.resource.raw), entry.resource.category)
         address = {"fullUrl": entry.full_url} if entry.full_url else {}
         listed.append((entry.index, address | {"resource": resource}))
     listed += ((e.index, {"request": {"method": "DELETE", "url": e.name}}) for e in bundle.deleted)

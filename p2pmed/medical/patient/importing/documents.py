@@ -35,7 +35,7 @@ from p2pmed.medical.fhir.labels import KEPT, of_whole
 from p2pmed.medical.fhir.references import Links, Place, names_of, read_search
 from p2pmed.medical.fhir.resources import Bundle, Resource, occurred_day
 from p2pmed.medical.fhir.same_person import is_relative, name_words
-from p2pmed.medical.fhir.subject import Named, numbers_of, subjects_of
+from p2pmed.medical.fhir.subject import Named, patient_identifiers, subjects_of
 from p2pmed.medical.fhir.types import ACTOR_FIELDS, CATEGORY_OF
 from p2pmed.medical.patient.importing.mentions import Outside, Person, persons_of
 from p2pmed.medical.record.keys.keyring import Category
@@ -247,7 +247,7 @@ class _Places:
             numbers.append(search[1])
         elif named.reference.startswith("#"):
             inner = [one for one in members.get("contained", ()) if _is(one, named.reference[1:])]
-            numbers += [number for one in inner for number in numbers_of(one)]
+            numbers += [number for one in inner for number in patient_identifiers(one)]
             if not numbers:
                 return _NOBODY
         elif named.reference:

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from p2pmed.medical.fhir.json import encode_json, members_of
+from p2pmed.medical.fhir.json import encode_json, json_members_of
 from p2pmed.medical.fhir.references import read_search
-from p2pmed.medical.fhir.subject import numbers_of, subjects_of
+from p2pmed.medical.fhir.subject import patient_identifiers, subjects_of
 from p2pmed.medical.patient.importing.journal import JOURNAL, SHORT, Row
 from p2pmed.medical.patient.importing.mentions import own_name
 from p2pmed.medical.patient.importing.ties import identifier_of
@@ -52,7 +52,7 @@ def sent_person(patient: Mapping[str, Any], pseudonym: bytes) -> bytes:
 
     The result is empty if she has no patient number, or has this network's id.
     """
-    if patient.get("id") == pseudonym.hex() or not numbers_of(patient):
+    if patient.get("id") == pseudonym.hex() or not patient_identifiers(patient):
         return b""
     return encode_json(
         {"resourceType": "Patient"} | {e: patient[e] for e in _DETAILS if e in patient}
@@ -69,7 +69,7 @@ def subject_numbers(raw: bytes) -> list[str]:
 
     There are none if it uses this network's id.
     """
-    for named in subjects_of(members_of(raw))[:1]:
+    for named in subjects_of(json_members_of(raw))[:1]:
         if not own_name(named.reference):
             search = read_search(named.reference)
             return [*filter(None, (named.number, search[1] if search else ""))]

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from p2pmed.functions.local import LocalTable
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
@@ -75,7 +75,7 @@ def following_up(
 
 def if_restricted(patient: bytes, resource: Resource, *gone: bytes) -> dict[bytes, Sequence[bytes]]:
     """For ``following_up``: the patient, if ``resource`` could be a pregnancy's restricted end."""
-    return {patient: gone} if resource.category in SENSITIVE else {}
+    return {patient: gone} if resource.category in RESTRICTED_CATEGORIES else {}
 
 
 @contextmanager

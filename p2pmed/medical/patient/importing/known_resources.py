@@ -44,7 +44,7 @@ from p2pmed.medical.record.access.returned_records import returned_entry
 from p2pmed.medical.record.public_reasons import IMPORTED as IMPORTED
 from p2pmed.medical.record.records import RecordAmend, record_row
 from p2pmed.medical.record.subject import led_to
-from p2pmed.mesh.colleagues import is_at
+from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.mesh.membership import member
 from p2pmed.values import Redacted, replace
 
@@ -391,7 +391,9 @@ class Known:
         row, me = record_row(state, record), member(state, self._node.key)
         if row is None or me is None:
             return False
-        return row.author == self._node.key or is_at(self._node.state(), me.place, row.place)
+        return row.author == self._node.key or is_at_facility(
+            self._node.state(), me.place, row.place
+        )
 
 
 def _said(resource: Resource) -> bytes:

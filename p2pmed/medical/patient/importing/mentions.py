@@ -19,7 +19,7 @@ from p2pmed.medical.fhir.json import decode_json_as
 from p2pmed.medical.fhir.references import Links, is_everywhere, is_made_up, names_of, read_pointer
 from p2pmed.medical.fhir.resources import Bundle, BundleEntry
 from p2pmed.medical.fhir.same_person import agreement, name_words, who
-from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.fhir.versions import order
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
@@ -177,7 +177,7 @@ def _person(index: int, entry: BundleEntry, links: Links) -> Person:
     members = msgspec.json.decode(resource.raw)
     normalised = list(filterfalse(is_made_up, links.names(index)))
     pointer = read_pointer(entry.full_url or "")
-    numbers = numbers_of(members)
+    numbers = patient_identifiers(members)
     values = sorted(f"{one.system}|{one.value}".encode() for one in read.identifier if one.value)
     named = bool(read.id and values)
     return Person(

@@ -28,7 +28,7 @@ from p2pmed.medical.fhir.same_person import (
     name_words,
     who,
 )
-from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.patient.importing.documents import Document
 from p2pmed.medical.patient.importing.journal import ImportJournal, Row
 from p2pmed.medical.patient.importing.mentions import Outside, Person, own_name
@@ -194,7 +194,7 @@ class Persons:
             return False
         known = await self.known(named) or {}
         systems = {number.rpartition("|")[0] for number in person.numbers}
-        differs = any(number.rpartition("|")[0] in systems for number in numbers_of(known))
+        differs = any(number.rpartition("|")[0] in systems for number in patient_identifiers(known))
         is_other = differs or self._is_elsewhere(named, person, folder)
         return not is_other and are_namesakes(patient, known)
 
@@ -252,7 +252,7 @@ class Persons:
         """
         known = await self.known(found)
         if known is None or (
-            set(numbers_of(known)) & set(person.numbers) and not self._answers.new
+            set(patient_identifiers(known)) & set(person.numbers) and not self._answers.new
         ):
             return found
         if is_another(patient, known):
@@ -429,7 +429,7 @@ class Persons:
         systems = {number.rpartition("|")[0] for number in outside.numbers}
         found = []
         for one in people:
-            numbers = numbers_of(await self.known(one) or {})
+            numbers = patient_identifiers(await self.known(one) or {})
             if not any(number.rpartition("|")[0] in systems for number in numbers):
                 found.append(one)
         return tuple(found)
@@ -529,7 +529,7 @@ def _place(key: bytes, person: Person) -> str:
 
 def names_in(patient: Any) -> list[str]:
     """The names by which a journal knows a FHIR Patient."""
-    numbers = map(by_number, numbers_of(patient))
+    numbers = map(by_number, patient_identifiers(patient))
     return [*numbers, *by_details(patient), *filter(None, [who(patient)])]
 
 
@@ -539,7 +539,7 @@ def by_details(patient: Any) -> list[str]:
     They are for the import journal. There are none if both name and birth date are missing.
     """
     details = [*sorted(name_words(patient)), *filter(None, [patient.get("birthDate")])]
-    return [f"details {each} {details}" for each in numbers_of(patient) if details]
+    return [f"details {each} {details}" for each in patient_identifiers(patient) if details]
 
 
 def json_of(raw: bytes) -> Any:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.local import put_rows
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.fhir.json import canonical_json
 from p2pmed.medical.fhir.references import is_everywhere, names_of
@@ -50,7 +50,7 @@ from p2pmed.medical.record.access.refiled_categories import current_category
 from p2pmed.medical.record.access.returned_records import returned_entry
 from p2pmed.medical.record.keys.keyring import KeyRing
 from p2pmed.medical.record.past_dates import AFTER_BIRTH, dates_in
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import all_versions, first_version, record_row
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -354,7 +354,7 @@ class Planner:
             self._births[patient] = self._births.get(patient) or await birth_date(node, patient)
         size, births = sum(len(e.raw) for e in resources), [self._births[e] for e in whose]
         return await in_thread_if_large(
-            size, document.misdated, births, today(node), node.desk.now_ms()
+            size, document.misdated, births, clinic_today(node), node.desk.now_ms()
         )
 
     async def _who(
@@ -456,7 +456,10 @@ class Planner:
         """The resources, each of the type and in the category in which it is kept."""
         found = document.resources
         for index, step in enumerate(steps):
-            if step.copy_of and (kept := current_category(self._node, step.copy_of)) in SENSITIVE:
+            if (
+                step.copy_of
+                and (kept := current_category(self._node, step.copy_of)) in RESTRICTED_CATEGORIES
+            ):
                 category = amended_category(kept, found[index].category)
                 found[index] = replace(found[index], category=category)
             if step.former:

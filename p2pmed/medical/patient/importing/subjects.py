@@ -16,7 +16,7 @@ from p2pmed.functions.function import Says
 from p2pmed.functions.program_arguments import check_names
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.references import names_of
-from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.patient.importing.journal import ImportJournal, journal_key
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.past_dates import AFTER_BIRTH, SKEW_MS, dates_in
@@ -151,8 +151,8 @@ async def _numbered(
     node: _SubjectsContext, patient: bytes, subject: Subject, known: bytes
 ) -> bytes | None:
     """Another patient of this device who has a number of the subject, which ``patient`` has not."""
-    numbers = numbers_of(subject.person)
-    if not numbers or set(numbers) & set(numbers_of(parse_json(known, "Patient"))):
+    numbers = patient_identifiers(subject.person)
+    if not numbers or set(numbers) & set(patient_identifiers(parse_json(known, "Patient"))):
         return None
     journal = ImportJournal(node.desk.disk, journal_key(node.keys.signing_seed))
     from p2pmed.medical.patient.importing.persons import Answers, Persons

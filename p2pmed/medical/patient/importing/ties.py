@@ -15,7 +15,7 @@ import msgspec
 from p2pmed.functions.local import put_rows
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.same_person import agreement
-from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.patient.importing.journal import JOURNAL, ImportJournal, journal_key
 from p2pmed.medical.record.access.device_box import open_here, seal_here
 from p2pmed.medical.record.names.duplicates import may_be_born_together
@@ -53,7 +53,7 @@ def kept_numbers(node: Records, patient: bytes) -> list[dict[str, Any]]:
 
 def tied_numbers(node: Records, patient: bytes) -> list[str]:
     """List the local patient numbers that are linked to a patient, as ``system|value``."""
-    return numbers_of({"identifier": kept_numbers(node, patient)})
+    return patient_identifiers({"identifier": kept_numbers(node, patient)})
 
 
 def keep_numbers(node: Records, patient: bytes, person: Mapping[str, Any]) -> None:
@@ -71,7 +71,11 @@ def set_numbers(node: Records, patient: bytes, identifiers: Sequence[Mapping[str
         ImportJournal(node.desk.disk, journal_key(node.keys.signing_seed)),
     )
     before, now = (
-        [name(each) for each in numbers_of({"identifier": some}) for name in (by_number, by_value)]
+        [
+            name(each)
+            for each in patient_identifiers({"identifier": some})
+            for name in (by_number, by_value)
+        ]
         for some in (known, [*identifiers])
     )
     put_rows(disk, [*journal.no_longer_leads((e for e in before if e not in now), patient)])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import TableLine, columns, line_for_each
+from p2pmed.functions.columns import TableLine, column_lines, line_for_each
 from p2pmed.sentences import join_sentences, say, say_code, say_count
 
 
@@ -15,7 +15,7 @@ def proposed(answer: Mapping[str, Any]) -> list[str]:
         (row["one"], row["other"], row["score"], join_sentences(", ", map(say_code, row["why"])))
         for row in answer["candidates"]
     ]
-    lines = columns(rows, empty=say("nobody seems to be registered twice"))
+    lines = column_lines(rows, empty=say("nobody seems to be registered twice"))
     if answer["waiting"]:
         lines.append(
             say(

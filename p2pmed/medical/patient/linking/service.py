@@ -21,7 +21,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ANYBODY, DESK
+from p2pmed.functions.roles import ALL_STAFF, FRONT_DESK_ROLES
 from p2pmed.functions.typed_lookups import find_one
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
@@ -107,7 +107,7 @@ class Linking:
         """By waiting visit."""
         node.sessions._at_lock.append(self._openings.clear)
 
-    @act(ANYBODY, name="candidates", words=proposed)
+    @act(ALL_STAFF, name="candidates", words=proposed)
     async def propose(
         self,
         *,
@@ -158,7 +158,13 @@ class Linking:
 
     # --- deciding -----------------------------------------------------------------------------
 
-    @act(DESK, name="join", example="3f2a 77c0 --reason same-card", wrote="link", reads_to="decide")
+    @act(
+        FRONT_DESK_ROLES,
+        name="join",
+        example="3f2a 77c0 --reason same-card",
+        wrote="link",
+        reads_to="decide",
+    )
     async def link(
         self,
         one: Patient,
@@ -199,7 +205,7 @@ class Linking:
         drafts = [*grants, Draft(body=body, subject=one, refs=refs)]
         return (await self._node.submit_drafts(drafts))[-1]
 
-    @act(DESK, example="3f2a", does="Save", words=shown, reads_to="decide")
+    @act(FRONT_DESK_ROLES, example="3f2a", does="Save", words=shown, reads_to="decide")
     async def apart(self, patient: Patient) -> LinksOf:
         """Note that the earlier records suggested for a patient belong to other people.
 
@@ -283,7 +289,7 @@ class Linking:
         AWAITED.put(desk.disk, waiting.visit, None)
         await desk.flush()
 
-    @act(DESK, example="3f2a 90ab --reason mistake", reads_to="decide")
+    @act(FRONT_DESK_ROLES, example="3f2a 90ab --reason mistake", reads_to="decide")
     async def undo(
         self,
         patient: Patient,
@@ -314,7 +320,7 @@ class Linking:
         await self._node.consent.end_undone_links([*self.links(row.one), *self.links(row.other)])
         return receipt
 
-    @act(ANYBODY, example="3f2a", reads=True, words=shown)
+    @act(ALL_STAFF, example="3f2a", reads=True, words=shown)
     def show(self, patient: Patient) -> LinksOf:
         """List the registrations linked to a patient."""
         return LinksOf(

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError, Denied, Invalid, NotFound
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.category import Category
@@ -26,7 +26,7 @@ from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.patients import patient_keys, patient_row
 from p2pmed.medical.record.policy import ORDINARY
 from p2pmed.mesh.membership import member
-from p2pmed.sentences import join_sentences, say, say_as, sentence_of
+from p2pmed.sentences import error_sentence, join_sentences, say, say_as
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
@@ -53,7 +53,7 @@ def read_card(node: Records, text: str) -> SignedCard:
     try:
         return parse_card(text, network=node.network)
     except DecodeError as error:
-        raise Invalid(sentence_of(error), hint="scan the card again") from None
+        raise Invalid(error_sentence(error), hint="scan the card again") from None
 
 
 def is_genuine(node: Records, waiting: Awaited) -> bool | None:
@@ -124,7 +124,7 @@ def sharing(
             continue
         lasting = {each.row.grantee for each in active_grants(state, name) if not each.row.until}
         keys = desk.readers_at(homes[partner])
-        given = dict.fromkeys(keys if lasting.isdisjoint(map(box_id, keys)) else (), SHARED)
+        given = dict.fromkeys(keys if lasting.isdisjoint(map(public_key_id, keys)) else (), SHARED)
         device = member(state, rows[partner].author) if partner == holder else None
         if device is not None and not device.revoked:
             given[device.box_key] = tuple(EVERY_CATEGORY)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from p2pmed.functions.columns import columns, death, sex, verdict_lines
+from p2pmed.functions.columns import column_lines, death, sex, verdict_lines
 from p2pmed.medical.patient.closing import still_pregnant
 from p2pmed.medical.patient.search import alike
 from p2pmed.sentences import join_sentences, say, say_check, say_code
@@ -70,9 +70,9 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
 
 def _patient_lines(rows: Sequence[Sequence[Any]], *, is_waiting: bool) -> list[str]:
     if not is_waiting:
-        return columns(rows, empty=say("no patient is known here"))
+        return column_lines(rows, empty=say("no patient is known here"))
     why = say("this laptop replaces a lost one, whose records have not arrived yet")
-    return [*columns(rows, empty=why), *[why] * bool(rows)]
+    return [*column_lines(rows, empty=why), *[why] * bool(rows)]
 
 
 def added(answer: Mapping[str, Any]) -> list[str]:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.errors import InvalidTransaction, NotFound
 from p2pmed.functions.purposes import reads_to
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.fhir.statuses import as_written, may_end, with_status
 from p2pmed.medical.patient.importing import Sure, check_days
@@ -74,7 +74,7 @@ async def read_correction(node: RegistrationContext, target: bytes, record: Any)
 
 async def _status_given(node: RegistrationContext, target: bytes, raw: bytes) -> str:
     """The status with which readers get a record in place of its own; empty if they do not."""
-    if not may_end(members_of(raw)):
+    if not may_end(json_members_of(raw)):
         return ""
     with reads_to("select"):
         opened = await node.charts._open(subject_of(node, target))

@@ -12,7 +12,7 @@ from markupsafe import Markup
 from p2pmed.app.web.pages.edits import SHOWN, as_shown, merged, shown_in
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid
 from p2pmed.functions.calendars import calendar_day, lived_date
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.names import is_former_name
 from p2pmed.medical.fhir.display.parts import json_objects
@@ -132,7 +132,7 @@ def _corrected(site: Site, raw: bytes, change: dict[str, str], *, renamed: bool)
         raw = _renamed(raw, change.pop("name"), renamed=renamed)
     if not change:
         return raw
-    calendar, day = site.node.desk.settings.calendar, today(site.node)
+    calendar, day = site.node.desk.settings.calendar, clinic_today(site.node)
     words: dict[str, Any] = {
         {"born": "birth_date", "sex": "gender"}.get(name, name): text
         for name, text in change.items()

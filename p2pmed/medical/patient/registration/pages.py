@@ -11,7 +11,7 @@ from aiohttp import web
 from p2pmed.errors import INPUT_ERRORS
 from p2pmed.functions.calendars import age_date, lived_date
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.pages.people import rows_of
 from p2pmed.medical.pages.site_types import Site
@@ -101,7 +101,7 @@ def _born(site: Site, fields: Fields) -> tuple[str, dict[str, str]]:
     """The birth date as FHIR has it, as exact as it was told; and what is wrong with it: in words,
     or a code of the template.
     """
-    node, day = site.node, today(site.node)
+    node, day = site.node, clinic_today(site.node)
     parts = [fields[name] for name in ("year", "month", "day")]
     result = parts[: next((at for at, part in enumerate(parts) if not part), len(parts))]
     if any(parts[len(result) :]):

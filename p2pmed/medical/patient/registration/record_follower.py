@@ -27,13 +27,13 @@ from p2pmed.medical.patient.registration.feed.stream import (
 from p2pmed.medical.patient.timelines import RECORDS, TimelineItem
 from p2pmed.medical.record.access import lookups, visitor_records
 from p2pmed.medical.record.access.pieces import is_keyless
-from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.consent import patient_grants
 from p2pmed.medical.record.records import later_versions
 from p2pmed.medical.record.timeline import causal_order
 from p2pmed.medical.record.unlinkable_notes import NOTE
 from p2pmed.values import Redacted
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.registration.context import RegistrationContext
@@ -69,14 +69,14 @@ class _ListingCursor(Wire):
 
     events: bytes
     waiting: tuple[Bytes32, ...]
-    given_up: Count
+    given_up: NonNegativeInt
 
 
 class _Cursor(Wire):
     events: bytes
     waiting: tuple[Bytes32, ...]
     """Transactions before ``events`` that are not passed yet."""
-    closed: Count
+    closed: NonNegativeInt
     keys: tuple[bytes, ...]
     """This device's keys whose records have all come."""
     swept: bytes
@@ -224,7 +224,7 @@ class Follower(Stream[Followed[T]]):
             return False
         patient = entry.envelope.subject
         if entry.kind == "access.grant":
-            rows = (e.row for e in grants(node.state(), patient) if e.row.entry == name)
+            rows = (e.row for e in patient_grants(node.state(), patient) if e.row.entry == name)
             own, now = node.opener.secrets(), node.desk.now_ms()
             return any(row.since > now and row.grantee in own for row in rows)
         if entry.kind not in RECORDS or not self._passed_access(patient).openers:

@@ -9,7 +9,7 @@ from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.errors import Conflict
 from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.patient.registration.given_records import read_record
 from p2pmed.medical.record.access.open_details import note_text, open_secrets, without_secrets
@@ -40,7 +40,7 @@ class SecretDetails:
         self, who: Resource, patient: bytes, leave_open: Collection[str] = ()
     ) -> tuple[Resource, list[bytes]]:
         """A Patient without the details that name a secret, and notes that have those."""
-        day = today(self._node).isoformat()
+        day = clinic_today(self._node).isoformat()
         raw, notes = await in_thread_if_large(
             len(who.raw), without_secrets, who.raw, patient, day, leave_open
         )

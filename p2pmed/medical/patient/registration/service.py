@@ -21,12 +21,12 @@ from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.program_arguments import check_names
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ANYBODY, CARE, DESK, PRESCRIBER
+from p2pmed.functions.roles import ALL_STAFF, CARE, FRONT_DESK_ROLES, PRESCRIBER
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.argument_types import Card, CategoryName, Patient, PatientRecord, ReaderKey
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person, is_directory
 from p2pmed.medical.fhir.json import canonical_json
 from p2pmed.medical.fhir.resources import Resource, without_files
@@ -591,7 +591,7 @@ class Registration:
     # --- who somebody is --------------------------------------------------------------------
 
     @act(
-        DESK,
+        FRONT_DESK_ROLES,
         name="register",
         example="--family Wang --given Mei --birth-date 1985-03-12 --gender female",
         words=formatters.registered,
@@ -674,7 +674,7 @@ class Registration:
         assert row is not None  # a visit waits only once it is registered
         return node.receipt(row.entry)
 
-    @act(ANYBODY, name="alike", words=formatters.compared, typed=False, reads_to="list")
+    @act(ALL_STAFF, name="alike", words=formatters.compared, typed=False, reads_to="list")
     async def compare(
         self,
         fhir: PatientFile = None,
@@ -708,7 +708,7 @@ class Registration:
         return with_identity(who, desk)
 
     @act(
-        DESK,
+        FRONT_DESK_ROLES,
         name="correct",
         example="3f2a --family Zhang --birth-date 1985-03-12",
         words=formatters.corrected,
@@ -745,10 +745,10 @@ class Registration:
         if not receipt.verdict.applied:
             known = await self._node.people.known(patient) or b"{}"
         brief = await in_thread_if_large(len(known), without_files, known)
-        who = describe_person(brief, today(self._node).isoformat())
+        who = describe_person(brief, clinic_today(self._node).isoformat())
         return Corrected(receipt=receipt, patient=patient, closed=moved, **who)
 
-    @act(ANYBODY, name="list", words=formatters.listed, reads_to="list")
+    @act(ALL_STAFF, name="list", words=formatters.listed, reads_to="list")
     async def everybody(
         self,
         *,
@@ -786,7 +786,7 @@ class Registration:
             later = [start + rest for rest, _ in rows if start + rest > after]
             yield from (each for each in later if listed_as(self._node, each) == each)
 
-    @act(ANYBODY, name="who", typed=False, reads_to="list")
+    @act(ALL_STAFF, name="who", typed=False, reads_to="list")
     async def who(
         self,
         patients: Annotated[
@@ -798,7 +798,7 @@ class Registration:
 
     async def _rows(self, patients: Sequence[bytes]) -> list[PatientRow]:
         node, rows = self._node, list[PatientRow]()
-        details, now = await listed_details(node, patients), today(node).isoformat()
+        details, now = await listed_details(node, patients), clinic_today(node).isoformat()
         async for patient in node.desk.paced(patients, SLICE):
             state, known = node.state(), details.get(patient)
             if known and is_directory(known):

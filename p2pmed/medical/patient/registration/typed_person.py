@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import Annotated, Final, TypedDict
 
 from p2pmed.errors import INPUT_ERRORS, Invalid
-from p2pmed.functions.calendars import EPOCH, age_date, lived_date
+from p2pmed.functions.calendars import DAY_ZERO, age_date, lived_date
 from p2pmed.functions.desk import Days, Desk
 from p2pmed.functions.function import Says
 from p2pmed.functions.wide_parameters import OneOrMore, TextOrDate
@@ -96,7 +96,7 @@ def with_identity[Told: (Demographics, Correction)](
             born = (
                 text_or_empty(before.get("birthDate")) if who.birth_date is None else who.birth_date
             )
-            holder = kind.read(each.value, EPOCH + timedelta(days=desk.days.this_day()))
+            holder = kind.read(each.value, DAY_ZERO + timedelta(days=desk.days.this_day()))
             holder = holder.agreed(born, who.gender or text_or_empty(before.get("gender")))
             numbers = list(who.identifiers)
             numbers[at] = Identifier(holder.number, kind.system)
@@ -164,7 +164,7 @@ def _birth_date(typed: Typed, days: Days, *, ahead: bool) -> str | None:
     text, age = typed.get("birth_date"), typed.get("age")
     if age and text:
         raise Invalid("birth date and age: enter one of them, not both")
-    today = EPOCH + timedelta(days=days.this_day())
+    today = DAY_ZERO + timedelta(days=days.this_day())
     try:
         if age:
             days.must_be_sure()
@@ -184,7 +184,7 @@ def _death(typed: Typed, days: Days, *, ahead: bool) -> str | None:
         return None
     if text.strip().lower() in DEATHS:
         return DEATHS[text.strip().lower()]
-    today = EPOCH + timedelta(days=days.this_day())
+    today = DAY_ZERO + timedelta(days=days.this_day())
     return lived_date(text, days.calendar, today, "date of death", ahead=ahead)
 
 

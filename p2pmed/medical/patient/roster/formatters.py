@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns
+from p2pmed.functions.columns import column_lines
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.patient.roster.lines import REGISTER
 from p2pmed.sentences import join_sentences, say, say_check, say_code, say_instead
@@ -48,4 +48,4 @@ def read(answer: Mapping[str, Any]) -> list[str]:
     rows = [
         (*(each[name] for name in names), each["why"] or _death(each["died"])) for each in shown
     ]
-    return [taken, *columns(rows, empty=""), *summary(answer)]
+    return [taken, *column_lines(rows, empty=""), *summary(answer)]

@@ -15,19 +15,19 @@ from p2pmed.aio.write_locks import WorkLock
 from p2pmed.errors import INPUT_ERRORS, Invalid
 from p2pmed.functions import typed_lookups
 from p2pmed.functions.argument_types import Day
-from p2pmed.functions.calendars import EPOCH, calendar_day
+from p2pmed.functions.calendars import DAY_ZERO, calendar_day
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.choices import SkippedLine, Summary
 from p2pmed.functions.importing.fields import SKIP
 from p2pmed.functions.importing.loads import Choose, Load, Run, begin, going_with, shared
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import ADMINISTRATOR, DESK
+from p2pmed.functions.roles import ADMINISTRATOR, FRONT_DESK_ROLES
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
 from p2pmed.functions.sheet_files import Cells, file_of
 from p2pmed.functions.sheet_tables import SHOWN_MAX
 from p2pmed.functions.wide_parameters import OneOrMore
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.stored_summary import is_directory
 from p2pmed.medical.patient.roster import formatters, lines
@@ -44,7 +44,7 @@ from p2pmed.medical.record.names.duplicates import (
 from p2pmed.medical.record.names.search_terms import person_of_resource
 from p2pmed.sentences import say, say_check, say_code
 from p2pmed.storage.named_files import local_path
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
@@ -142,7 +142,7 @@ class Roster:
         self._adding = WorkLock()
 
     @act(
-        DESK | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMINISTRATOR,
         example="register.xlsx --ages-on 2027-01-31",
         words=formatters.read,
         progress="report",
@@ -158,7 +158,7 @@ class Roster:
         return read
 
     @act(
-        DESK | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMINISTRATOR,
         example="register.xlsx",
         words=formatters.read,
         progress="report",
@@ -223,14 +223,18 @@ class Roster:
         """All lines, the Patient of each new one by its place, and who was here already."""
         node, day, new = self._node, how.get("ages_on"), dict[int, bytes]()
         run.choices.name_columns(how.get("columns") or ())
-        local = node.desk.days.calendar, how.get("sexes") or "", today(node)
+        local = node.desk.days.calendar, how.get("sexes") or "", clinic_today(node)
         identity = country_of(node.desk).identity
         sheets = await asyncio.to_thread(lines.read_sheets, table, run.choices, *local, identity)
         if day is None and run.choices.is_shown:
             day = self._ages_day(sheets, run)
         if day is None:
             node.desk.days.must_be_sure()
-        days = node.desk.days.calendar, today(node), None if day is None else EPOCH + timedelta(day)
+        days = (
+            node.desk.days.calendar,
+            clinic_today(node),
+            None if day is None else DAY_ZERO + timedelta(day),
+        )
         if days[2] and days[2] > days[1]:
             raise Invalid(say("enter the date on which the ages in the table were correct"))
         if run.choices.is_shown or any(key.endswith("/unread") for key in run.choices.chosen):
@@ -357,7 +361,7 @@ class Roster:
         ending = file.suffix[1:].lower()
         file_of([HEAD], ending)  # refuse before anything is read
         table, closed = await self.table(report)
-        await asyncio.to_thread(lambda: write_new(file, file_of(table, ending)))
+        await asyncio.to_thread(lambda: write_new_file(file, file_of(table, ending)))
         return RosterSaved(file=str(file), patients=len(table) - 1, closed=closed)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, death, sex
+from p2pmed.functions.columns import column_lines, death, sex
 from p2pmed.sentences import join_sentences, say, say_check, say_code
 
 
@@ -36,7 +36,7 @@ def alike(answer: Mapping[str, Any]) -> list[str]:
     return (
         [
             say_check("CHECK: similar patients are registered here already:"),
-            *columns(rows, empty=""),
+            *column_lines(rows, empty=""),
         ]
         if rows
         else []
@@ -69,7 +69,7 @@ def people(answer: Mapping[str, Any]) -> list[str]:
     hidden = answer["closed"]
     closed = [say("{0} possible matches are hidden from this computer", hidden)] if hidden else []
     note = [say(answer["note"])] if answer["note"] else []
-    return [*columns(rows, empty=say("no patient was found")), *more, *closed, *note]
+    return [*column_lines(rows, empty=say("no patient was found")), *more, *closed, *note]
 
 
 def page_lines(answer: Mapping[str, Any]) -> list[str]:
@@ -96,4 +96,4 @@ def records(answer: Mapping[str, Any]) -> list[str]:
         for row in answer["records"]
     ]
     none = say("this computer cannot open any record with that code")
-    return columns(rows, empty=none) + page_lines(answer)
+    return column_lines(rows, empty=none) + page_lines(answer)

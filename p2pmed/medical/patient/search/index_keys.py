@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from p2pmed.errors import Conflict, DecodeError, Denied, Invalid, InvalidTransaction, P2pmedError
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.credentials import common_place
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.search.index_table import IndexTable
@@ -35,7 +35,7 @@ from p2pmed.medical.record.keys.keyring import KeyRing, WrappedKeys
 from p2pmed.medical.record.keys.wraps import INDEX_PURPOSE
 from p2pmed.medical.record.patients import WRAPS_MAX
 from p2pmed.medical.record.vault.face import KeptBox
-from p2pmed.mesh.colleagues import is_at, places_of
+from p2pmed.mesh.colleagues import facility_places, is_at_facility
 from p2pmed.mesh.membership import MEMBERS, as_enrolled, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic, pharmacies_beside_clinic
 from p2pmed.sentences import say
@@ -95,7 +95,7 @@ class IndexKeys:
             if may_begin(held, place) and self.current(use, held) is not None
         ]
         here = self.own_place()
-        if not serving and place != here and is_at(self._node.state(), here, place):
+        if not serving and place != here and is_at_facility(self._node.state(), here, place):
             return self.for_place(use, here)  # a laptop brought her along
         if not serving:
             own = self.current(use, self._private_place())
@@ -169,10 +169,13 @@ class IndexKeys:
         use, place, state = IndexUse.SEARCH, self.own_place(), self._node.state()
         if not (holders := self._holders()):
             return
-        for each in places_of(state, place):
+        for each in facility_places(state, place):
             await self._share(each, holders)
         for row in pharmacies_beside_clinic(state, place).values():
-            if row.box_key not in holders and box_id(row.box_key) in await self.unnamed_readers():
+            if (
+                row.box_key not in holders
+                and public_key_id(row.box_key) in await self.unnamed_readers()
+            ):
                 await self.expel(use, place, row.box_key)
                 await self._node.catch_up()
         await self._expel_leavers(place)
@@ -182,13 +185,15 @@ class IndexKeys:
         if clinic.rivals:  # each would answer the other's new keys with its own
             return
         for row in clinic.left.values():
-            if self.current(use, place) and box_id(row.box_key) in self._grantees(use, place):
+            if self.current(use, place) and public_key_id(row.box_key) in self._grantees(
+                use, place
+            ):
                 await self.expel(use, place, row.box_key)
                 await self._node.catch_up()
 
     def _is_begun_here(self) -> bool:
         state = self._node.state()
-        places = places_of(state, self.own_place())
+        places = facility_places(state, self.own_place())
         return any(scope_row(state, scope_id(IndexUse.SEARCH, each)) for each in places)
 
     async def _share(self, place: str, holders: Iterable[bytes]) -> None:
@@ -200,7 +205,7 @@ class IndexKeys:
         # Two laptops may have begun the index apart, so each hands on the keys that it published.
         own = (b for entry, b in bodies if (entry.author, b.epoch) == (self._node.key, ring.epoch))
         served = {each.grantee for body in own for each in body.wraps} or present
-        if new := [key for key in holders if box_id(key) not in served | expelled]:
+        if new := [key for key in holders if public_key_id(key) not in served | expelled]:
             await self._publish(use, place, ring, [self._node.keys.box_public, *new])
 
     async def unnamed_readers(self) -> set[bytes]:
@@ -214,7 +219,7 @@ class IndexKeys:
             # Only an admission wraps to a single device that is not its author.
             author = member(self._node.state(), entry.author)
             if author and len(body.wraps) == 1:
-                found -= {body.wraps[0].grantee} - {box_id(author.box_key)}
+                found -= {body.wraps[0].grantee} - {public_key_id(author.box_key)}
         return found
 
     async def keep(self) -> None:
@@ -249,7 +254,9 @@ class IndexKeys:
         ring = self.current(use, place)
         if ring is None:
             raise Denied("this computer has no access to that search index")
-        known = {box_id(row.box_key): row.box_key for _, row in MEMBERS.scan(self._node.state())}
+        known = {
+            public_key_id(row.box_key): row.box_key for _, row in MEMBERS.scan(self._node.state())
+        }
         survivors = [known[name] for name in self._grantees(use, place) if name in known]
         fresh = self._made(use, place, ring.epoch + 1)
         kept = [key for key in survivors if key != reader]
@@ -334,7 +341,9 @@ class IndexKeys:
         if not may_begin(body.place, self.own_place()) or clinic_of(desk).had(author):
             return False
         who = member(desk.state(), author)
-        is_recovered = who is not None and box_id(who.box_key) in self._node.sessions._boxes()
+        is_recovered = (
+            who is not None and public_key_id(who.box_key) in self._node.sessions._boxes()
+        )
         return desk.is_invited(author) and not is_recovered
 
     async def _publish(
@@ -367,7 +376,10 @@ class IndexKeys:
             author = member(state, entry.author) if entry else None
             if entry is None or author is None or not isinstance(body, IndexKey):
                 continue
-            places = *places_of(state, author.place), as_enrolled(state, entry.author, author).place
+            places = (
+                *facility_places(state, author.place),
+                as_enrolled(state, entry.author, author).place,
+            )
             if any(may_begin(at, body.place) for at in places) and not self._is_claimed(
                 entry.author, body
             ):

@@ -18,7 +18,7 @@ from p2pmed.errors import DecodeError, Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.typed_lookups import DIGITS_MIN
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.patient.search.names import NAMES, joined, names_in, words_of
 from p2pmed.medical.record.access.people import entries_in
@@ -92,7 +92,7 @@ async def named_patient(node: _NamingContext, text: str) -> bytes:
         if is_whole:
             return found[0]
         if (reported := current_request().found) is not None:
-            who = describe_person(named[found[0]].raw, today(node).isoformat())
+            who = describe_person(named[found[0]].raw, clinic_today(node).isoformat())
             reported.append({"patient": found[0].hex(), **who})
             return found[0]
     if found:

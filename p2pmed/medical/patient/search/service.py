@@ -21,9 +21,9 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
 from p2pmed.functions.wide_parameters import OneOrMore, TextOrDate
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.patient.search import formatters as told
 from p2pmed.medical.patient.search.answers import (
@@ -322,7 +322,7 @@ class Search:
         """Drop all decrypted search keys from memory, when the session ends."""
         self._keys.forget()
 
-    @act(ANYBODY, name="patient", example="王小明", words=told.people, reads_to="list")
+    @act(ALL_STAFF, name="patient", example="王小明", words=told.people, reads_to="list")
     async def find_people(
         self,
         words: Annotated[
@@ -344,7 +344,7 @@ class Search:
 
         The birth date is in the clinic's calendar. Raises as ``patients``.
         """
-        node, day = self._node, today(self._node)
+        node, day = self._node, clinic_today(self._node)
         birth = typed_date(birth, node.desk.days.calendar, day) or birth
         search, text = partial(self._patients, birth=birth, limit=limit), name or " ".join(words)
         found = None
@@ -375,7 +375,7 @@ class Search:
         return tuple([await self._person_found(each) for each in await namesakes(self._node, raw)])
 
     async def _person_found(self, found: FoundPatient) -> PersonFound:
-        raw, day = found.demographics, today(self._node).isoformat()
+        raw, day = found.demographics, clinic_today(self._node).isoformat()
         details = await self._node.desk.by_size(len(raw), describe_person, raw, day)
         state = self._node.state()
         others = (each for each in linked_pseudonyms(state, found.patient) if each != found.patient)

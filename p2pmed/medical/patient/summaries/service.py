@@ -18,9 +18,9 @@ from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.as_of import OWN
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ANYBODY, CARE
+from p2pmed.functions.roles import ALL_STAFF, CARE
 from p2pmed.kinds.shown_things import Thing
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person, is_directory
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.patient.importing import with_shared_drugs
@@ -37,7 +37,7 @@ from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.mesh.county_requests import signed_thing
 from p2pmed.mesh.membership import member
-from p2pmed.sentences import sentence_of
+from p2pmed.sentences import error_sentence
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
@@ -136,7 +136,7 @@ class Summaries:
             is_practice=node.is_practice,
         )
 
-    @act(ANYBODY, name="read_summary", typed=False, words=code, shows=_shown)
+    @act(ALL_STAFF, name="read_summary", typed=False, words=code, shows=_shown)
     def check(
         self, code: Annotated[str, Says(help="the text of the code, as scanned")]
     ) -> CodeSaid:
@@ -144,7 +144,7 @@ class Summaries:
         try:
             found = parse_code(code)
         except DecodeError as error:
-            raise Invalid(sentence_of(error), hint="scan the code again") from None
+            raise Invalid(error_sentence(error), hint="scan the code again") from None
         signer = member(self._node.state(), found.signer)
         desk, ours = self._node.desk, found.code.network == self._node.network
         as_of = desk.asking.as_of(_shown(desk, code)) if ours else OWN
@@ -225,7 +225,7 @@ class Summaries:
         ``items``: what ``for_paper`` chose of her timeline, if the caller has just opened it.
         """
         summary = await (self._assembled(patient, items) if items else self.assemble(patient))
-        size, day = len(summary.document), today(self._node).isoformat()
+        size, day = len(summary.document), clinic_today(self._node).isoformat()
         person = await in_thread_if_large(
             size, lambda: describe_person(encode_json(summary.patient), day)
         )

@@ -19,7 +19,7 @@ from datetime import date, timedelta
 from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.catalogue import Catalogue
 from p2pmed.medical.catalogue.medicines import MedicineCodes
 from p2pmed.medical.fhir.bundles import urls_of
@@ -48,7 +48,7 @@ from p2pmed.medical.patient.summaries.summary_document import (
 )
 from p2pmed.medical.patient.summaries.summary_parts import BRIEF_CHARS_MAX, Heading, Kept, Maker
 from p2pmed.sentences import say
-from p2pmed.values import Mutable, Redacted, field, replace
+from p2pmed.values import MutableStruct, Redacted, field, replace
 from p2pmed.wire.hashing import digest
 
 __all__ = ["Heading", "Kept", "Maker", "Summary", "assemble", "skeleton_head", "skeleton_urls"]
@@ -166,7 +166,7 @@ def assemble(
     )
     newest = max(each.recorded_ms for each in kept)
     made = newest if made_ms is None else made_ms
-    headings = tuple(document.headings(EPOCH + timedelta(milliseconds=made + LAST_ZONE_MS)))
+    headings = tuple(document.headings(DAY_ZERO + timedelta(milliseconds=made + LAST_ZONE_MS)))
     headings = tuple(map(_with_gap, headings)) if has_gap else headings
     return Summary(
         document=document.written(headings, made),
@@ -234,7 +234,7 @@ def _is_followed(formula: Kept, others: Sequence[Kept]) -> bool:
     return any(other > own and other[0] < own[2] for other in spans)
 
 
-class _Document(Mutable):
+class _Document(MutableStruct):
     """One summary being put together."""
 
     pseudonym: bytes

@@ -9,7 +9,7 @@ from p2pmed.functions.desk import Device
 from p2pmed.functions.hooks import Withdrawal
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.labels import NARROWEST
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.fhir.statuses import with_status
 from p2pmed.medical.patient.chart.record_status import Standing
 from p2pmed.medical.record.timeline import TimelineMark
@@ -57,7 +57,7 @@ class TimelineItem(Redacted, kw_only=True):
     """Of an amendment: why it was made."""
     open_part: bytes = b""
     """What everybody must know of it even if it is closed, as FHIR JSON; usually empty."""
-    restriction: Category | None = NARROWEST
+    restriction: Category | None = NARROWEST_CATEGORY
     """Its restricted category; ``None`` only if it is known to be unrestricted."""
     actor: bytes = b""
     """The key of the staff member who wrote it; empty if the device ``author`` did by itself."""

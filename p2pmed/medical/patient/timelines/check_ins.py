@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.medical.fhir.common_elements import status_of
-from p2pmed.medical.fhir.json import members_of
-from p2pmed.medical.record.origins import VISIT_ID, event_in
+from p2pmed.medical.fhir.json import json_members_of
+from p2pmed.medical.record.origins import VISIT_ID, origin_event_in
 from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.values import replace
 
@@ -24,8 +24,10 @@ def with_finished_visits(items: list[TimelineItem]) -> list[TimelineItem]:
         return items  # as nearly always
     visits: dict[str, list[tuple[TimelineItem, bool]]] = {}
     for each in encounters:
-        members = members_of(each.resource or b"")
-        visits.setdefault(event_in(members), []).append((each, status_of(members) == "finished"))
+        members = json_members_of(each.resource or b"")
+        visits.setdefault(origin_event_in(members), []).append(
+            (each, status_of(members) == "finished")
+        )
     settled: dict[bytes, TimelineItem] = {}
     for name in filter(VISIT_ID.fullmatch, visits):
         settled |= _settled(visits[name])

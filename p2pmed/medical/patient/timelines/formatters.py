@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import (
-    columns,
+    column_lines,
     day,
     death,
     device_text,
@@ -46,7 +46,7 @@ def timeline(answer: Mapping[str, Any]) -> list[str]:
     if answer["awaited"] and not (answer.get("as_of") or {}).get("gaps"):  # a gap says so itself
         closed.append(say("older records are still loading, so this list may be incomplete"))
     dead = [say("this patient {0}", death(answer))] if death(answer) else []
-    return [*dead, *columns(rows, empty=say("no records")), *closed]
+    return [*dead, *column_lines(rows, empty=say("no records")), *closed]
 
 
 def missing(answer: Mapping[str, Any]) -> list[str]:

@@ -26,7 +26,7 @@ from p2pmed.medical.record.access.refiled_categories import filing_of, is_shut
 from p2pmed.medical.record.access.role_limit import role_shows
 from p2pmed.medical.record.category_changes import REFILE
 from p2pmed.medical.record.keys.category_keys import CategoryKey
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -121,7 +121,7 @@ class Apart:
         key tells none, so what came under it carries its own.
         """
         sealed = None if entry.kind in self.nameless else lookups.category_of(self._node, entry)
-        if sealed in SENSITIVE:
+        if sealed in RESTRICTED_CATEGORIES:
             return sealed
         if entry.kind in self.nameless:
             return labelled_category(labels_in(await parse_record(resource)))

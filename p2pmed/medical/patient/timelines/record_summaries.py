@@ -18,7 +18,7 @@ from p2pmed.aio.threads import LIGHT, LONG_BYTES, in_thread, in_thread_if_many
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.display import ResourceDescription
 from p2pmed.medical.fhir.display.references import Filed, References
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.resources import SKELETON_TYPE
 from p2pmed.medical.patient.importing.shared_drugs import POINTERS, with_shared_drugs
 from p2pmed.values import Redacted
@@ -167,7 +167,7 @@ async def _parsed(items: Iterable[TimelineItem]) -> dict[bytes, dict[str, Any]]:
     for number, item in enumerate(filter(_is_read, items), 1):
         raw = item.resource or b""
         found[item.id] = (
-            members_of(raw) if len(raw) < LONG_BYTES else await in_thread(members_of, raw)
+            json_members_of(raw) if len(raw) < LONG_BYTES else await in_thread(json_members_of, raw)
         )
         if not number % PARSED_AT_ONCE:
             await yield_to_loop()
@@ -205,7 +205,7 @@ def describe_together(
 ) -> list[tuple[ResourceDescription, dict[str, Any]]]:
     """The same of resources that somebody sent together, in their order."""
     filed = [
-        Filed(record=b"%d" % number, members=members_of(raw), document=b"sent")
+        Filed(record=b"%d" % number, members=json_members_of(raw), document=b"sent")
         for number, raw in enumerate(resources)
     ]
     references = References(filed)

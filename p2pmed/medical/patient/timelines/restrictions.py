@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.functions.purposes import reads_to
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.labels import is_left_open
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.fhir.secrecy import (
@@ -34,7 +34,7 @@ from p2pmed.medical.record.access.restricted_diagnoses import words_of
 from p2pmed.medical.record.access.role_limit import role_limit
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.origins import origin_in
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import all_versions, first_version
 from p2pmed.medical.record.referrals import REFERRALS, ResultReturn
 from p2pmed.values import replace
@@ -170,7 +170,7 @@ async def heirs_of(
     async for item in node.desk.paced(items, AT_ONCE):
         if _is_clinical(item) and not item.superseded:
             raw = item.resource or b""
-            members = await node.desk.by_size(len(raw), members_of, raw)
+            members = await node.desk.by_size(len(raw), json_members_of, raw)
             earlier = all_versions(node.state(), item.id) if item.replaces else ()
             found.append(
                 chart.Heir(
@@ -229,13 +229,13 @@ async def inherited_by(
     entries = await heirs_of(node, await _selected(node, patient, new), ())
     reported = cache(partial(node.hooks.referral_restriction, patient))
     for name, each in zip(names, new, strict=True):
-        members = await node.desk.by_size(len(each.raw), members_of, each.raw)
+        members = await node.desk.by_size(len(each.raw), json_members_of, each.raw)
         answers = origin_in(members).referral
         entries.append(
             chart.Heir(
                 names=(name,),
                 members=members,
-                restriction=each.category if each.category in SENSITIVE else None,
+                restriction=each.category if each.category in RESTRICTED_CATEGORIES else None,
                 referral=reported(answers) or reported(referral),
             )
         )
@@ -255,8 +255,10 @@ async def _selected(
     node: TimelinesContext, patient: bytes, new: Sequence[Resource]
 ) -> list[TimelineItem]:
     """The record, if an entry of it can decide the restriction of a ``new`` one."""
-    has_open_order = any(e.type in chart.ORDERS and e.category not in SENSITIVE for e in new)
-    if has_open_order and any(each.category in SENSITIVE for each in new):
+    has_open_order = any(
+        e.type in chart.ORDERS and e.category not in RESTRICTED_CATEGORIES for e in new
+    )
+    if has_open_order and any(each.category in RESTRICTED_CATEGORIES for each in new):
         return await _record(node, patient)  # it may be a refill, at her first restricted visit
     names_order = any(b'"order"' in each.raw for each in new)  # it may be a prescription
     if names_order or node.restricted.has_any(patient) or _RestrictedReferrals(node, [patient]):
@@ -265,7 +267,10 @@ async def _selected(
 
 
 async def _record(node: TimelinesContext, patient: bytes) -> list[TimelineItem]:
-    with reads_to("select"), partly():  # a county's seat goes on writing without its old records
+    with (
+        reads_to("select"),
+        skipping_unreachable(),
+    ):  # a county's seat goes on writing without its old records
         return await node.timelines.held_items(patient, person=True, purpose=Purpose.UPKEEP)
 
 

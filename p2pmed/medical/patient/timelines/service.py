@@ -27,12 +27,12 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_lookups import moment_text
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.ledger.transaction import Entry, LogKey
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.long_texts import long_texts
-from p2pmed.medical.fhir.labels import NARROWEST
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.fhir.resources import occurred_ms, shown_day
 from p2pmed.medical.patient.timelines import formatters
 from p2pmed.medical.patient.timelines.answers import RecordRow, ShownRecord, Timeline, TimelineItem
@@ -61,7 +61,7 @@ from p2pmed.medical.record.dispute_rows import disputes_of
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.past_dates import AFTER_BIRTH, before_birth, dates_in, has_happened
 from p2pmed.medical.record.patients import patient_row
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import RECORDS as RECORD_ROWS
 from p2pmed.medical.record.records import RecordAmend, RecordRetract, record_row
 from p2pmed.medical.record.records import RecordRow as StateRow
@@ -95,8 +95,8 @@ RECORDS: Final = frozenset({"patient.register", "record.add", AMENDED})
 
 
 _RESTRICTIONS: Final[Mapping[Category | None, Category | None]] = {
-    None: NARROWEST,
-    **{e: e if e in SENSITIVE else None for e in Category},
+    None: NARROWEST_CATEGORY,
+    **{e: e if e in RESTRICTED_CATEGORIES else None for e in Category},
 }
 """By the category under which a record was sealed; an unknown one counts as restricted."""
 
@@ -180,7 +180,7 @@ class Timelines:
         """The ids of a person's records that are here without their key, and were not erased."""
         desk = self._node.desk
         names = linked_pseudonyms(desk.state(), patient) if desk.lacks_keys else ()
-        with partly():
+        with skipping_unreachable():
             entries = [
                 e for name in names for e in (*self.apart.entries(name), *self.entries(name))
             ]
@@ -461,7 +461,7 @@ class Timelines:
         absent, missing = node.desk.gaps.about(patient), self.missing(patient)
         keyless = tuple(self.keyless(patient))
         await yield_to_loop()
-        reported = await describe_items(node, found, today(node).isoformat())
+        reported = await describe_items(node, found, clinic_today(node).isoformat())
         items = await self._listed(patient, found, is_now=(as_of_ms, known_ms) == (None, None))
         rows = [
             RecordRow(
@@ -557,7 +557,7 @@ class Timelines:
             supersedes=item.supersedes,
             refusal=item.refusal,
             died=await node.people.died(patient),
-            text=references.describe(found, today(node).isoformat()).shown(),
+            text=references.describe(found, clinic_today(node).isoformat()).shown(),
             details=tuple(references.details(found)),
             texts=tuple(long_texts(members)),
             resource=item.resource.decode("utf-8", "replace"),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.columns import column_lines, verdict_lines
 from p2pmed.sentences import say
 
 
@@ -31,5 +31,5 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
             lines.append(say("Answers that are not published: {0}", box["unpublished"]))
         rows = [(say(e["question"]), e["yes"], e["partly"], e["no"]) for e in box["questions"]]
         if rows:
-            lines += columns([("", say("Yes"), say("Partly"), say("No")), *rows], empty="")
+            lines += column_lines([("", say("Yes"), say("Partly"), say("No")), *rows], empty="")
     return lines or [say("nothing")]

@@ -11,17 +11,17 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.credentials import place_covers
-from p2pmed.kinds.declarations import Family, no_patient
+from p2pmed.kinds.declarations import Family, refuse_named_patient
 from p2pmed.kinds.entry_ids import EntryId
-from p2pmed.kinds.fields import Day, twice_fault
+from p2pmed.kinds.fields import Day, duplicate_fault
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import OVERSEERS, STAFF
-from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.roles import OVERSEER_ROLES, STAFF
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.ledger.state import View
 from p2pmed.medical.public_health.feedback.slips import QUESTIONS, SEALED_BYTES, Secret, mark_of
 from p2pmed.medical.record.traits import SealedFor
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, Text, Wire
 
@@ -57,7 +57,7 @@ class FeedbackBox(Wire):
     @property
     def fault(self) -> str:
         """A slip stands there once."""
-        return twice_fault("marks", self.marks)
+        return duplicate_fault("marks", self.marks)
 
 
 class FeedbackBag(Wire):
@@ -89,10 +89,10 @@ class FeedbackResult(Wire, kw_only=True):
         """No slip counts twice."""
         if any(sum(each) > len(self.secrets) for each in self.tally):
             return "tally: more ticks than slips"
-        return twice_fault("secrets", self.secrets)
+        return duplicate_fault("secrets", self.secrets)
 
 
-class BoxRow(Newest):
+class BoxRow(NewestWinsRow):
     """A box, with all its results."""
 
     council: Bytes32
@@ -111,7 +111,7 @@ class SlipRow(Wire):
     is_spent: bool
 
 
-class AccountRow(Newest):
+class AccountRow(NewestWinsRow):
     """A facility's newest count of a box."""
 
     account: FeedbackAccount
@@ -122,7 +122,7 @@ SLIPS: Final = Table("feedback_slip", SlipRow, b"Tl")
 """Key: the council's device + the mark."""
 ACCOUNTS: Final = Table("feedback_account", AccountRow, b"Ta")
 """Key: box + the writer's place."""
-BAGS: Final = Table("feedback_bag", Newest, b"Tg")
+BAGS: Final = Table("feedback_bag", NewestWinsRow, b"Tg")
 _transaction: Final = Family(ordered=False, since=6)
 
 
@@ -132,10 +132,12 @@ def _check_box(act: Act[FeedbackBox], view: View) -> Checked:
         return Rejection.NOT_THE_PARTY
     if any(SLIPS.get(view, act.entry.author, each) for each in act.body.marks):
         return FeedbackRefusal.SLIP
-    return no_patient(act, view)
+    return refuse_named_patient(act, view)
 
 
-@_transaction("feedback.box", FeedbackBox, _check_box, roles=OVERSEERS, refusals=FeedbackRefusal)
+@_transaction(
+    "feedback.box", FeedbackBox, _check_box, roles=OVERSEER_ROLES, refusals=FeedbackRefusal
+)
 def _box(act: Act[FeedbackBox], view: View) -> None:
     """Refused `not_the_party` unless the facility lies below the writer's place, and
     `feedback_slip_spent` for a slip of an earlier box.
@@ -148,14 +150,18 @@ def _box(act: Act[FeedbackBox], view: View) -> None:
 
 
 @_transaction(
-    "feedback.bag", FeedbackBag, no_patient, roles=STAFF | OVERSEERS, traits=(SealedFor.NAMED,)
+    "feedback.bag",
+    FeedbackBag,
+    refuse_named_patient,
+    roles=STAFF | OVERSEER_ROLES,
+    traits=(SealedFor.NAMED,),
 )
 def _bag(act: Act[FeedbackBag], view: View) -> None:
     """It names no patient, facility or reader."""
-    BAGS.put(view, Newest(act.entry.envelope.hlc, act.entry.id), act.entry.id)
+    BAGS.put(view, NewestWinsRow(act.entry.envelope.hlc, act.entry.id), act.entry.id)
 
 
-@_transaction("feedback.account", FeedbackAccount, no_patient, roles=STAFF)
+@_transaction("feedback.account", FeedbackAccount, refuse_named_patient, roles=STAFF)
 def _account(act: Act[FeedbackAccount], view: View) -> None:
     """Readers heed the newest from the box's facility."""
     row = AccountRow(act.entry.envelope.hlc, act.entry.id, act.body)
@@ -164,21 +170,21 @@ def _account(act: Act[FeedbackAccount], view: View) -> None:
 
 def _check_result(act: Act[FeedbackResult], view: View) -> Checked:
     body, box = act.body, BOXES.get(view, act.body.box)
-    if box is None or not acts_as(view, act.entry.author, council := box.council):
+    if box is None or not acts_as_device(view, act.entry.author, council := box.council):
         return Rejection.NOT_THE_PARTY
     if 0 < len(body.secrets) < BATCH_MIN:
         return FeedbackRefusal.FEW
     slips = (SLIPS.get(view, council, mark_of(council, each)) for each in body.secrets)
     if any(each != SlipRow(body.box, False) for each in slips):
         return FeedbackRefusal.SLIP
-    return no_patient(act, view)
+    return refuse_named_patient(act, view)
 
 
 @_transaction(
     "feedback.result",
     FeedbackResult,
     _check_result,
-    roles=OVERSEERS,
+    roles=OVERSEER_ROLES,
     refusals=FeedbackRefusal,
     follows=lambda body, _: (body.box,),
 )

@@ -20,12 +20,12 @@ from p2pmed.functions.argument_types import NamedFacility
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, BILLING
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, BILLING
 from p2pmed.functions.typed_lookups import day_text, find_by_digits, own_place, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.offices import holder_of, stands_for
 from p2pmed.medical.public_health.feedback import formatters, rules, slips
@@ -73,9 +73,9 @@ class Feedback:
     def is_council(self) -> bool:
         """Whether this device may print slips for the facilities below its place."""
         me = member(self._desk.state(), self._desk.key)
-        return me is not None and not OVERSEERS.isdisjoint(me.roles)
+        return me is not None and not OVERSEER_ROLES.isdisjoint(me.roles)
 
-    @act(ANYBODY, name="list", words=formatters.listed)
+    @act(ALL_STAFF, name="list", words=formatters.listed)
     async def boxes(self) -> SlipBoxes:
         """List the feedback boxes of the last two years, with results and response rates."""
         desk, place = self._desk, own_place(self._desk)

@@ -18,7 +18,7 @@ import msgspec
 from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError, Invalid
 from p2pmed.identity import sealing
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -90,20 +90,20 @@ def sealed(slip: Slip, reader: bytes) -> bytes:
         raise Invalid.of(
             "text", "it is too long", hint="shorten it, or post the slip", code="too-long"
         )
-    return Envelope(_DOMAIN, padding=SLOT_BYTES).wrap(reader, codec.encode(slip))
+    return ReaderEnvelope(_DOMAIN, padding=SLOT_BYTES).wrap(reader, codec.encode(slip))
 
 
 def blank(entropy: Entropy) -> bytes:
     """What fills an empty place of a bag: sealed to a key that nobody keeps."""
     nobody = sealing.box_public(entropy.token(sealing.KEY_BYTES))
-    return Envelope(_DOMAIN).wrap(nobody, bytes(SLOT_BYTES))
+    return ReaderEnvelope(_DOMAIN).wrap(nobody, bytes(SLOT_BYTES))
 
 
 def opened(slots: Iterable[bytes], secrets: Iterable[sealing.BoxSecret]) -> list[Slip]:
     """Those answers that are sealed to one of the ``secrets``."""
     found, keys = [], list(secrets)
     for slot in slots:
-        if raw := Envelope(_DOMAIN, padding=SLOT_BYTES).unwrap(slot, keys):
+        if raw := ReaderEnvelope(_DOMAIN, padding=SLOT_BYTES).unwrap(slot, keys):
             with suppress(DecodeError):
                 found.append(codec.decode(raw, Slip))
     return found

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from p2pmed.functions.calendars import EPOCH, Calendar
+from p2pmed.functions.calendars import DAY_ZERO, Calendar
 from p2pmed.medical.fhir.repeats import remembering
 from p2pmed.medical.oversight.reports import (
     FACTS,
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.context import Records
     from p2pmed.medical.public_health.outbreaks.context import OutbreaksContext
 
-_DAY_ZERO: Final = EPOCH.toordinal()
+_DAY_ZERO: Final = DAY_ZERO.toordinal()
 AGAIN_DAYS: Final = 14
 """Another code of the same row, or another positive test, so soon after is no second case."""
 

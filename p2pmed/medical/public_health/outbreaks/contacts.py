@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from enum import StrEnum
 from typing import Final
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.medical.fhir.common_elements import own_codes, time_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
@@ -84,7 +84,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     if record.type != "Observation" or SYSTEM.encode() not in record.raw:
         return
     members = parse_json(record.raw, "record")
-    day = ordinal(time_of(members)) - EPOCH.toordinal()
+    day = ordinal(time_of(members)) - DAY_ZERO.toordinal()
     codes, value = set(own_codes(members)), text_or_empty(members.get("valueString"))
     if day < 0 or not stands_in_summary(members):
         return

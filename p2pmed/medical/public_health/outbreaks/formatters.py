@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, TypeAlias
 
-from p2pmed.functions.columns import columns
+from p2pmed.functions.columns import column_lines
 from p2pmed.medical.oversight.reports import uncounted_lines
 from p2pmed.sentences import say, say_check, say_code, say_instead
 
@@ -46,7 +46,7 @@ def alerts(answer: ResultJson) -> list[str]:
         for about in ((e["label"], e["village"], e.get("proposed")) for e in answer["signals"])
         if about[2]
     ]
-    return [*columns(rows, empty=say("No alert is open.")), *proposed, *cautions(answer)]
+    return [*column_lines(rows, empty=say("No alert is open.")), *proposed, *cautions(answer)]
 
 
 def _about(each: ResultJson) -> list[str]:
@@ -78,7 +78,7 @@ def course(answer: ResultJson) -> list[str]:
     rows = [["", *(week["day"][5:] for week in each["weeks"])] for each in villages[:1]]
     rows += [[each["village"], *map(number, each["weeks"])] for each in villages]
     bars = [[e["day"], number(e), "#" * min(e["cases"] or 0, 60)] for e in answer["curve"]]
-    tables = *columns(rows, empty=""), "", *columns(bars, empty="")
+    tables = *column_lines(rows, empty=""), "", *column_lines(bars, empty="")
     return [answer["label"], *tables, *uncounted_lines(answer["not_counted"])]
 
 
@@ -98,7 +98,7 @@ def line_list(answer: ResultJson) -> list[str]:
         [*(_cell(each[name]) for name in head), say("proposed") if each.get("is_proposed") else ""]
         for each in lines
     ]
-    return [*columns([[*map(say, head), ""], *rows], empty=""), *gaps(answer)]
+    return [*column_lines([[*map(say, head), ""], *rows], empty=""), *gaps(answer)]
 
 
 def _cell(value: Any) -> Any:

@@ -13,13 +13,13 @@ from typing import Annotated, Any, Final, Literal, TypeAlias
 import msgspec
 
 from p2pmed.identity.credentials import place_covers
-from p2pmed.kinds.declarations import Family, no_patient, well_formed
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.declarations import Family, refuse_named_patient, well_formed
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.kinds.published_tables import PublishedTable
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member
-from p2pmed.kinds.roles import SUPERVISORS, Role, roles
-from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.roles import SUPERVISOR_ROLES, Role, role_texts
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.oversight.reports import COMPRESSED_BYTES_MAX, LONG_LINES_MAX
@@ -42,7 +42,7 @@ Step: TypeAlias = Literal["signal", "verified", "investigated", "true", "false",
 class Threshold(Wire, kw_only=True):
     """One row of the table: what counts as a case, and when cases are a signal."""
 
-    illness: Code
+    illness: CodeText
     label: Label
     count: Word
     codes: Annotated[tuple[Word, ...], msgspec.Meta(min_length=1, max_length=24)]
@@ -120,7 +120,7 @@ class OutbreakAlert(Wire, kw_only=True):
     name: Bytes16
     step: Step
     level: Level
-    illness: Code
+    illness: CodeText
     label: Label
     village: Place
     week: Day
@@ -129,15 +129,15 @@ class OutbreakAlert(Wire, kw_only=True):
     deaths: Number
 
 
-class _DefinedRow(Newest):
+class _DefinedRow(NewestWinsRow):
     table: OutbreakDefine
 
 
-class _CompressedRow(Newest):
+class _CompressedRow(NewestWinsRow):
     table: CompressedOutbreakDefine
 
 
-class StepRow(Newest):
+class StepRow(NewestWinsRow):
     """A step, and where it was signed."""
 
     signer: Place
@@ -146,7 +146,7 @@ class StepRow(Newest):
 
 
 def _is_own(member: Member, key: bytes) -> bool:
-    return not SUPERVISORS.isdisjoint(member.roles) and key == member.place.encode()
+    return not SUPERVISOR_ROLES.isdisjoint(member.roles) and key == member.place.encode()
 
 
 DEFINED: Final = PublishedTable("outbreak_table", _DefinedRow, b"Ot", _is_own)
@@ -174,7 +174,7 @@ def steps(state: Readable) -> Iterator[StepRow]:
     return (row for _, row in STEPS.scan(state))
 
 
-@_transaction("outbreak.define", OutbreakDefine, no_patient, roles=SUPERVISORS)
+@_transaction("outbreak.define", OutbreakDefine, refuse_named_patient, roles=SUPERVISOR_ROLES)
 def _define(act: Act[OutbreakDefine], view: View) -> None:
     """It names no patient, and holds at the places under its author's. The newest counts."""
     row = _DefinedRow(hlc=act.entry.envelope.hlc, id=act.entry.id, table=act.body)
@@ -186,7 +186,7 @@ def _define(act: Act[OutbreakDefine], view: View) -> None:
     CompressedOutbreakDefine,
     well_formed,
     version=2,
-    roles=SUPERVISORS,
+    roles=SUPERVISOR_ROLES,
     since=9,
     traits=(NotSealed.PUBLIC,),
 )
@@ -213,7 +213,7 @@ def _is_warning(body: OutbreakAlert) -> bool:
     _check_alert,
     everywhere=True,
     urgent=_is_warning,
-    roles=roles(Role.CLINIC, Role.HOSPITAL, Role.COUNTY),
+    roles=role_texts(Role.CLINIC, Role.HOSPITAL, Role.COUNTY),
 )
 def _alert(act: Act[OutbreakAlert], view: View) -> None:
     """It names no patient. Any place may verify; other steps are refused as `role_missing` unless

@@ -13,7 +13,7 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.aio.write_locks import WorkLock
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Day, Patient
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.cells import cannot_be
 from p2pmed.functions.importing.published_loads import write_table
@@ -21,7 +21,7 @@ from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
 from p2pmed.functions.table_files import table_lines
 from p2pmed.functions.typed_lookups import find_one, own_place
 from p2pmed.functions.wide_parameters import OneOrMore
@@ -287,7 +287,7 @@ class Outbreaks:
         has_raised = any(e.place == self._place and e.week >= since for e in self.alerts())
         return has_raised or self.table() is not thresholds.shipped()
 
-    @act(ANYBODY, example="measles", words=formatters.course, reads_to="list")
+    @act(ALL_STAFF, example="measles", words=formatters.course, reads_to="list")
     async def course(self, illness: Illness, *, patience_s: Patience = None) -> Course:
         """Show the cases of an illness over time, and compare the villages."""
         await self._node.codes.current()
@@ -346,7 +346,7 @@ class Outbreaks:
                     fewer.append(each)
         return signals(rows, counts, today, place), fewer, gaps
 
-    @act(ANYBODY, words=formatters.alerts, reads_to="list")
+    @act(ALL_STAFF, words=formatters.alerts, reads_to="list")
     async def show(
         self,
         *,
@@ -725,4 +725,4 @@ def _period(week: int) -> str:
 
 
 def _day(text: str) -> int:
-    return (date.fromisoformat(text) - EPOCH).days
+    return (date.fromisoformat(text) - DAY_ZERO).days

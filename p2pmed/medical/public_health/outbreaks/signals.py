@@ -13,7 +13,7 @@ from itertools import accumulate
 from math import sqrt
 from typing import Final, TypeAlias
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.public_health.outbreaks.answers import Signal
 from p2pmed.medical.public_health.outbreaks.rules import Threshold
 from p2pmed.values import Moment
@@ -47,12 +47,12 @@ Key: TypeAlias = tuple[str, str, int]
 
 def monday(day: int) -> int:
     """Of the week in which a day lies."""
-    return day - (day + EPOCH.weekday()) % 7
+    return day - (day + DAY_ZERO.weekday()) % 7
 
 
 def date_of(day: int) -> date:
     """A day as a date."""
-    return EPOCH + timedelta(day)
+    return DAY_ZERO + timedelta(day)
 
 
 class Counts:

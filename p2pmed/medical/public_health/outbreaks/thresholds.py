@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 
 from p2pmed.errors import INPUT_ERRORS
-from p2pmed.functions.importing.cells import Cells, cannot_be
+from p2pmed.functions.importing.cells import RowCells, cannot_be
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.catalogue import Catalogue, ConceptRow, shipped_catalogue
@@ -164,7 +164,7 @@ def read_thresholds(text: str) -> tuple[tuple[Threshold, ...], IgnoredContent]:
     return tuple(row for _, row in rows), left_out
 
 
-def _threshold(cells: Cells) -> Threshold:
+def _threshold(cells: RowCells) -> Threshold:
     return cells.made(
         Threshold,
         label=cells["label"] or cells["illness"],

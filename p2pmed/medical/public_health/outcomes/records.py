@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from p2pmed.functions.typed_lookups import day_of, day_text
+from p2pmed.functions.typed_lookups import day_number_of, day_text
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.medical.fhir.common_elements import time_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
@@ -69,7 +69,7 @@ def answered(patient: bytes, course: bytes, day: int, **said: int | bool | None)
 def _rows(record: OpenedRecord) -> Iterator[Row]:
     if record.type == "Patient":
         died = death_of(parse_json(record.raw, "record"))
-        yield "outcome_person", (day_of(f"{died}-01-01") or 0) if died else None
+        yield "outcome_person", (day_number_of(f"{died}-01-01") or 0) if died else None
     if record.type not in ("CarePlan", "Observation") or SYSTEM.encode() not in record.raw:
         return
     members = parse_json(record.raw, "record")
@@ -80,7 +80,9 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
         return
     name = bytes.fromhex(text_or_empty(names[0]))
     if record.type == "CarePlan":
-        first, last = (day_of(text_or_empty(members["period"][each])) for each in ("start", "end"))
+        first, last = (
+            day_number_of(text_or_empty(members["period"][each])) for each in ("start", "end")
+        )
         title = text_or_empty(members.get("title"))
         yield "outcome_course", name, title, first, last, record.author, record.written_ms
         return
@@ -88,7 +90,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
         each["code"]["coding"][0]["code"]: each.get("valueInteger", each.get("valueBoolean"))
         for each in members["component"]
     }
-    day = day_of(time_of(members))
+    day = day_number_of(time_of(members))
     yield "outcome_answer", name, day, *map(said.get, _QUESTION_TEXTS), record.written_ms
 
 

@@ -16,7 +16,7 @@ from p2pmed.functions.decision_reads import showing_nothing
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
-from p2pmed.functions.typed_lookups import day_at, day_text, find_one, own_place
+from p2pmed.functions.typed_lookups import clinic_day_at, day_text, find_one, own_place
 from p2pmed.medical.care.surgery import is_cancelled
 from p2pmed.medical.public_health.outcomes import formatters, outcome_totals, records
 from p2pmed.medical.public_health.outcomes.answers import (
@@ -222,7 +222,7 @@ class Outcomes:
         if course.id not in self._performed:
             self._performed[course.id] = self._node.surgery.performed_ms(course.id, course.at_ms)
         at_ms = self._performed[course.id]
-        return replace(course, at_ms=at_ms, day=day_at(self._node.desk.days, at_ms))
+        return replace(course, at_ms=at_ms, day=clinic_day_at(self._node.desk.days, at_ms))
 
     def _operations(self) -> Iterator[Course]:
         node, title = self._node, say("Operation")

@@ -6,7 +6,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns
+from p2pmed.functions.columns import column_lines
 from p2pmed.sentences import join_sentences, say
 
 
@@ -48,7 +48,7 @@ def shown(answer: Mapping[str, Any]) -> list[str]:
             rows.append((f"  {each['place']}", share(each), peers, remark(each)))
     waits = [(e["place"], e["median"] or "?", e["ninetieth"] or "?") for e in answer["waiting"]]
     head = say("Waiting, in minutes"), say("Median"), say("90th percentile")
-    tables = [*columns(rows, empty=""), *columns([head, *waits], empty="")]
+    tables = [*column_lines(rows, empty=""), *column_lines([head, *waits], empty="")]
     return [*map(say, answer["notes"]), *tables, *thresholds(answer)]
 
 

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.functions.calendars import EPOCH, occurred_ms
+from p2pmed.functions.calendars import DAY_ZERO, occurred_ms
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
 from p2pmed.kinds.fields import DAY_MS
@@ -94,8 +94,8 @@ def deadlines(
 ) -> Iterator[tuple[Definition, Counts]]:
     """Each indicator of a deadline, with its counts."""
     desk, now = node.desk, node.desk.now_ms()
-    since = desk.days.begins_ms((month.first - EPOCH).days)
-    until = desk.days.begins_ms((month.last - EPOCH).days + 1)
+    since = desk.days.begins_ms((month.first - DAY_ZERO).days)
+    until = desk.days.begins_ms((month.last - DAY_ZERO).days + 1)
     days = norm(desk.state(), "quality.report-days")
     weeks = list(_weeks(node, month, places, days))
     yield ARRIVED, tallied(places, ((place, came) for place, came, _ in weeks))
@@ -134,7 +134,7 @@ def _weeks(
     [(first,)] = desk.views.query(SIGNINGS, "SELECT min(signed_ms) FROM report_signing", ())
     week = period_on(month.first, month.calendar, weekly=True)
     while week.last <= month.last:
-        due = desk.days.begins_ms((week.last - EPOCH).days + 1 + days)
+        due = desk.days.begins_ms((week.last - DAY_ZERO).days + 1 + days)
         sql = "SELECT DISTINCT author FROM report_signing WHERE period = ? AND signed_ms < ?"
         authors = desk.views.query(SIGNINGS, sql, (week.name, due))
         timely = [desk.describe(author).place for (author,) in authors]

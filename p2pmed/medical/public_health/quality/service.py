@@ -10,7 +10,7 @@ from p2pmed.functions.answers import plain
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.oversight.reports import Cells
 from p2pmed.medical.oversight.reports import formatters as report_words
 from p2pmed.medical.public_health.quality import formatters, indicators, process
@@ -60,7 +60,7 @@ class Quality:
             period=month.name,
             first=month.first.isoformat(),
             last=month.last.isoformat(),
-            complete=is_whole and month.last < today(node),
+            complete=is_whole and month.last < clinic_today(node),
             notes=tuple(notes),
             report_days=norm(node.state(), "quality.report-days"),
             report_days_confirmed=is_published(node.state(), "quality.report-days"),

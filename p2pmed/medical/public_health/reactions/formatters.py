@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.columns import column_lines, verdict_lines
 from p2pmed.sentences import join_sentences, say, say_as, say_check
 
 SEVERAL = say("If these are several medicines, report each by itself to give its lot.")
@@ -49,4 +49,4 @@ def counted(answer: Mapping[str, Any]) -> list[str]:
         )
         for each in answer["counts"]
     ]
-    return [*columns([head, *rows] if rows else [], empty=say("nothing")), *remarks(answer)]
+    return [*column_lines([head, *rows] if rows else [], empty=say("nothing")), *remarks(answer)]

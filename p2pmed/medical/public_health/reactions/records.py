@@ -19,8 +19,8 @@ from p2pmed.medical.fhir.display.codes import codes_in, concept_sentence, concep
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record_status import stands_in_summary
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.fhir.labels import meta_of
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.labels import category_meta
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.patient.chart import event_texts, is_harmless, suspected
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference, without_empty
 from p2pmed.medical.supply.medicines import LIST, LOT, given_in
@@ -70,7 +70,7 @@ def event(
     suspect = without_empty(display=medicine, identifier=named if lot else None)
     return fhir_json(
         resourceType="AdverseEvent",
-        meta=meta_of(hints_at(what)),
+        meta=category_meta(hinted_restriction(what)),
         actuality="actual",
         event={"text": event_texts(what, medicine, lot)},
         subject=patient_reference(patient),

@@ -17,7 +17,7 @@ from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.argument_types import Day, Patient
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, CARE
-from p2pmed.functions.typed_lookups import day_at, day_of, day_text, own_place
+from p2pmed.functions.typed_lookups import clinic_day_at, day_number_of, day_text, own_place
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.vaccines import (
@@ -27,7 +27,7 @@ from p2pmed.medical.care.vaccines import (
     SeriousReaction,
     valid_reactions,
 )
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.oversight.reports import Cell, Sums
 from p2pmed.medical.public_health.reactions import formatters, records, upkeep
 from p2pmed.medical.public_health.reactions.answers import (
@@ -42,7 +42,7 @@ from p2pmed.medical.record.access.manual_restrictions import by_hand
 from p2pmed.medical.record.access.record_category import decide_entry
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.names.anonymiser import GONE, Names
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -108,7 +108,9 @@ class Reactions:
         dose = await self._dose(patient, medicine, lot, began)
         is_graver = dose is not None and self._is_graver(known, dose, serious)
         is_recorded = opened.died or serious != Seriousness.DEATH
-        is_secret = bool((await decide_entry(node, patient, what, typed=hints_at)).category)
+        is_secret = bool(
+            (await decide_entry(node, patient, what, typed=hinted_restriction)).category
+        )
         is_told = len(what) <= SYMPTOMS_MAX and not is_secret
         if dose and is_graver and serious and is_told:
             kept = await self._follow_up(dose, names.without(what), serious, began)
@@ -192,8 +194,8 @@ class Reactions:
         near, wanted = range(day - SAME_DAYS, day + SAME_DAYS + 1), self._substance(medicine)
         for name, on in (each for one in known for each in records.reports_in(one)):
             is_same = self._substance(name) == wanted
-            is_counted_once = is_same and day_of(on) == day
-            if day_of(on) in near and (is_same or not name) and not is_counted_once:
+            is_counted_once = is_same and day_number_of(on) == day
+            if day_number_of(on) in near and (is_same or not name) and not is_counted_once:
                 return on
         return ""
 
@@ -341,7 +343,7 @@ class Reactions:
             if grave <= worst.get(body.sealed.key_id, 0):  # not serious, or told before
                 continue
             worst[body.sealed.key_id] = grave
-            written = day_at(self._node.desk.days, entry.envelope.hlc >> 16)
+            written = clinic_day_at(self._node.desk.days, entry.envelope.hlc >> 16)
             day = day_text(max(written, body.day))  # it has the day of the dose, and not its own
             for each in linked.get(patient) or linked_pseudonyms(self._node.state(), patient):
                 found[each].append((day, grave))
@@ -361,7 +363,7 @@ class Reactions:
         for record, person, day, category, medicine, lot, serious, is_given in views.query(
             REACTIONS, sql, (self._since(),)
         ):
-            about = person, day, not secrets and category in SENSITIVE
+            about = person, day, not secrets and category in RESTRICTED_CATEGORIES
             sure.update([records.lot_key(lot)] if is_given else ())
             is_one = lot or (*about, substance(medicine)) in same  # a lot is of one product
             for one in [medicine] if is_one else several(medicine):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns
+from p2pmed.functions.columns import column_lines
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.supply.stale_figures import behind_lines
 from p2pmed.sentences import say
@@ -43,7 +43,7 @@ def situation(answer: Mapping[str, Any]) -> list[str]:
         )
         for each in answer["at_hand"]
     ]
-    lines = columns([head, *levels] if levels else [], empty=say("nothing"))
+    lines = column_lines([head, *levels] if levels else [], empty=say("nothing"))
     for each in answer["proposals"]:
         goods = each["item"], say(each["amount"])
         lines.append(
@@ -61,7 +61,7 @@ def situation(answer: Mapping[str, Any]) -> list[str]:
         )
         for each in answer["transfers"]
     ]
-    return [*lines, *(columns(rows, empty="") if rows else []), *cautions(answer)]
+    return [*lines, *(column_lines(rows, empty="") if rows else []), *cautions(answer)]
 
 
 def progress(transfer: Mapping[str, Any]) -> str:

@@ -10,13 +10,13 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.kinds.concerns import INVOLVED, Concerns
-from p2pmed.kinds.declarations import Family, no_patient
+from p2pmed.kinds.declarations import Family, refuse_named_patient
 from p2pmed.kinds.entry_ids import UndoneEntryId
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import SUPERVISORS
-from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.roles import SUPERVISOR_ROLES
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.ledger.state import View
 from p2pmed.medical.supply.stockbook import KEEPERS, answers_for
 from p2pmed.wire.codec import Bytes32, Wire
@@ -28,7 +28,7 @@ Text = Annotated[str, msgspec.Meta(min_length=1, max_length=256, pattern=r"\A[^\
 class ResourceNeed(Wire, kw_only=True):
     """``resource.need``: the author's place needs so much a day, and has so much reserved."""
 
-    item: Code
+    item: CodeText
     day: Day
     daily: Amount
     reserved: Amount
@@ -37,7 +37,7 @@ class ResourceNeed(Wire, kw_only=True):
 class ResourceTransfer(Wire, kw_only=True):
     """``resource.transfer``: one place is to send so much of an item to another."""
 
-    item: Code
+    item: CodeText
     day: Day
     quantity: Annotated[int, msgspec.Meta(ge=1, le=10**9)]
     source: Text
@@ -51,7 +51,7 @@ class ResourceCancel(Wire, kw_only=True):
     reason: Text
 
 
-class _NeedRow(Newest):
+class _NeedRow(NewestWinsRow):
     need: ResourceNeed
 
 
@@ -62,7 +62,7 @@ class TransferRow(Wire):
     by: Bytes32
 
 
-class _CancelRow(Newest):
+class _CancelRow(NewestWinsRow):
     reason: Text
 
 
@@ -75,7 +75,7 @@ CANCELLED: Final = Table("resource_cancel", _CancelRow, b"Qc")
 _transaction: Final = Family(ordered=False, since=6)
 
 
-@_transaction("resource.need", ResourceNeed, no_patient, roles=KEEPERS, concerns=INVOLVED)
+@_transaction("resource.need", ResourceNeed, refuse_named_patient, roles=KEEPERS, concerns=INVOLVED)
 def _need(act: Act[ResourceNeed], view: View) -> None:
     """It names no patient, and speaks of its author's place; the newest counts."""
     row = _NeedRow(hlc=act.entry.envelope.hlc, id=act.entry.id, need=act.body)
@@ -94,7 +94,7 @@ def _check_transfer(act: Act[ResourceTransfer], view: View) -> Checked:
     "resource.transfer",
     ResourceTransfer,
     _check_transfer,
-    roles=SUPERVISORS,
+    roles=SUPERVISOR_ROLES,
     concerns=Concerns(to=lambda body: body.source),
 )
 def _transfer(act: Act[ResourceTransfer], view: View) -> None:

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Annotated, Final
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, PRESCRIBER, STOCK
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, PRESCRIBER, STOCK_ROLES
 from p2pmed.functions.typed_lookups import find_by_digits, own_place, validated_body
 from p2pmed.identity.credentials import place_covers
-from p2pmed.kinds.roles import CARE_ROLES, SUPERVISORS
+from p2pmed.kinds.roles import CARE_ROLES, SUPERVISOR_ROLES
 from p2pmed.medical.public_health.reserves import formatters, stock_levels, transfer_plan
 from p2pmed.medical.public_health.reserves.answers import AtHand, Proposal, Situation
 from p2pmed.medical.public_health.reserves.rules import (
@@ -26,9 +26,9 @@ from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.shops import facility_of, store_place
 from p2pmed.medical.supply.stale_figures import is_behind
 from p2pmed.medical.supply.stockbook import (
-    EndKind,
     Moved,
     MovementEnd,
+    MovementEndKind,
     StockItem,
     in_lot_packs,
     read_quantity,
@@ -63,9 +63,9 @@ class Reserves:
     def is_officer(self) -> bool:
         """Whether this device may sign transfers."""
         me = member(self._desk.state(), self._desk.key)
-        return me is not None and not SUPERVISORS.isdisjoint(me.roles)
+        return me is not None and not SUPERVISOR_ROLES.isdisjoint(me.roles)
 
-    @act(ANYBODY, words=formatters.situation)
+    @act(ALL_STAFF, words=formatters.situation)
     def show(
         self,
         item: Item = "",
@@ -127,7 +127,7 @@ class Reserves:
                     old=source in old,
                 )
 
-    @act(STOCK, example="oxygen --flow 20", reads_to="decide")
+    @act(STOCK_ROLES, example="oxygen --flow 20", reads_to="decide")
     async def need(
         self,
         item: Item,
@@ -168,7 +168,9 @@ class Reserves:
     ) -> Receipt:
         """Order a transfer from one place to another; for a county or an authority."""
         if not self.is_officer:
-            raise Denied(say("this needs one of these roles: {0}", ", ".join(sorted(SUPERVISORS))))
+            raise Denied(
+                say("this needs one of these roles: {0}", ", ".join(sorted(SUPERVISOR_ROLES)))
+            )
         desk, goods = self._desk, stockbook.find_goods(self._desk, item)
         many = read_quantity(quantity, goods.item)
         source, target = self._place(source), self._place(target)
@@ -192,13 +194,13 @@ class Reserves:
         )
         return await desk.submit(validated_body(lambda: body))
 
-    @act(STOCK, example="3f2a91c7", words=stockbook.moved_lines)
+    @act(STOCK_ROLES, example="3f2a91c7", words=stockbook.moved_lines)
     async def send(self, transfer: Order, quantity: Amount = "", *, lot: Lot = "") -> Moved:
         """Send the goods of a signed transfer from the store: all, or a part."""
         desk, row = self._desk, self._own(transfer, "source")
         rest = stock_levels.transfer_of(desk, transfer, row).to_send
         goods = stockbook.find_goods(desk, row.order.item, lot)
-        store = MovementEnd(place=row.order.source, kind=EndKind.STORE)
+        store = MovementEnd(place=row.order.source, kind=MovementEndKind.STORE)
         goods = in_lot_packs(desk, goods, quantity, store)
         many = _part(quantity, goods.item, rest)
         lot = stockbook.which_lot(desk, goods, store)
@@ -221,7 +223,7 @@ class Reserves:
             evidence=stock_levels.evidence(transfer),
         )
 
-    @act(STOCK, example="3f2a91c7", words=stockbook.moved_lines)
+    @act(STOCK_ROLES, example="3f2a91c7", words=stockbook.moved_lines)
     async def receive(self, transfer: Order, quantity: Amount = "", *, lot: Lot = "") -> Moved:
         """Confirm that the goods of a transfer have come: all of one lot, or a part."""
         row = self._own(transfer, "target")
@@ -230,14 +232,14 @@ class Reserves:
         if lots and (goods.lot not in lots if lot else len(lots) > 1 and "" not in lots):
             raise Invalid.of("lot", "which one? There are {0}", ", ".join(lots))
         lot = goods.lot or min(lots, default="")
-        way = MovementEnd(place=row.order.target, kind=EndKind.WAY)
+        way = MovementEnd(place=row.order.target, kind=MovementEndKind.WAY)
         goods = in_lot_packs(self._desk, replace(goods, lot=lot), quantity, way)
         many = _part(quantity, goods.item, lots.get(lot, 0))
         return await self._node.stockbook.receive(
             goods.code, str(many), lot=lot, sent=True, evidence=stock_levels.evidence(transfer)
         )
 
-    @act(STOCK, example='3f2a91c7 "the road is closed"', reads_to="decide")
+    @act(STOCK_ROLES, example='3f2a91c7 "the road is closed"', reads_to="decide")
     async def cancel(
         self,
         transfer: Order,

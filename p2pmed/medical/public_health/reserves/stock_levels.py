@@ -19,9 +19,9 @@ from p2pmed.medical.supply.drugs import MONTH_DAYS
 from p2pmed.medical.supply.shops import shop_of, shops_at, store_place
 from p2pmed.medical.supply.stockbook import (
     NO_STOCK,
-    SHELVES,
-    EndKind,
+    SHELF_ENDS,
     MovementEnd,
+    MovementEndKind,
     item_of,
     measures,
     norm,
@@ -48,7 +48,7 @@ def carried(desk: Desk, key: bytes, row: TransferRow) -> tuple[int, dict[str, in
     """How much of an order was sent, and by lot how much of that is still on its way."""
     state, order, mark = desk.state(), row.order, evidence(key)
     way, sent, came = (
-        MovementEnd(place=order.target, kind=EndKind.WAY),
+        MovementEnd(place=order.target, kind=MovementEndKind.WAY),
         Counter[str](),
         Counter[str](),
     )
@@ -142,7 +142,7 @@ def levels_at(
             coming=coming[code],
             promised=promised[code],
         )
-        counts = (e.counted for e in shelves if e.item == code and e.end.kind in SHELVES)
+        counts = (e.counted for e in shelves if e.item == code and e.end.kind in SHELF_ENDS)
         yield level, _line(desk, level, code, names.get(code), counts, need.day if need else None)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, TypeAlias
 
-from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.columns import column_lines, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.oversight.reports import uncounted_lines
 from p2pmed.sentences import say, say_check
@@ -17,7 +17,7 @@ def listed(answer: ResultJson) -> list[str]:
     """A line for each question."""
     rows = [(e["id"][:8], e["period"], e["purpose"], e["note"]) for e in answer["sums"]]
     clinics = say("Clinics that take part: {0}", answer["clinics"])
-    return [clinics, *columns(rows, empty=say("Nothing."))]
+    return [clinics, *column_lines(rows, empty=say("Nothing."))]
 
 
 def remarks(answer: ResultJson) -> list[str]:
@@ -44,7 +44,7 @@ def shown(answer: ResultJson) -> list[str]:
     """A question with its totals."""
     rows = [(each["label"], each["counts"], each["total"]) for each in answer["cells"]]
     head = f"{answer['period']}  {answer['office']}  {answer['purpose']}"
-    return [head, answer["note"], *columns(rows, empty=say("Nothing.")), *remarks(answer)]
+    return [head, answer["note"], *column_lines(rows, empty=say("Nothing.")), *remarks(answer)]
 
 
 def question_receipt(answer: ResultJson) -> list[str]:

@@ -17,7 +17,7 @@ from p2pmed.medical.public_health.sums.rules import (
     Step,
     SumPart,
 )
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import say
 
 
@@ -27,7 +27,11 @@ def board_of(desk: Desk, question: QuestionRow) -> steps.Board:
     QUESTIONS.must_be_open(state, question.id)
     for _, row in STEPS.scan(state, question.id):
         if (entry := desk.find(row.id)) and (body := desk.body(entry)):
-            device = question.device if acts_as(state, row.device, question.device) else row.device
+            device = (
+                question.device
+                if acts_as_device(state, row.device, question.device)
+                else row.device
+            )
             said.append(steps.Said(row.id, device, cast("Step", body)))
     offers = {at: one for at in question.question.roll if (one := OFFERS.get(state, at))}
     return steps.Board(question, offers, said)

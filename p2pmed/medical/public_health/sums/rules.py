@@ -13,12 +13,12 @@ import msgspec
 
 from p2pmed.identity.sealing import WRAP_BYTES
 from p2pmed.kinds.entry_ids import EntryId
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.kinds.published_tables import Offers
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import Role, roles
-from p2pmed.kinds.tables import Newest, Table
+from p2pmed.kinds.roles import Role, role_texts
+from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.oversight.reports import ReportDefine
 from p2pmed.medical.public_health.shares import COUNTERS, PAIR_BYTES, THRESHOLD
@@ -47,9 +47,9 @@ class SumOpen(Wire, kw_only=True):
     """``sum.open``: a county's question."""
 
     purpose: Annotated[str, msgspec.Meta(min_length=3, max_length=160)]
-    period: Code
+    period: CodeText
     definition: ReportDefine
-    regression: Annotated[tuple[Code, ...], msgspec.Meta(max_length=2)]
+    regression: Annotated[tuple[CodeText, ...], msgspec.Meta(max_length=2)]
     """x and y, or nothing."""
     day: Day
     roll: Ids
@@ -106,7 +106,7 @@ class SumTable(Wire):
 Step: TypeAlias = SumGive | SumBad | SumClose | SumAgree | SumPart | SumTable
 
 
-class Filed(Newest):
+class Filed(NewestWinsRow):
     """Who wrote a transaction."""
 
     device: Bytes32
@@ -133,7 +133,7 @@ OFFERS: Final = Table("sum_offer", OfferRow, b"Zo")
 QUESTIONS: Final = Offers("sum_question", QuestionRow, b"Zq", lambda row: row.device, _is_answered)
 STEPS: Final = Table("sum_step", Filed, b"Zs")
 """Key: question + kind + 00 + id. The bodies are large, and stay in the logs."""
-_NO_CLINIC: Final = roles(Role.COUNTY, Role.HOSPITAL, Role.AUTHORITY)
+_NO_CLINIC: Final = role_texts(Role.COUNTY, Role.HOSPITAL, Role.AUTHORITY)
 
 
 def is_clinic(held: tuple[str, ...]) -> bool:
@@ -171,7 +171,7 @@ def _kind(
         check=_check,
         apply=_apply,
         ordered=False,
-        roles=roles(role),
+        roles=role_texts(role),
         since=6,
         rules=f"It names no patient. {rules}",
     )

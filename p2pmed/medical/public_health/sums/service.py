@@ -20,7 +20,7 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.typed_lookups import find_by_digits, own_place, validated_body
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
@@ -46,7 +46,7 @@ from p2pmed.medical.public_health.sums.rules import (
     SumOpen,
     is_clinic,
 )
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import SUCCEED, with_predecessors
 from p2pmed.sentences import say
@@ -94,7 +94,7 @@ class Sums:
 
     # --- for everybody ------------------------------------------------------------------------
 
-    @act(ANYBODY, name="list", words=formatters.listed)
+    @act(ALL_STAFF, name="list", words=formatters.listed)
     async def questions(self) -> SumList:
         """The newest questions, and what each waits for."""
         desk, place = self._node.desk, own_place(self._node.desk)
@@ -108,7 +108,7 @@ class Sums:
             sums=tuple([await self.show(each.id) for each in near[:LISTED_MAX]]),
         )
 
-    @act(ANYBODY, example="3f2a", words=formatters.shown)
+    @act(ALL_STAFF, example="3f2a", words=formatters.shown)
     async def show(self, question: Question) -> Sum:
         """A question's totals, checked on this device, and who took part."""
         desk, requested = self._node.desk, self._question_row(question)
@@ -219,7 +219,7 @@ class Sums:
         if stop:
             return await desk.submit(SumOffer(b"", desk.days.this_day()))
         secret = desk.entropy.token(sealing.KEY_BYTES)
-        kept = Envelope("sum.offer").wrap(me.box_key, secret)
+        kept = ReaderEnvelope("sum.offer").wrap(me.box_key, secret)
         draft = Draft(body=SumOffer(sealing.box_public(secret), desk.days.this_day()))
         [receipt] = await self._node.submit_drafts(
             [draft], local=lambda ids: [_KEY.row(ids[0], kept)]
@@ -379,7 +379,7 @@ class Sums:
     def _secret(self, offer: bytes) -> bytes:
         desk = self._node.desk
         kept = _KEY.get(desk.disk, offer)
-        return (kept and Envelope("sum.offer").unwrap(kept, desk.secrets().values())) or b""
+        return (kept and ReaderEnvelope("sum.offer").unwrap(kept, desk.secrets().values())) or b""
 
     async def _forget_keys(self, today: int) -> None:
         """Delete the keys that no open question can name, so that old shares open for nobody."""

@@ -12,7 +12,7 @@ from typing import Final, TypeVar
 
 from p2pmed.engine import Entropy
 from p2pmed.errors import Conflict, Invalid, InvalidTransaction
-from p2pmed.functions.calendars import EPOCH, Calendar
+from p2pmed.functions.calendars import DAY_ZERO, Calendar
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import Day
 from p2pmed.medical.oversight.reports import Period, period_named
@@ -32,10 +32,10 @@ from p2pmed.medical.public_health.sums.rules import (
     SumPart,
     SumTable,
 )
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.sentences import say
 from p2pmed.values import Value
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 
 COLLUDERS_MAX: Final = THRESHOLD - 1
 GIVERS_MIN: Final = 2 * COLLUDERS_MAX
@@ -61,14 +61,14 @@ class Spent(Wire):
     first: Day
     last: Day
     day: Day
-    cells: Count
+    cells: NonNegativeInt
 
 
 def period_of(question: SumOpen) -> Period:
     """Its month. Raises ``Invalid``."""
     cells.names_of(question)
     period = period_named(question.period, Calendar(question.definition.calendar))
-    if period.is_week or period.first < EPOCH:
+    if period.is_week or period.first < DAY_ZERO:
         raise Invalid(say("a sum is over a month, written as 2027-03"))
     return period
 
@@ -79,7 +79,7 @@ def spend(question: SumOpen, earlier: Iterable[Spent], today: int) -> Spent:
     Raises ``Invalid`` or ``Conflict`` with why it refuses.
     """
     period, count = period_of(question), len(cells.names_of(question))
-    new = Spent((period.first - EPOCH).days, (period.last - EPOCH).days, today, count)
+    new = Spent((period.first - DAY_ZERO).days, (period.last - DAY_ZERO).days, today, count)
     if new.last >= today:
         raise Conflict(say("This period is not over."))
     for each in earlier:
@@ -163,14 +163,14 @@ class Board:
         """Pairs for one reader, bound to the question, the step and both parties."""
         key, context = self.roll[reader - 1].offer.key, (self.id, str(sender), str(reader))
         try:
-            return Envelope(step, context).wrap(key, shares.packed(pairs))
+            return ReaderEnvelope(step, context).wrap(key, shares.packed(pairs))
         except InvalidTransaction:  # a counter with a useless key is one that is missing
             return b""
 
     def unwrap(self, raw: bytes, step: str, sender: int, reader: int, secret: bytes) -> list[Pair]:
         """Inverse of ``wrap``; empty if it does not open as a pair for each cell."""
         context = self.id, str(sender), str(reader)
-        opened = Envelope(step, context).unwrap(raw, [secret]) or b""
+        opened = ReaderEnvelope(step, context).unwrap(raw, [secret]) or b""
         return shares.unpacked(opened) if len(opened) == PAIR_BYTES * len(self.names) else []
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.functions.columns import TableLine, columns, line_for_each
+from p2pmed.functions.columns import TableLine, column_lines, line_for_each
 from p2pmed.sentences import join_sentences, say, say_code
 
 NOT_ALL_LOGS: Final = say("This device does not fetch all logs, so these counts may be too low.")
@@ -91,7 +91,7 @@ def about(trial: Mapping[str, Any]) -> list[str]:
 
 def _gaps(answer: Mapping[str, Any]) -> list[str]:
     rows = [(e["participant"], e["visit"], say_code(e["state"])) for e in answer["gaps"]]
-    return columns(rows, empty="") if rows else []
+    return column_lines(rows, empty="") if rows else []
 
 
 def shown(trial: Mapping[str, Any]) -> list[str]:
@@ -104,7 +104,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
     trials = answer["trials"]
     rows = [(e["trial"][:8], e["title"], e["promised"], STATES[e["state"]]) for e in trials]
     is_partial = not all(each["is_whole"] for each in trials)
-    return [*columns(rows, empty=say("nothing")), *([NOT_ALL_LOGS] if is_partial else [])]
+    return [*column_lines(rows, empty=say("nothing")), *([NOT_ALL_LOGS] if is_partial else [])]
 
 
 def verdict(answer: Mapping[str, Any]) -> list[str]:
@@ -139,7 +139,7 @@ def participants(answer: Mapping[str, Any]) -> list[str]:
     owed = (one["participant"] for one in answer["participants"] if one["must_report"])
     dead = (one["participant"] for one in answer["participants"] if one["has_died"])
     return [
-        *columns(rows, empty=say("nothing")),
+        *column_lines(rows, empty=say("nothing")),
         *(say("{0} must consent to the new version.", each) for each in again),
         *(say("{0} needs a safety report.", each) for each in owed),
         *(say("{0} has died: record the withdrawal.", each) for each in dead),

@@ -18,7 +18,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.display.parts import with_parts
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.fhir.labels import NARROWEST, meta_of
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY, category_meta
 from p2pmed.medical.public_health.trials import packets
 from p2pmed.medical.public_health.trials.outline import outline
 from p2pmed.medical.public_health.trials.rules import (
@@ -37,15 +37,15 @@ from p2pmed.medical.record.access.medicine_names import (
 )
 from p2pmed.medical.record.access.refiled_categories import filing_of, opening_key
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
-from p2pmed.medical.record.named_things import NameUse, names_for
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.typed.fields import patient_reference, without_empty
 from p2pmed.sentences import say, say_as
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
 
-NAMES: Final = partial(names_for, NameUse.TRIAL)
+NAMES: Final = partial(next_unlinkable_names, NameUse.TRIAL)
 
 
 def key_of(under: CategoryKey, commitment: bytes) -> bytes:
@@ -113,7 +113,7 @@ async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> lis
                 if item is not None:
                     said = parse_json(item.content.encode(), "record")
                     members = with_parts(_fhir(body, row.terms.title, said, patient))
-                    label = meta_of(category if category in SENSITIVE else None)
+                    label = category_meta(category if category in RESTRICTED_CATEGORIES else None)
                     note = Result(
                         id=entry.id,
                         author=entry.author,
@@ -146,8 +146,8 @@ def closed_as(node: Records, patient: bytes, step: bytes) -> Category | None:
         return None
     filing = filing_of(node, patient, entry)
     sealed = (key.category for key in _keys(node, patient) if _own_key(node, entry, key))
-    category = filing.category if filing else next(sealed, NARROWEST)
-    return category if category in SENSITIVE else None
+    category = filing.category if filing else next(sealed, NARROWEST_CATEGORY)
+    return category if category in RESTRICTED_CATEGORIES else None
 
 
 def _fhir(body: TrialEntry, title: str, said: Mapping[str, Any], patient: bytes) -> dict[str, Any]:

@@ -18,7 +18,7 @@ from p2pmed.errors import Invalid
 from p2pmed.identity import sealing
 from p2pmed.medical.public_health import shares
 from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of
-from p2pmed.medical.record.envelope import Envelope, Secret
+from p2pmed.medical.record.envelope import ReaderEnvelope, Secret
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
 from p2pmed.wire.codec import ERASABLE, Bytes32, Wire
@@ -109,12 +109,12 @@ def packed_protocol(protocol: str, entropy: Entropy, readers: Iterable[bytes]) -
 def _sealed(item: Item, key: bytes, readers: Iterable[bytes]) -> Packet:
     made, plain = item.commitment, bytes.fromhex(item.salt) + item.content.encode()
     keys = tuple(wrapped(each, key, made) for each in readers)
-    return Packet(made, Envelope(padding=512, associated=made).seal_once(key, plain), keys)
+    return Packet(made, ReaderEnvelope(padding=512, associated=made).seal_once(key, plain), keys)
 
 
 def opened(entry: bytes, packet: Packet, keys: Iterable[bytes]) -> Item | None:
     """The content, if one of the keys opens it and it is what was committed to."""
-    envelope = Envelope(padding=512, associated=packet.commitment)
+    envelope = ReaderEnvelope(padding=512, associated=packet.commitment)
     for key in keys:
         with suppress(ValueError):
             plain = envelope.open_once(key, packet.sealed) or b""
@@ -126,12 +126,12 @@ def opened(entry: bytes, packet: Packet, keys: Iterable[bytes]) -> Item | None:
 
 def wrapped(reader: bytes, plain: bytes, context: bytes) -> bytes:
     """A key, a share or a pseudonym for one reader."""
-    return Envelope("trial", (context,)).wrap(reader, plain)
+    return ReaderEnvelope("trial", (context,)).wrap(reader, plain)
 
 
 def unwrapped(some: Iterable[bytes], secrets: Sequence[Secret], context: bytes) -> list[bytes]:
     """Those that are wrapped to one of the ``secrets``."""
-    found = (Envelope("trial", (context,)).unwrap(each, secrets) for each in some)
+    found = (ReaderEnvelope("trial", (context,)).unwrap(each, secrets) for each in some)
     return [each for each in found if each is not None]
 
 

@@ -13,7 +13,7 @@ from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_lookups import calendar_day, own_place
-from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS
+from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES
 from p2pmed.medical.care.forms import add_time, answers_of, is_news
 from p2pmed.medical.care.forms import shown as answer_shown
 from p2pmed.medical.pages.site_types import Site
@@ -103,7 +103,7 @@ async def _listed(
         reports=[
             (each, formatters.deadline(plain(each))) for each in node.trials.reports().reports
         ],
-        devices=[(key, row, not OVERSEERS.isdisjoint(row.roles)) for _, key, row in others],
+        devices=[(key, row, not OVERSEER_ROLES.isdisjoint(row.roles)) for _, key, row in others],
         places=sorted({row.place for _, row in members if not CARE_ROLES.isdisjoint(row.roles)}),
         twice=formatters.twice,
         closed_link=formatters.CLOSED_LINK,

@@ -12,11 +12,11 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.kinds.entry_ids import EntryId, OptionalEntryId
-from p2pmed.kinds.fields import Day, twice_fault
+from p2pmed.kinds.fields import Day, duplicate_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, always_urgent
-from p2pmed.kinds.roles import OVERSEERS, STAFF
-from p2pmed.kinds.tables import Newest, Table
+from p2pmed.kinds.roles import OVERSEER_ROLES, STAFF
+from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.public_health.shares import are_points
 from p2pmed.medical.public_health.trials.packets import HOLDERS, THRESHOLD, Packet, Wrapped
@@ -98,7 +98,7 @@ class TrialRegister(Wire):
     @property
     def fault(self) -> str:
         """One device holds one share."""
-        return twice_fault("holders", self.terms.holders)
+        return duplicate_fault("holders", self.terms.holders)
 
 
 class TrialAmend(Wire):
@@ -168,14 +168,14 @@ class TrialReveal(Wire):
     items: Ids
 
 
-class TrialRow(Newest):
+class TrialRow(NewestWinsRow):
     """A trial."""
 
     sponsor: Bytes32
     terms: Terms
 
 
-class Step(Newest, kw_only=True, gc=False):
+class Step(NewestWinsRow, kw_only=True, gc=False):
     """All that is public of a step.
 
     The garbage collector skips it: it is in no cycle, and a board keeps tens of thousands.
@@ -199,9 +199,9 @@ class Step(Newest, kw_only=True, gc=False):
 TRIALS: Final = Table("trial", TrialRow, b"Tr")
 STEPS: Final = Table("trial_step", Step, b"Ts")
 """Key: trial + id."""
-OUTLINE: Final = Table("trial_outline", Newest, b"To")
+OUTLINE: Final = Table("trial_outline", NewestWinsRow, b"To")
 """All steps but forms and missing forms. Key: trial + participant's name or ``NAMELESS`` + id."""
-REPORTED: Final = Table("trial_reported", Newest, b"Tp")
+REPORTED: Final = Table("trial_reported", NewestWinsRow, b"Tp")
 """Safety reports. Key: trial + participant's name + id."""
 NAMELESS: Final = bytes(NAME_BYTES)
 
@@ -257,9 +257,9 @@ def _apply(act: Act[Any], view: View) -> None:
     trial = entry.id if is_new else body.trial
     STEPS.put(view, step, trial, entry.id)
     if step.what not in (What.FORM, What.MISSING):
-        OUTLINE.put(view, Newest(hlc, entry.id), trial, step.name or NAMELESS, entry.id)
+        OUTLINE.put(view, NewestWinsRow(hlc, entry.id), trial, step.name or NAMELESS, entry.id)
     if step.what == What.SAFETY:
-        REPORTED.put(view, Newest(hlc, entry.id), trial, step.name, entry.id)
+        REPORTED.put(view, NewestWinsRow(hlc, entry.id), trial, step.name, entry.id)
 
 
 def _kind(name: str, body: type[Wire], rules: str, **more: Any) -> Kind[Any]:
@@ -287,7 +287,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
     _kind(
         "trial.amend", TrialAmend, "Readers heed it from the sponsor.", traits=(SealedFor.NAMED,)
     ),
-    _kind("trial.approve", TrialApprove, "Readers heed it from the board.", roles=OVERSEERS),
+    _kind("trial.approve", TrialApprove, "Readers heed it from the board.", roles=OVERSEER_ROLES),
     _kind("trial.hold", TrialHold, "Readers heed it from a holder."),
     _kind("trial.entry", TrialEntry, _SITE, roles=STAFF, traits=(SealedFor.NAMED,)),
     _kind(

@@ -12,7 +12,7 @@ from p2pmed.functions.argument_types import Day, DeviceKey, NamedFacility, Patie
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, PRESCRIBER
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE, PRESCRIBER
 from p2pmed.functions.typed_lookups import (
     day_text,
     find_by_digits,
@@ -22,7 +22,7 @@ from p2pmed.functions.typed_lookups import (
 )
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.kinds.registry import Member
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.medical.care.forms import Filled, Questionnaire, checked_form
 from p2pmed.medical.offices import holder_of, stands_for
 from p2pmed.medical.public_health.trials import formatters, packets, rules, trial_answers
@@ -46,7 +46,7 @@ from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.mesh.successors import with_predecessors
 from p2pmed.sentences import error_text, join_sentences, say
 from p2pmed.storage.named_files import local_path
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.wire.hashing import hash_bytes
 
 if TYPE_CHECKING:
@@ -89,17 +89,17 @@ class Trials:
 
     # --- for everybody ------------------------------------------------------------------------
 
-    @act(ANYBODY, name="list", words=formatters.listed)
+    @act(ALL_STAFF, name="list", words=formatters.listed)
     async def all(self) -> TrialList:
         """List all trials that were ever registered."""
         return TrialList(trials=tuple([await self._shown(e) for e in await self.boards()]))
 
-    @act(ANYBODY, example="3f2a", words=formatters.shown)
+    @act(ALL_STAFF, example="3f2a", words=formatters.shown)
     async def show(self, trial: TrialId) -> Trial:
         """Show how many forms of a trial are due, committed, silent and withheld."""
         return await self._shown(await self.board(trial))
 
-    @act(ANYBODY, example="results.json", words=formatters.checked, good="good")
+    @act(ALL_STAFF, example="results.json", words=formatters.checked, good="good")
     async def check(
         self, file: Annotated[str, Says(help="what the sponsor revealed", form="path")]
     ) -> TrialChecked:
@@ -183,7 +183,7 @@ class Trials:
             )
         if len({self._member(each).place for each in holders} - {own}) != HOLDERS:
             raise Invalid("five holders are needed, each at another place than all others")
-        if OVERSEERS.isdisjoint(self._member(board).roles) or self._member(board).place == own:
+        if OVERSEER_ROLES.isdisjoint(self._member(board).roles) or self._member(board).place == own:
             raise Invalid("the board is a county, an authority or a regulator at another place")
         points, parts = packets.new_escrow(desk.entropy)
         keys = (self._member(each).box_key for each in holders)
@@ -256,7 +256,7 @@ class Trials:
     ) -> TrialRevealed:
         """Write all data of a trial to a file and announce it: as sponsor, or with three shares."""
         raw = await self.file(trial)
-        await asyncio.to_thread(write_new, file, raw)
+        await asyncio.to_thread(write_new_file, file, raw)
         return await self.announce(raw)
 
     async def file(self, trial: bytes) -> bytes:

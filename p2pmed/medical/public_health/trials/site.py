@@ -12,12 +12,18 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.typed_lookups import day_of, day_text, find_one, own_place, validated_body
+from p2pmed.functions.typed_lookups import (
+    day_number_of,
+    day_text,
+    find_one,
+    own_place,
+    validated_body,
+)
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.fhir.json import Number, encode_json
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.offices import holder_of
 from p2pmed.medical.public_health.trials import formatters, packets
 from p2pmed.medical.public_health.trials.answers import TrialParticipant, TrialVisit, TrialWritten
@@ -45,7 +51,7 @@ from p2pmed.medical.record.keys.category_keys import CategoryKey
 from p2pmed.medical.record.links import LINKS, linked_pseudonyms
 from p2pmed.medical.record.named_things import NameUse
 from p2pmed.medical.record.names.anonymiser import Names
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
@@ -152,7 +158,7 @@ class TrialSite:
         others = [
             e for e in linked_pseudonyms(state, patient) if e != patient and not is_erased(state, e)
         ]
-        category = hints_at(self._board.terms.title) or NameUse.TRIAL.category
+        category = hinted_restriction(self._board.terms.title) or NameUse.TRIAL.category
         return any(next(open_category_keys(node, each, category), None) is None for each in others)
 
     def _signed(self, number: int, day: int | None) -> Step:
@@ -436,7 +442,7 @@ class TrialSite:
 
     async def _must_be_able(self, patient: bytes, how: ConsentBy, day: int | None) -> None:
         charts = self._node.charts
-        on = EPOCH + timedelta(days=await charts._lived_day(patient, day))
+        on = DAY_ZERO + timedelta(days=await charts._lived_day(patient, day))
         with self._node.reader.nameless():
             age = (await charts.read(patient, day=on)).age
         if how != ConsentBy.GUARDIAN and (not age.is_known or age.youngest < ADULT_MONTHS):
@@ -467,7 +473,7 @@ class TrialSite:
             return await self._node.people.sure_names(enrolment.patient)
 
     def _new_enrolment(self, patient: bytes, number: int) -> TrialEnrolment:
-        node, secret = self._node, hints_at(self._board.terms.title)
+        node, secret = self._node, hinted_restriction(self._board.terms.title)
         under = sealing_key(node, patient, secret, needed=secret is not None)
         under = under or node.opener.ring(patient).current(NameUse.TRIAL.category)
         name = free_name(node, under, patient, NAMES)
@@ -502,7 +508,9 @@ class TrialSite:
         """By the patient's current key. What this device cannot close stays out of the record."""
         item = contents_of(decided)
         category = (
-            enrolment.under.category if enrolment.under.category in SENSITIVE else decided.category
+            enrolment.under.category
+            if enrolment.under.category in RESTRICTED_CATEGORIES
+            else decided.category
         )
         under = sealing_key(
             self._node, enrolment.patient, category or NameUse.TRIAL.category, needed=False
@@ -544,7 +552,7 @@ class TrialSite:
             self._node,
             enrolment.patient,
             item,
-            typed=lambda _: hints_at(_texts(dict(said))),
+            typed=lambda _: hinted_restriction(_texts(dict(said))),
             given=lambda _: closed_as(self._node, enrolment.patient, target.id) if target else None,
         )
         body = (TrialSafety if is_safety else TrialEntry)(
@@ -561,7 +569,11 @@ class TrialSite:
 
     def _who(self, enrolment: TrialEnrolment) -> tuple[bytes, ...]:
         desk, me = self._node.desk, member(self._node.state(), self._node.key)
-        others = [] if enrolment.under.category in SENSITIVE else desk.readers_at(self._place)
+        others = (
+            []
+            if enrolment.under.category in RESTRICTED_CATEGORIES
+            else desk.readers_at(self._place)
+        )
         readers = list(dict.fromkeys([*([me.box_key] if me else ()), *others]))[:SITE_READERS_MAX]
         return tuple(packets.wrapped(each, enrolment.patient, enrolment.name) for each in readers)
 
@@ -579,7 +591,7 @@ def unreported(events: Iterable[tuple[str, int]], sent: list[tuple[str, str, int
             owed = {d: was for d, was in owed.items() if d not in (*deaths, began)}
             continue
         if began:
-            last = day_text((day_of(began) or 0) + ONSET_DAYS)
+            last = day_text((day_number_of(began) or 0) + ONSET_DAYS)
             fitting = [d for d in fitting if d <= last]
         if fitting:
             del owed[fitting[0] if began else max(fitting, key=lambda day: (owed[day], day))]

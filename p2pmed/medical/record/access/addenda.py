@@ -17,7 +17,7 @@ import msgspec
 
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.pieces import is_erased
 from p2pmed.medical.record.keys.case_keys import RECORDS_MAX, RecordKey
@@ -32,7 +32,7 @@ from p2pmed.medical.record.unlinkable_notes import (
     open_note,
     seal_text_note,
 )
-from p2pmed.mesh.colleagues import is_at
+from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.mesh.departures import is_beyond_point
 from p2pmed.values import Redacted
 from p2pmed.wire import codec
@@ -180,11 +180,11 @@ def case_notes[W: Wire](
     node: RecordAccess, subject: bytes, key: CategoryKey, place: str, kind: str, content: type[W]
 ) -> Iterator[tuple[Entry, W]]:
     """As ``addenda_of``, for the notes of the type ``kind``."""
-    with partly():
+    with skipping_unreachable():
         notes = [each for each in node.desk.about(subject) if each.kind == NOTE]
     for entry in sorted(notes, key=lambda each: (each.envelope.hlc, each.id)):
         body, written_at = node.body(entry), node.desk.describe(entry.author).place
-        if not isinstance(body, RecordNote) or not is_at(node.state(), written_at, place):
+        if not isinstance(body, RecordNote) or not is_at_facility(node.state(), written_at, place):
             continue
         for each in (key, *key.variants):
             with suppress(DecodeError):  # another referral's, or erased

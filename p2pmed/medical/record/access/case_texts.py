@@ -17,14 +17,14 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.hooks import Result
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.roles import Role
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import RECORD_BYTES_MAX
-from p2pmed.medical.fhir.labels import NARROWEST
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.fhir.resources import Resource, reread_resource
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.ended_access import has_said_no, last_no
@@ -49,7 +49,7 @@ from p2pmed.medical.record.facilities import facility_keys
 from p2pmed.medical.record.keys.case_keys import CaseKeys, open_case
 from p2pmed.medical.record.keys.keyring import Category, CategoryKey, WrappedKeys
 from p2pmed.medical.record.patients import patient_keys
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.sealed_body import (
     OpenedBody,
     SealedContent,
@@ -210,7 +210,7 @@ class Islands:
         """Whether she has allowed an entry's category again, or it is an ordinary late answer."""
         if not self.lacks_key(patient, category):
             return True
-        found = self._node.find(entry) if category not in SENSITIVE else None
+        found = self._node.find(entry) if category not in RESTRICTED_CATEGORIES else None
         return found is not None and is_late_answer(self._node, found)
 
     def worth_opening(self, case: Entry, answers: Iterable[Entry]) -> list[Entry]:
@@ -247,7 +247,7 @@ class Islands:
         if not patient_keys(self._node.state(), patient):
             raise NotFound("no such patient is known here", code="unknown-patient")
         opener, own = self._node.opener, lookups.own_key(self._node)
-        shared = (each for each in opener.grants(patient) if each.row.grantee == box_id(own))
+        shared = (each for each in opener.grants(patient) if each.row.grantee == public_key_id(own))
         is_shared = not secret or any(secret in opener.categories_of(patient, e) for e in shared)
         if is_alone or not is_shared:
             own = self._node.keys.box_public
@@ -265,7 +265,7 @@ class Islands:
             self._node,
             patient,
             text,
-            typed=lambda _: hints_at(phrase),
+            typed=lambda _: hinted_restriction(phrase),
             given=lambda _: self.restriction_among(along),
             inherited=lambda: self._node.hooks.restriction_among(patient, along),
         )
@@ -273,7 +273,7 @@ class Islands:
     def restriction_among(self, records: Iterable[bytes]) -> Category | None:
         """Return the privacy category of the first restricted record among these, if any."""
         kept = (lookups.category_of(self._node, self._node.find(each)) for each in records)
-        return next((each for each in kept if each in SENSITIVE), None)
+        return next((each for each in kept if each in RESTRICTED_CATEGORIES), None)
 
     def withholds(self, answer: Entry, requester: bytes, secret: Category | None) -> bool:
         """Whether an answer names a ``secret`` that this colleague of the ``requester`` may not
@@ -361,7 +361,9 @@ def _category_in(raw: bytes) -> Category:
 def _for_role(text: OpenedBody) -> OpenedBody:
     """A case's key tells no category, so a role's limit goes by the one in the text's type."""
     if role_limit():
-        require_role_for([sealed_category(text.type, lambda: NARROWEST) or Category.GENERAL])
+        require_role_for(
+            [sealed_category(text.type, lambda: NARROWEST_CATEGORY) or Category.GENERAL]
+        )
     return text
 
 

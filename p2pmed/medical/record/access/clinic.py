@@ -13,7 +13,7 @@ from functools import cached_property
 from itertools import chain, takewhile
 from typing import TYPE_CHECKING, cast
 
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.ledger.transaction import Entry
@@ -21,17 +21,17 @@ from p2pmed.medical.record.facilities import HOLDERS, FacilityKey, FacilityKeyRo
 from p2pmed.mesh.colleagues import (
     are_one_facility,
     began,
+    facility_places,
     first_laptop,
     is_dropped,
     is_refused,
     is_refused_by_earlier,
     last_answer,
-    places_of,
 )
 from p2pmed.mesh.expulsions import expulsions_of, is_put_out, rivals_of, valid_expulsions
 from p2pmed.mesh.membership import MEMBERS, incarnations, member
 from p2pmed.mesh.pharmacies import is_only_pharmacy
-from p2pmed.mesh.successors import acts_as, is_or_succeeds
+from p2pmed.mesh.successors import acts_as_device, is_or_succeeds
 
 if TYPE_CHECKING:
     from p2pmed.functions.desk import Desk
@@ -89,7 +89,7 @@ class Clinic:
             return None
         there = self._at_place() if len(self._holders) > 1 else ()
         others = ((key, row) for key, row in there if key != self._device and not row.revoked)
-        out = {box_id(row.box_key) for key, row in others if self._is_out(key, row)}
+        out = {public_key_id(row.box_key) for key, row in others if self._is_out(key, row)}
         safe = (row for row in self._newest if self._given(row) <= self._holders - out)
         return next((row.public for row in safe), None)
 
@@ -103,7 +103,7 @@ class Clinic:
     def admitted_at(self, device: bytes) -> int:
         """When a colleague first gave a device the key, by the hybrid clock; 0 if it made that."""
         who = member(self._state, device)
-        given = [e for e in self.key_rows() if who and box_id(who.box_key) in self._given(e)]
+        given = [e for e in self.key_rows() if who and public_key_id(who.box_key) in self._given(e)]
         entry = self._desk.find(given[-1].entry) if given else None
         return entry.envelope.hlc if entry and entry.author != device else 0
 
@@ -143,7 +143,7 @@ class Clinic:
     def _awaits_key(self, who: Member) -> bool:
         """Whether a device succeeds a lost holder, and was neither given a key yet nor put out."""
         rows = facility_keys(self._state, self.place)
-        is_given = any(box_id(who.box_key) in self._given(row) for row in rows)
+        is_given = any(public_key_id(who.box_key) in self._given(row) for row in rows)
         return not (is_given or valid_expulsions(self._state, who))
 
     def _is_unchanged(self) -> bool:
@@ -161,33 +161,38 @@ class Clinic:
 
     def key_ids(self) -> frozenset[bytes]:
         """The ids of all keys that are or were the clinic's, or one of its devices'."""
-        found = {box_id(row.box_key) for key, row in self._at_place() if self.had(key)}
+        found = {public_key_id(row.box_key) for key, row in self._at_place() if self.had(key)}
         if self.held_key():
-            found.update(box_id(row.public) for row in self.key_rows())
-            former = places_of(self._state, self.place)[1:]
-            found.update(box_id(e.public) for at in former for e in facility_keys(self._state, at))
+            found.update(public_key_id(row.public) for row in self.key_rows())
+            former = facility_places(self._state, self.place)[1:]
+            found.update(
+                public_key_id(e.public) for at in former for e in facility_keys(self._state, at)
+            )
         return frozenset(found)
 
     def was_apart(self, key_id: bytes, hlc: int) -> bool:
         """Whether one of ``key_ids`` was another side's at that time, since a device had left."""
         who, there = self._who, self._at_place()
-        if any(box_id(row.box_key) == key_id and not self.belonged(key, hlc) for key, row in there):
+        if any(
+            public_key_id(row.box_key) == key_id and not self.belonged(key, hlc)
+            for key, row in there
+        ):
             return True
         if self.has_key or who is None:
             return False
         later = takewhile(lambda row: not self._is_among(who, self._given(row)), self.key_rows())
-        return any(box_id(row.public) == key_id for row in later)
+        return any(public_key_id(row.public) == key_id for row in later)
 
     def keys_with_former(self) -> frozenset[bytes]:
         """For ``exposed_keys``: the ids of the keys that the devices in ``left`` hold."""
-        found = {box_id(row.box_key) for row in self.left.values()}
+        found = {public_key_id(row.box_key) for row in self.left.values()}
         rows = facility_keys(self._state, self.place) if found else []
         for at, row in enumerate(rows):
             given = self._given(row)
             if any(self._is_among(each, given) for each in self.left.values()):
                 # A key comes with those of the epochs before it.
                 earlier = (each for each in rows[:at] if each.epoch < row.epoch)
-                found.update(box_id(each.public) for each in (row, *earlier))
+                found.update(public_key_id(each.public) for each in (row, *earlier))
         return frozenset(found)
 
     def key_rows(self) -> Iterator[FacilityKeyRow]:
@@ -200,7 +205,7 @@ class Clinic:
                     yield row
 
     def _is_among(self, who: Member, boxes: frozenset[bytes]) -> bool:
-        if box_id(who.box_key) in boxes:
+        if public_key_id(who.box_key) in boxes:
             return True
         return any(is_or_succeeds(self._state, who, box) for box in boxes)
 
@@ -276,7 +281,9 @@ class Clinic:
         entry, maker = self._desk.find(row.entry), member(self._state, row.author)
         body = self._desk.body(entry) if entry else None
         wraps = body.wraps if isinstance(body, FacilityKey) else ()
-        return frozenset((*(e.grantee for e in wraps), *([box_id(maker.box_key)] if maker else ())))
+        return frozenset(
+            (*(e.grantee for e in wraps), *([public_key_id(maker.box_key)] if maker else ()))
+        )
 
     @cached_property
     def _first(self) -> bytes:
@@ -295,7 +302,7 @@ class Clinic:
         if self._who and is_only_pharmacy(self._who) and not is_refused(state, self._device):
             tills = (key for key, row in self._working.items() if is_only_pharmacy(row))
             return [each for each in tills if not is_refused(state, each)]
-        return [each for each in self._working if acts_as(state, each, self._device)]
+        return [each for each in self._working if acts_as_device(state, each, self._device)]
 
     def _parted(self, device: bytes) -> float | None:
         """When a device stopped being a colleague, by the hybrid clock; ``None`` if it was none."""
@@ -318,7 +325,7 @@ class Clinic:
     def _came_before(self, lost: bytes) -> bool:
         """Whether a revoked device without the clinic's key was its laptop before it had one."""
         state, logs = self._state, self._logs
-        if acts_as(state, self._device, lost):
+        if acts_as_device(state, self._device, lost):
             return True
         is_earlier = began(state, logs, lost) < began(state, logs, self._device)
         return is_earlier and not is_refused(state, lost)

@@ -26,7 +26,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.mesh.pharmacies import is_only_pharmacy
 from p2pmed.values import Redacted, replace
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
@@ -49,8 +49,8 @@ class PlainNote(Redacted):
 class _Position(Wire):
     """How far a log's notes are read."""
 
-    next_seq: Count
-    closed: tuple[Count, ...]
+    next_seq: NonNegativeInt
+    closed: tuple[NonNegativeInt, ...]
     """Where the first one stands that did not open, if there is one."""
     keys: Bytes32
     """A digest of the ids of the keys that were tried."""

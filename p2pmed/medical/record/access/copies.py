@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from p2pmed.errors import Denied, NotFound
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.keys.keyring import Category, CategoryKey
 from p2pmed.medical.record.vault.face import Vault
@@ -54,14 +54,14 @@ class Copy(Redacted, kw_only=True):
 
 def source_of(node: RecordAccess, records: Sequence[bytes], key: CategoryKey) -> bytes:
     """What a view stores beside a copy of ``records``, whose reading ``key`` audits."""
-    sealed = node.sessions._vault.seal_key(box_id(node.keys.box_public), key.key)
+    sealed = node.sessions._vault.seal_key(public_key_id(node.keys.box_public), key.key)
     return msgspec.msgpack.encode((key.category, records, sealed))
 
 
 def copy_of(node: RecordAccess, patient: bytes, raw: bytes, source: bytes) -> Copy:
     """A view's row as ``Reader.reading_copies`` takes it."""
     category, records, sealed = _SOURCE.decode(source)
-    key = SealedKey(node.sessions._vault, box_id(node.keys.box_public), sealed)
+    key = SealedKey(node.sessions._vault, public_key_id(node.keys.box_public), sealed)
     return Copy(patient=patient, raw=raw, category=category, records=records, key=key)
 
 

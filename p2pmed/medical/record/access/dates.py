@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.purposes import reads_to
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.record.past_dates import before_birth, doubt_of
 
@@ -28,7 +28,7 @@ async def check_dates(
 
     The birth date is decrypted only for an earlier day than today.
     """
-    day = today(node)
+    day = clinic_today(node)
     error = doubt_of(dates, today=day, now_ms=node.opener.now_ms(), skew_ms=skew_ms)
     if not error and patient and any(text < day.isoformat() for _, text in dates):
         error = before_birth(dates, await birth_date(node, patient))

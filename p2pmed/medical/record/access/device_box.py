@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from p2pmed.errors import DecodeError, Denied, Locked
-from p2pmed.identity.sealing import box_id, open_sealed, seal, wrap
+from p2pmed.identity.sealing import open_sealed, public_key_id, seal, wrap
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -23,7 +23,7 @@ def seal_here(node: Records, plain: bytes, context: bytes) -> bytes:
     """``plain``, which opens on this device under the same ``context``."""
     key, box = node.desk.entropy.token(32), node.keys.box_public
     wrapped = wrap(box, key, domain=DOMAIN, context=(context,))
-    return msgspec.msgpack.encode((box_id(box), wrapped, seal(key, _NONCE, plain, b"")))
+    return msgspec.msgpack.encode((public_key_id(box), wrapped, seal(key, _NONCE, plain, b"")))
 
 
 def open_here(node: Records, sealed: bytes, context: bytes) -> bytes | None:

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Locked
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.record.access.clinic import Clinic, clinic_of
 from p2pmed.medical.record.access.open_emergencies import is_loan
 from p2pmed.medical.record.consent import (
@@ -21,7 +21,7 @@ from p2pmed.medical.record.consent import (
     Purpose,
     active_grants,
     ended_with_devices,
-    grants,
+    patient_grants,
 )
 from p2pmed.medical.record.declines import DECLINES, Decline, declined_patients
 from p2pmed.medical.record.emergency import EMERGENCIES
@@ -121,7 +121,7 @@ def _in_force(desk: Desk, named: Mapping[bytes, set[bytes]]) -> tuple[tuple[byte
 
 
 def _grants_to(desk: Desk, clinic: Clinic, patient: bytes) -> list[Grant]:
-    own, every = clinic.key_ids(), grants(desk.state(), patient)
+    own, every = clinic.key_ids(), patient_grants(desk.state(), patient)
     return [e for e in every if e.row.grantee in own and e.row.purpose != Purpose.EMERGENCY]
 
 
@@ -210,7 +210,7 @@ def has_said_no(desk: Desk, patient: bytes) -> bool:
         return False
     if last_no(desk, patient):
         return True
-    first = (e.row for e in grants(state, patient) if e.row.purpose == REGISTRATION_PURPOSE)
+    first = (e.row for e in patient_grants(state, patient) if e.row.purpose == REGISTRATION_PURPOSE)
     revoked = {row.grantee for row in first if row.revoked}
     is_ours = bool(revoked) and not revoked.isdisjoint(clinic_of(desk).key_ids())
     return is_ours and has_ended(desk, patient)
@@ -224,7 +224,7 @@ def has_ended(desk: Desk, patient: bytes) -> bool:
     state = desk.state()
     if not patient or is_erased(state, patient):
         return bool(patient)
-    every = grants(state, patient)
+    every = patient_grants(state, patient)
     passed_on = ended_with_devices(state, patient, every, lost := lost_keys(state))
     passed_on -= {each.id for each in every if each.row.grantee in lost.dead}
     declined = declined_grants(desk, patient)
@@ -235,7 +235,7 @@ def has_ended(desk: Desk, patient: bytes) -> bool:
     if not revoked:
         return False
     me = member(state, desk.key)
-    own = {*clinic_of(desk).key_ids(), *([box_id(me.box_key)] if me else ())}
+    own = {*clinic_of(desk).key_ids(), *([public_key_id(me.box_key)] if me else ())}
     with suppress(Locked):
         own |= held_keys(desk.secrets())
     return not own.isdisjoint(revoked) and own.isdisjoint(_holding(desk, patient, own, declined))

@@ -10,10 +10,10 @@ from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.registry import Member
 from p2pmed.medical.record.access.clinic import Clinic, clinic_of
-from p2pmed.medical.record.consent import EPOCHS, grants
+from p2pmed.medical.record.consent import EPOCHS, patient_grants
 from p2pmed.medical.record.facilities import (
     facility_keys,
     facility_of_key,
@@ -60,7 +60,7 @@ class ExposedKeys:
 
     def has_left(self, key_id: bytes) -> bool:
         """Whether a working laptop holds the key that its clinic has put out or left out."""
-        if self._me and key_id == box_id(self._me.box_key):
+        if self._me and key_id == public_key_id(self._me.box_key):
             return False
         return key_id in self.left_at(self.place_of(key_id))
 
@@ -86,13 +86,13 @@ class ExposedKeys:
     def safe_keys_at(self, place: str) -> list[bytes]:
         """The X25519 keys by which those who stay at a place read: its own, or its laptops'."""
         clinic = self._clinic_at(place)
-        if clinic and clinic.key and box_id(clinic.key) not in self:
+        if clinic and clinic.key and public_key_id(clinic.key) not in self:
             return [clinic.key]
         return self.safe(row.box_key for row in (clinic.devices.values() if clinic else ()))
 
     def safe(self, keys: Iterable[bytes]) -> list[bytes]:
         """Those of some X25519 keys that are not exposed, each once."""
-        return [each for each in dict.fromkeys(keys) if box_id(each) not in self]
+        return [each for each in dict.fromkeys(keys) if public_key_id(each) not in self]
 
     def has_newest_keys(self, patient: bytes, *, only_left: bool = False) -> bool:
         """Whether a device that has left could read what is written about a patient next."""
@@ -100,7 +100,7 @@ class ExposedKeys:
         epoch, given = (newest.epoch, newest.recipients) if newest else (0, ())
         holders = {
             *given,
-            *(e.row.grantee for e in grants(self._state, patient) if e.row.epoch >= epoch),
+            *(e.row.grantee for e in patient_grants(self._state, patient) if e.row.epoch >= epoch),
         }
         if any(map(self.has_left if only_left else self.__contains__, holders)):
             return True
@@ -115,9 +115,9 @@ class ExposedKeys:
         That is so if its only custodian's is. Each generation comes with the earlier ones.
         """
         ids = None if among is None else {*among}
-        requested = (row for row in rows if ids is None or box_id(row.patient_key) in ids)
+        requested = (row for row in rows if ids is None or public_key_id(row.patient_key) in ids)
         custodians = filter(None, (sole_custodian(self._desk, row) for row in requested))
-        return any(box_id(each) in self for each in custodians)
+        return any(public_key_id(each) in self for each in custodians)
 
     def patient_key(self, patient: bytes) -> bytes:
         """A patient's present X25519 key; empty while it is exposed."""
@@ -133,16 +133,18 @@ class ExposedKeys:
         """The readers of new keys, less those for which ``has_left`` holds."""
         found = dict[bytes, set[Category]]()
         for key, scope in wanted.items():
-            if not self.has_left(box_id(key)):
+            if not self.has_left(public_key_id(key)):
                 found.setdefault(key, set()).update(scope)
-            elif place := facility_of_key(self._state, box_id(key)):  # those who stay read on
+            elif place := facility_of_key(
+                self._state, public_key_id(key)
+            ):  # those who stay read on
                 for each in self.safe_keys_at(place):
                     found.setdefault(each, set()).update(scope)
         return found
 
     @cached_property
     def _devices(self) -> dict[bytes, Member]:
-        return {box_id(row.box_key): row for _, row in MEMBERS.scan(self._state)}
+        return {public_key_id(row.box_key): row for _, row in MEMBERS.scan(self._state)}
 
     def _clinic_at(self, place: str) -> Clinic | None:
         """A laptop that has left knows of no leavers there. Others write to both of two rivals."""

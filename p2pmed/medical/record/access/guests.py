@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.ended_access import declined_grants, lost_with_card
-from p2pmed.medical.record.consent import Grant, Purpose, active_grants, grants
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.consent import Grant, Purpose, active_grants, patient_grants
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.sealed_body import body_key
 from p2pmed.mesh.membership import member
 
@@ -28,7 +28,7 @@ def past_days(node: RecordAccess, patient: bytes) -> list[Grant]:
     """The day's grants that the patient or a guardian gave this device, and that have run out;
     and its grants that ended with a lost card.
     """
-    lapsed = lost_with_card(node.desk, patient, grants(node.state(), patient))
+    lapsed = lost_with_card(node.desk, patient, patient_grants(node.state(), patient))
     over = [
         each
         for each in active_grants(node.state(), patient, inherited=node.opener.inherited)
@@ -55,7 +55,7 @@ def kept_keys(node: RecordAccess, patient: bytes, days: Sequence[Grant]) -> Mapp
     for entry in node.desk.about(patient):
         if entry.envelope.hlc >> 16 < end and (is_ours(entry) or node.people.is_about(entry)):
             category = opener.category_of(entry, ring)
-            if category is not None and category not in SENSITIVE:
+            if category is not None and category not in RESTRICTED_CATEGORIES:
                 sealed = opener.bodies.of(entry).sealed
                 if ring.category_of(sealed.key_id) and (key := ring.find(sealed.key_id)).key:
                     found[entry.id] = body_key(sealed, key)

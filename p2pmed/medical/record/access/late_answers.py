@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.ended_access import has_said_no, last_no
 from p2pmed.medical.record.access.medicine_names import open_category_keys
@@ -53,5 +53,5 @@ def late_answers(node: RecordAccess, patient: bytes) -> list[Entry]:
     """All of one registration's."""
     if last_no(node.desk, patient) is None:
         return []
-    with partly():
+    with skipping_unreachable():
         return [each for each in node.desk.about(patient) if is_late_answer(node, each)]

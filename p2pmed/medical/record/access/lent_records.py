@@ -41,7 +41,7 @@ from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.records import RecordAdd, RecordAmend, all_versions
 from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, REFERRALS, ReferralRow, ReferralSend
 from p2pmed.medical.record.unlinkable_notes import NOTE
-from p2pmed.mesh.colleagues import is_at
+from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.mesh.membership import is_distrusted, member
 
 if TYPE_CHECKING:
@@ -217,7 +217,9 @@ class LentRecords:
         node, referrals, requested = self._node, self.of_person(patient), list[CategoryKey]()
         for name in linked_pseudonyms(node.state(), patient) if last_no(node.desk, patient) else ():
             rows, here = REFERRALS.scan(node.state(), name), own_place(node.desk)
-            referrals += ((name, e) for e, row in rows if is_at(node.state(), here, row.place))
+            referrals += (
+                (name, e) for e, row in rows if is_at_facility(node.state(), here, row.place)
+            )
             requested += node.hooks.own_consultation_keys(name)
         return [*(key for each in referrals if (key := self.case_key(*each))), *requested]
 

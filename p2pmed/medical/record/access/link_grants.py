@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.medical.record.consent import Grant, grants
+from p2pmed.medical.record.consent import Grant, patient_grants
 from p2pmed.medical.record.delegation import delegation_row
 from p2pmed.medical.record.links import Link, linked_pseudonyms, links_of
 from p2pmed.medical.record.patients import patient_keys, patient_row
@@ -49,7 +49,7 @@ def _before(desk: Desk, patient: bytes, name: bytes, kind: str) -> Iterator[tupl
     """Her grants of one type that precede ``name`` in its log, each with the time between."""
     if (last := desk.find(name)) is None:
         return
-    for grant in (e for e in grants(desk.state(), patient) if e.row.author == last.author):
+    for grant in (e for e in patient_grants(desk.state(), patient) if e.row.author == last.author):
         entry = desk.find(grant.row.entry)
         if entry and (entry.kind, entry.log_key) == (kind, last.log_key) and entry.seq < last.seq:
             yield grant, last.envelope.wall - entry.envelope.wall

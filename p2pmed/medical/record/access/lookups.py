@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import REQUEST_ERRORS, DecodeError, Denied, NotFound
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.parties import shared_key
 from p2pmed.medical.record.cards import cards_of
@@ -122,7 +122,7 @@ def own_key(node: RecordAccess) -> bytes:
     me = member(node.state(), node.key)
     found = shared_key(node.desk, node.key) if me and not me.revoked else None
     # A facility key whose secret is not here would lock this device out.
-    here = found is not None and box_id(found) in node.opener.secrets()
+    here = found is not None and public_key_id(found) in node.opener.secrets()
     return found if found is not None and here else node.keys.box_public
 
 

@@ -27,8 +27,8 @@ from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
 from p2pmed.medical.record.keys.fresh_secrets import FRESH
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.named_things import names_for
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.named_things import next_unlinkable_names
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.values import replace
 
@@ -103,11 +103,15 @@ def _is_treated_elsewhere(node: RecordAccess, patient: bytes) -> bool:
 
 
 def _has_unanswered_name(node: RecordAccess, patient: bytes) -> bool:
-    keys = [(use, key) for use, key in naming_keys(node, patient) if key.category not in SENSITIVE]
+    keys = [
+        (use, key)
+        for use, key in naming_keys(node, patient)
+        if key.category not in RESTRICTED_CATEGORIES
+    ]
     unanswered = set[bytes]()
     for use, key in keys:
         # Others count on from the names that the county knows as used.
-        names = entries_under_names(node, key, patient, partial(names_for, use))
+        names = entries_under_names(node, key, patient, partial(next_unlinkable_names, use))
         first = next((name for name, entries in names if _are_unsent(node, entries)), b"")
         if not node.desk.wants.is_answered(first):
             unanswered.add(key.key_id)

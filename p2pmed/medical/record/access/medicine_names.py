@@ -17,8 +17,8 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.ended_access import last_no
 from p2pmed.medical.record.decided_entries import cannot_restrict
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
-from p2pmed.medical.record.named_things import NameUse, name_of, names_for, secrets_for
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.named_things import NameUse, name_of, next_unlinkable_names, secrets_for
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.world import many_reads
 
@@ -99,7 +99,7 @@ def _keys_since_no(node: RecordAccess, patient: bytes) -> Iterator[CategoryKey]:
 
 def closed_keys(node: RecordAccess, patient: bytes) -> Iterator[CategoryKey]:
     """As ``open_category_keys``, for all categories of secrets."""
-    for category in sorted(SENSITIVE):
+    for category in sorted(RESTRICTED_CATEGORIES):
         yield from open_category_keys(node, patient, category)
 
 
@@ -149,7 +149,7 @@ def secrets_used(node: RecordAccess, patient: bytes) -> Iterator[bytes]:
     """Of each name under which something was written about the patient, what it was made of."""
     for use, key in naming_keys(node, patient):
         for number, (name, entries) in enumerate(
-            entries_under_names(node, key, patient, partial(names_for, use))
+            entries_under_names(node, key, patient, partial(next_unlinkable_names, use))
         ):
             if entries:
                 yield secrets_for(use, key, patient, number)[0]

@@ -10,7 +10,7 @@ from typing import Any, Final
 from p2pmed.errors import Invalid
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.fhir.secrecy import secrets_in_details
 from p2pmed.medical.record.access.opener import parse_record
 
@@ -113,7 +113,7 @@ def _note(text: str, secret: Category, patient: bytes, day: str) -> bytes:
     return encode_json(
         {
             "resourceType": "Observation",
-            "meta": meta_of(secret),
+            "meta": category_meta(secret),
             "status": "final",
             "code": {"text": NOTE_TITLE},
             "subject": {"reference": f"Patient/{patient.hex()}"},

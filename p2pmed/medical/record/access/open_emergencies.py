@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Mapping
 
 from p2pmed.errors import Locked
 from p2pmed.functions.desk import Desk
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.access.request import request
 from p2pmed.medical.record.consent import Grant, Purpose, active_grants
@@ -41,7 +41,8 @@ def loans(state: Readable, patient: bytes, device: bytes, until: int) -> list[Gr
     return [
         grant
         for grant in active_grants(state, patient)
-        if requester and (grant.row.grantee, grant.row.until) == (box_id(requester.box_key), until)
+        if requester
+        and (grant.row.grantee, grant.row.until) == (public_key_id(requester.box_key), until)
         if is_loan(state, patient, grant, device)
     ]
 
@@ -77,7 +78,7 @@ class Glass:
         keys: Mapping[bytes, KeptTogether],
         lent: Iterable[bytes] = (),
     ) -> None:
-        """Use ``keys`` (by ``box_id``) for ``patient`` while the emergency ``opening`` lasts.
+        """Use ``keys`` (by ``public_key_id``) for ``patient`` during the emergency ``opening``.
 
         ``lent`` are boxes of people who are here, which the vault forgets afterwards.
         """
@@ -126,7 +127,7 @@ class Glass:
         return not is_loan(self._desk.state(), patient, grant, self._desk.key)
 
     def keys(self, patient: bytes) -> dict[bytes, KeptTogether]:
-        """Joint keys by ``box_id`` while an emergency is open; else none."""
+        """Joint keys by ``public_key_id`` while an emergency is open; else none."""
         return self._broken[patient][1] if self.row(patient) is not None else {}
 
     def categories(self, patient: bytes) -> tuple[Category, ...]:

@@ -35,7 +35,7 @@ from p2pmed.errors import (
     StorageError,
 )
 from p2pmed.functions.local import LocalTable
-from p2pmed.identity.sealing import BoxSecret, box_id, box_public
+from p2pmed.identity.sealing import BoxSecret, box_public, public_key_id
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
@@ -53,7 +53,7 @@ from p2pmed.medical.record.access.request import Request, amend, request, reques
 from p2pmed.medical.record.access.role_limit import require_role_for, role_limit
 from p2pmed.medical.record.access.shared_wraps import SharedWraps
 from p2pmed.medical.record.consent import EPOCH_KEYS, Grant, Purpose, active_grants
-from p2pmed.medical.record.consent import grants as all_grants
+from p2pmed.medical.record.consent import patient_grants as all_grants
 from p2pmed.medical.record.drafts import wraps_in
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.facilities import (
@@ -82,7 +82,7 @@ from p2pmed.medical.record.records import (
 )
 from p2pmed.medical.record.sealed_body import body_key, open_bodies, open_body_with
 from p2pmed.medical.record.vault.face import KeptBox, KeptTogether
-from p2pmed.mesh.colleagues import is_dropped, places_of
+from p2pmed.mesh.colleagues import facility_places, is_dropped
 from p2pmed.mesh.membership import is_distrusted, member
 from p2pmed.values import Redacted, replace
 
@@ -373,7 +373,9 @@ class Opener:
         """The keys of this device's facility and of the places that moved into it, by place."""
         if me is None or not me.place or me.revoked or is_dropped(state, self._node.key):
             return []
-        return [(at, row) for at in places_of(state, me.place) for row in facility_keys(state, at)]
+        return [
+            (at, row) for at in facility_places(state, me.place) for row in facility_keys(state, at)
+        ]
 
     def now_ms(self) -> int:
         """The time against which grants expire; setting the clock back does not extend them."""
@@ -547,7 +549,9 @@ class Opener:
         ring = rings[True].filled(rings[False])
         allowed = {key.category for key in ring}
         secrets = {**self.secrets(patient), **self.glass.keys(patient)}
-        own = {box_id(row.patient_key) for row in patient_keys(state, patient)} & set(secrets)
+        own = {public_key_id(row.patient_key) for row in patient_keys(state, patient)} & set(
+            secrets
+        )
         if own:
             row = patient_row(state, patient)
             ring = self._joined(ring, [row.entry, *epochs] if row else epochs, own)

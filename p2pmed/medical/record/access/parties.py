@@ -11,14 +11,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Conflict, Denied
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.medical.record.access.clinic import Clinic, clinic_of
-from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.consent import patient_grants
 from p2pmed.medical.record.emergency import emergency_keys, emergency_of
 from p2pmed.medical.record.facilities import facility_keys, facility_of_key
-from p2pmed.mesh.colleagues import is_at, is_dropped, rightful
+from p2pmed.mesh.colleagues import is_at_facility, is_dropped, rightful
 from p2pmed.mesh.expulsions import is_put_out
 from p2pmed.mesh.membership import MEMBERS, is_distrusted, member, revocation_of
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic, pharmacies_beside_clinic
@@ -42,7 +42,7 @@ def are_colleagues(desk: Desk, device: bytes, other: bytes) -> bool:
 def is_own_place(desk: Desk, stored: str | None) -> bool:
     """Whether a stored place is this facility's, or that of a laptop which has joined it."""
     place = _place(desk, desk.key)
-    return stored == place or is_at(desk.state(), place, stored)
+    return stored == place or is_at_facility(desk.state(), place, stored)
 
 
 def devices_at(desk: Desk, place: str) -> dict[bytes, Member]:
@@ -133,7 +133,7 @@ def _last_theft(desk: Desk, clinic: Clinic) -> int:
 
 def newest_key(desk: Desk, key: bytes) -> bytes:
     """The key that has replaced a facility's shared or emergency ``key``; else ``key``."""
-    state, name = desk.state(), box_id(key)
+    state, name = desk.state(), public_key_id(key)
     if place := facility_of_key(state, name):
         maker = next(row.author for row in facility_keys(state, place) if row.public == key)
         # The maker may have been left out since, and what was the clinic's stays the clinic's.
@@ -165,7 +165,7 @@ def refuse_leaver(desk: Desk, patient: bytes = b"") -> None:
     state = desk.state()
     if (me := member(state, desk.key)) is None or not is_put_out(state, me):
         return
-    rows = grants(state, patient) if patient else ()
+    rows = patient_grants(state, patient) if patient else ()
     if not patient or any(facility_of_key(state, each.row.grantee) == me.place for each in rows):
         raise Denied(
             "this computer is not one of the clinic's computers",

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied, Locked, NotFound
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.searches import NOTE_STEP, AuditSearch, Note, note_for
 from p2pmed.mesh.membership import member
@@ -49,7 +49,7 @@ class ReaderNames:
             return []
         raw = name.encode()[:NAME_BYTES_MAX]
         raw += bytes(-len(raw) % NOTE_STEP)
-        own = box_id(self._node.keys.box_public)
+        own = public_key_id(self._node.keys.box_public)
         keys = filter(None, (self._key(own, each, actor) for each in self._keys_at(places)))
         return [(key, raw) for key in keys][: max(0, space) * NOTE_STEP // len(raw)]
 

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied, Locked
 from p2pmed.identity.credentials import place_covers
-from p2pmed.identity.sealing import box_id
-from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.medical.record.consent import grants
+from p2pmed.identity.sealing import public_key_id
+from p2pmed.kinds.roles import OVERSEER_ROLES
+from p2pmed.medical.record.consent import patient_grants
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.record.searches import NOTE_STEP, AuditSearch, Note, TagKey, day_key, note_for
 from p2pmed.mesh.membership import MEMBERS, member
@@ -67,7 +67,7 @@ class ReadingNotes:
         """The grants that an entry names, by the patient's keys of its day."""
         note = b"".join(note_for(body, key) for key in of_day)
         begins = {note[at : at + NOTE_STEP] for at in range(0, len(note), NOTE_STEP)}
-        known = grants(self._node.state(), patient) if note else ()
+        known = patient_grants(self._node.state(), patient) if note else ()
         return [each.id for each in known if each.id[:NOTE_STEP] in begins]
 
     def opened_in(self, body: AuditSearch, author: bytes) -> list[tuple[bytes, int]]:
@@ -94,7 +94,10 @@ class ReadingNotes:
             if len(self._keys) >= _KEYS_KEPT:
                 self._keys.clear()
             with contextlib.suppress(Denied, Locked):
-                own, purpose = box_id(self._node.keys.box_public), cbor.encode(["search", day])
+                own, purpose = (
+                    public_key_id(self._node.keys.box_public),
+                    cbor.encode(["search", day]),
+                )
                 self._keys[other, day] = self._node.sessions._vault.agree(own, other, purpose)
         return self._keys.get((other, day), b"")
 
@@ -108,7 +111,7 @@ class ReadingNotes:
             found = [
                 each
                 for _, each in MEMBERS.scan(state)
-                if me and not each.revoked and not OVERSEERS.isdisjoint(each.roles)
+                if me and not each.revoked and not OVERSEER_ROLES.isdisjoint(each.roles)
                 if place_covers(each.place, me.place)
             ]
             found.sort(key=lambda each: -len(each.place))

@@ -20,7 +20,7 @@ from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.record.access.ended_access import declined_as, has_ended, last_no
 from p2pmed.medical.record.declines import AccessDecline, declined_patients
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.names.name_spelling import may_be_one_birth, name_words
 from p2pmed.medical.record.searches import AuditSearch
 from p2pmed.wire import codec
@@ -172,5 +172,5 @@ def _opened(node: RecordAccess, patient: bytes) -> Contact | None:
     return codec.decode(raw, Contact) if raw else None
 
 
-def contact_envelope(node: RecordAccess, patient: bytes) -> Envelope:
-    return Envelope("recall contact", (node.network, patient), padding=256)
+def contact_envelope(node: RecordAccess, patient: bytes) -> ReaderEnvelope:
+    return ReaderEnvelope("recall contact", (node.network, patient), padding=256)

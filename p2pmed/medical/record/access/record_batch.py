@@ -18,7 +18,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.colleague_notes import PlainNote, submit_noted
@@ -32,9 +32,9 @@ from p2pmed.medical.record.consent import EPOCHS
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keys.fresh_secrets import secret_entries
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.origins import NO_ORIGIN, Origin, with_origin
+from p2pmed.medical.record.origins import NO_ORIGIN, EntryOrigin, with_origin
 from p2pmed.medical.record.past_dates import dates_in
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retractions import retraction
 from p2pmed.sentences import say
@@ -114,7 +114,7 @@ class RecordBatch:
         return bool(self._drafts)
 
     @contextmanager
-    def following(self, origin: Origin) -> Iterator[None]:
+    def following(self, origin: EntryOrigin) -> Iterator[None]:
         """Store ``origin`` in each resource that is added in this block."""
         outer, self._origin = self._origin, origin
         try:
@@ -177,7 +177,7 @@ class RecordBatch:
     def _may_go_back(self, category: Category, referral: bytes) -> bool:
         """The key of an open referral may be with more devices than a restricted entry is for."""
         is_restricted = partial(self._node.hooks.referral_restriction, self._patient)
-        return bool(referral and (category not in SENSITIVE or is_restricted(referral)))
+        return bool(referral and (category not in RESTRICTED_CATEGORIES or is_restricted(referral)))
 
     def _way_back(self) -> bytes:
         """The referral that takes the resources back; a new version of a record cannot go so."""
@@ -235,7 +235,9 @@ class RecordBatch:
         members = parse_json(raw, "record") if self.restricted else {}
         if members.get("resourceType") not in REVEALING_TYPES:
             return raw
-        return encode_json({**members, "meta": members.get("meta") or meta_of(self.restricted)})
+        return encode_json(
+            {**members, "meta": members.get("meta") or category_meta(self.restricted)}
+        )
 
     async def check(self) -> None:
         """Raise ``Invalid`` for a wrong date. One that is stored already prevents no correction."""

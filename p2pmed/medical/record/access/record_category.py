@@ -35,7 +35,7 @@ from p2pmed.medical.record.access.medicine_names import sealing_key
 from p2pmed.medical.record.access.refiled_categories import current_category
 from p2pmed.medical.record.decided_entries import DecidedEntry
 from p2pmed.medical.record.origins import origin_in, with_origin
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import RecordDraft, record_row, seal_record
 from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.request import running_call
@@ -62,7 +62,7 @@ def as_chosen(resource: Resource, category: Category) -> DecidedResource:
 
 def by_words(resource: Resource, words: RestrictedWords) -> Resource:
     """Mark a FHIR resource confidential if it mentions a patient's confidential diagnosis."""
-    if not words.words or resource.category in SENSITIVE or _is_exempt(resource):
+    if not words.words or resource.category in RESTRICTED_CATEGORIES or _is_exempt(resource):
         return resource
     with words.in_force():
         found = secret_in(parse_json(resource.raw, "record"))
@@ -125,9 +125,9 @@ async def _by_origin(
 
 def _may_inherit(node: RecordAccess, patient: bytes, resources: Sequence[Resource]) -> bool:
     """A quick test, which spares most writes the opening of the record."""
-    if all(each.category in SENSITIVE for each in resources):
+    if all(each.category in RESTRICTED_CATEGORIES for each in resources):
         return False
-    if any(each.category in SENSITIVE or b'"order"' in each.raw for each in resources):
+    if any(each.category in RESTRICTED_CATEGORIES or b'"order"' in each.raw for each in resources):
         return True
     return any(REFERRALS.scan(node.state(), patient)) or node.restricted.has_any(patient)
 
@@ -321,7 +321,10 @@ def carrying(raw: bytes, category: Category | None) -> bytes:
     ``carried_category`` reads the restriction back.
     Its bytes stay as they came wherever they already say so; else it gets a label.
     """
-    members, decided = parse_json(raw, "record"), category if category in SENSITIVE else None
+    members, decided = (
+        parse_json(raw, "record"),
+        category if category in RESTRICTED_CATEGORIES else None,
+    )
     carried = _carried(members)
     if carried is decided or labelled_category(labels_in(members)):
         return raw

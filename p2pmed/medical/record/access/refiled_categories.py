@@ -11,7 +11,7 @@ from weakref import WeakKeyDictionary
 from p2pmed.errors import DecodeError, Denied
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.fhir.labels import NARROWEST
+from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.ended_access import last_no
@@ -33,9 +33,9 @@ from p2pmed.medical.record.category_changes import (
     seal_filing,
 )
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
-from p2pmed.medical.record.named_things import NameUse, names_for
+from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
 from p2pmed.medical.record.origins import FINISHED
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import (
     RecordAmend,
     all_versions,
@@ -85,10 +85,10 @@ def current_category(node: RecordAccess, record: bytes) -> Category | None:
     for entry in versions:
         if not amendments(state, entry.id):
             newest = lookups.category_of(node, entry)
-            if newest in SENSITIVE:
+            if newest in RESTRICTED_CATEGORIES:
                 return newest
             if newest is None and any(_is_refiling(node, each) for each in versions):
-                return NARROWEST
+                return NARROWEST_CATEGORY
     return lookups.category_of(node, node.find(record))
 
 
@@ -143,7 +143,9 @@ def closed_since(node: RecordAccess, patient: bytes, copy: Entry, since_ms: int)
             is_source = first and since_ms << 16 <= first.envelope.hlc < made
             if first and is_source and _same_place(node, first, copy):
                 category = lookups.category_of(node, node.find(later_versions(state, entry.id)[-1]))
-                found += [category is not None] if category in (None, *SENSITIVE) else []
+                found += (
+                    [category is not None] if category in (None, *RESTRICTED_CATEGORIES) else []
+                )
     return found
 
 
@@ -161,7 +163,9 @@ def key_of_name(
     for use, key in _naming_keys(node, patient):
         if any(
             each == name
-            for each, _ in entries_under_names(node, key, patient, partial(names_for, use))
+            for each, _ in entries_under_names(
+                node, key, patient, partial(next_unlinkable_names, use)
+            )
         ):
             return use.category, key
     return None
@@ -221,7 +225,11 @@ async def file_for_this_place(
 
     Only holders of the restricted key learn which entry is meant. Raises ``Denied`` without one.
     """
-    keys = open_category_keys(node, patient, to) if to in SENSITIVE else closed_keys(node, patient)
+    keys = (
+        open_category_keys(node, patient, to)
+        if to in RESTRICTED_CATEGORIES
+        else closed_keys(node, patient)
+    )
     if (key := next(keys, None)) is None:
         raise Denied(
             "this computer has no access to that part of the patient's record",
@@ -254,7 +262,7 @@ def is_shut(node: RecordAccess, patient: bytes, entry: Entry) -> bool:
         if any(is_shut(node, patient, each) for each in about):
             return True
     filing = filing_of(node, patient, entry)
-    if filing is None or filing.category not in SENSITIVE:
+    if filing is None or filing.category not in RESTRICTED_CATEGORIES:
         return False
     is_ours = clinic_of(node.desk).wrote(first_of(node, entry)) and not last_no(node.desk, patient)
     return not is_ours and not any(open_category_keys(node, patient, filing.category))

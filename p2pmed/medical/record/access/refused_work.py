@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.medicine_names import entries_under_names, naming_keys
-from p2pmed.medical.record.named_things import names_for
+from p2pmed.medical.record.named_things import next_unlinkable_names
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.values import Redacted
 
@@ -82,5 +82,5 @@ def _names_of(node: Records, patient: bytes) -> set[bytes]:
     return {
         name
         for use, key in naming_keys(node, patient)
-        for name, _ in entries_under_names(node, key, patient, partial(names_for, use))
+        for name, _ in entries_under_names(node, key, patient, partial(next_unlinkable_names, use))
     }

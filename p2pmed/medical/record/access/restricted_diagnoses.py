@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.purposes import reads_to
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.json import parse_json
@@ -36,11 +36,11 @@ from p2pmed.medical.record.category_changes import REFILE
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.origins import origin_in
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import first_version, record_row
 from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.request import running_call
-from p2pmed.values import Mutable, field, replace
+from p2pmed.values import MutableStruct, field, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.access_context import RecordAccess
@@ -60,7 +60,7 @@ _QUALIFIER: Final = re.compile("[,;(，；（،]")
 _OWN_VISIT: Final = re.compile("Encounter/[0-9a-f]{32}")
 
 
-class _Search(Mutable):
+class _Search(MutableStruct):
     """How far one registration has been searched."""
 
     is_whole: bool = False
@@ -123,7 +123,7 @@ class RestrictedDiagnoses:
         if not any(each and (each.by_key or each.refilings) for each in searches):
             return False  # as for most patients
         for _, ring, search in self._searched(self._rings(patient), _opens_any):
-            if not SENSITIVE.isdisjoint(map(ring.category_of, search.by_key)):
+            if not RESTRICTED_CATEGORIES.isdisjoint(map(ring.category_of, search.by_key)):
                 return True
         return any(self.own_view(patient).values())
 
@@ -135,7 +135,7 @@ class RestrictedDiagnoses:
         names = linked_pseudonyms(self._node.state(), patient)
         searches = ((name, each) for name in names if (each := self._searches.get(name)))
         return {
-            filing.record: filing.category if filing.category in SENSITIVE else None
+            filing.record: filing.category if filing.category in RESTRICTED_CATEGORIES else None
             for name, search in searches
             for filing in own_filings(self._node, name, search.refilings)
         }
@@ -146,7 +146,7 @@ class RestrictedDiagnoses:
             await self._catch_up(name, ring, search)
             if not search.by_key:  # as for most patients
                 continue
-            with partly():  # a county's seat goes on writing without its old records
+            with skipping_unreachable():  # a county's seat goes on writing without its old records
                 restricted = self._restricted(ring, search)
                 if unread := [each for each in restricted if each.id not in search.words]:
                     await self._read(unread, restricted, search)
@@ -173,7 +173,7 @@ class RestrictedDiagnoses:
         """
         node, desk = self._node, self._node.desk
         for name, ring, search in self._searched(rings, _is_missing_any):
-            with partly():
+            with skipping_unreachable():
                 await self._catch_up(name, ring, search)
                 shut = (e for key, e in search.by_key.items() if ring.category_of(key) is None)
                 for record in chain.from_iterable(shut):
@@ -185,7 +185,7 @@ class RestrictedDiagnoses:
 
     async def _catch_up(self, patient: bytes, ring: KeyRing, search: _Search) -> None:
         desk = self._node.desk
-        with partly() as reach:
+        with skipping_unreachable() as reach:
             if not search.is_whole:
                 await desk.find_parts(patient)
             for number, entry in enumerate(self._unseen(patient, search), 1):
@@ -242,7 +242,7 @@ class RestrictedDiagnoses:
         if entry.kind == REFILE:
             search.refilings[entry.id] = None
         key_id = self._key_id(entry) if entry.kind in _RECORDS else None
-        if key_id and ring.category_of(key_id) in (None, *SENSITIVE):
+        if key_id and ring.category_of(key_id) in (None, *RESTRICTED_CATEGORIES):
             search.by_key.setdefault(key_id, {})[entry.id] = None
 
     def _key_id(self, entry: Entry) -> bytes | None:
@@ -258,7 +258,11 @@ class RestrictedDiagnoses:
                 continue
             row, entry = record_row(node.state(), record), node.find(record)
             is_newest = row is not None and not row.superseded_by  # also if it was withdrawn
-            if entry and is_newest and node.opener.category_of(entry, ring) in SENSITIVE:
+            if (
+                entry
+                and is_newest
+                and node.opener.category_of(entry, ring) in RESTRICTED_CATEGORIES
+            ):
                 found.append(entry)
         return sorted(found, key=lambda each: (each.envelope.hlc, each.id))
 
@@ -281,11 +285,11 @@ class RestrictedDiagnoses:
 
 
 def _opens_any(ring: KeyRing) -> bool:
-    return not SENSITIVE.isdisjoint(ring.categories)
+    return not RESTRICTED_CATEGORIES.isdisjoint(ring.categories)
 
 
 def _is_missing_any(ring: KeyRing) -> bool:
-    return not ring.open_categories.issuperset(SENSITIVE)
+    return not ring.open_categories.issuperset(RESTRICTED_CATEGORIES)
 
 
 def _chosen_words(condition: bytes, earlier: RestrictedWords, is_refiled: bool) -> RestrictedWords:

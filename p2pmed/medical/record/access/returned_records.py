@@ -24,7 +24,7 @@ from p2pmed.medical.record.access.case_texts import Islands, is_of_this_place, s
 from p2pmed.medical.record.access.record_category import as_chosen
 from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, ResultReturn
 from p2pmed.medical.record.sealed_body import SealedDraft
-from p2pmed.medical.record.typed.fields import TERMINOLOGY, fhir_json
+from p2pmed.medical.record.typed.fields import HL7_CODE_SYSTEMS, fhir_json
 from p2pmed.mesh.departures import is_beyond_point
 from p2pmed.mesh.membership import member
 from p2pmed.values import replace
@@ -39,7 +39,7 @@ RESULT: Final = "urn:p2pmed:result"
 CORRECTED: Final = "corrected"
 """The reason of a withdrawal whose record is replaced by the result that follows it."""
 _Pairs: TypeAlias = Iterator[tuple[bytes, bytes]]
-NULLIFY: Final = {"system": TERMINOLOGY + "v3-DataOperation", "code": "NULLIFY"}
+NULLIFY: Final = {"system": HL7_CODE_SYSTEMS + "v3-DataOperation", "code": "NULLIFY"}
 
 
 def returned_entry(node: Records, record: bytes) -> Entry | None:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from p2pmed.errors import Denied
 from p2pmed.functions.purposes import scope
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.request import Shown, current_request, open_request
 
 if TYPE_CHECKING:
@@ -28,7 +28,9 @@ def role_shows(category: Category | None) -> bool:
     """Whether the running task may decrypt a record of a category; ``None`` is an unknown one."""
     if (limit := role_limit()) is None or category is Category.DEMOGRAPHICS:
         return True
-    return limit is Shown.ORDINARY and category is not None and category not in SENSITIVE
+    return (
+        limit is Shown.ORDINARY and category is not None and category not in RESTRICTED_CATEGORIES
+    )
 
 
 def require_role_for(categories: Iterable[Category | None]) -> None:

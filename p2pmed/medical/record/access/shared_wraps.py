@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from p2pmed.identity.sealing import BoxSecret, box_id
+from p2pmed.identity.sealing import BoxSecret, public_key_id
 from p2pmed.medical.record.facilities import FacilityWraps, shared_wrap_entries
 from p2pmed.medical.record.keys.colleague_keys import ColleagueKey, wraps_envelope
 from p2pmed.mesh.membership import member
@@ -39,5 +39,5 @@ class SharedWraps:
         if not isinstance(body, FacilityWraps):
             return  # a snapshot comes before its entries
         if rows := wraps_envelope(self._node.network, body.public).one_for([body.sealed], secrets):
-            self._keys.setdefault(box_id(body.public), ColleagueKey(body.public)).add(rows)
+            self._keys.setdefault(public_key_id(body.public), ColleagueKey(body.public)).add(rows)
             self._opened.add(name)

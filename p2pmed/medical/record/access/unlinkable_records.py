@@ -23,7 +23,7 @@ from p2pmed.medical.record.access.record_category import decide
 from p2pmed.medical.record.access.refiled_categories import opening_key
 from p2pmed.medical.record.keys.category_keys import CategoryKey
 from p2pmed.medical.record.named_things import name_of
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.sealed_body import OpenedBody
 from p2pmed.medical.record.unlinkable_notes import (
     NOTE,
@@ -73,7 +73,7 @@ async def _drafts(
     drafts = []
     for each in await decide(node, patient, resources):
         keys, raw = medicine_keys(node, patient), each.raw
-        if each.category in SENSITIVE:
+        if each.category in RESTRICTED_CATEGORIES:
             keys = open_category_keys(node, patient, each.category)
             raw = encode_json(kept_as(parse_json(raw, "record"), each.category))
         if (key := next(keys, None)) is None:

@@ -32,7 +32,7 @@ from p2pmed.medical.record.cards import fallback_number, parse_card
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.links import VISIT as VISIT
 from p2pmed.medical.record.links import linked_pseudonyms, links_of
-from p2pmed.medical.record.named_things import names_for
+from p2pmed.medical.record.named_things import next_unlinkable_names
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.visitors import VISITOR, visited_places
 from p2pmed.values import Redacted, replace
@@ -160,8 +160,13 @@ def names_thing(node: RecordAccess, record: Thing, *, ahead: bool = False) -> Th
     """``None`` while none of her keys is open here. ``ahead``: also those that today may use."""
     patient, names = record.subject, list[bytes]()
     for use, key in naming_keys(node, patient):
-        own = [name for name, _ in entries_under_names(node, key, patient, partial(names_for, use))]
-        names += own + (names_for(use, key, patient, len(own)) if ahead else [])
+        own = [
+            name
+            for name, _ in entries_under_names(
+                node, key, patient, partial(next_unlinkable_names, use)
+            )
+        ]
+        names += own + (next_unlinkable_names(use, key, patient, len(own)) if ahead else [])
     return replace(record, topic="names", arguments=tuple(sorted(names))) if names else None
 
 

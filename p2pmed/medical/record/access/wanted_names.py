@@ -24,7 +24,12 @@ from p2pmed.medical.record.access.medicine_names import (
     secret_aside,
 )
 from p2pmed.medical.record.erasure_rules import is_erased
-from p2pmed.medical.record.named_things import NAMES_AT_ONCE, NameUse, name_of, names_for
+from p2pmed.medical.record.named_things import (
+    NAMES_AT_ONCE,
+    NameUse,
+    name_of,
+    next_unlinkable_names,
+)
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.mesh.copies import WANTED_MAX, EntryWant
 from p2pmed.world import Disk
@@ -54,11 +59,11 @@ def _by_key(
     node: RecordAccess, patient: bytes
 ) -> Iterator[tuple[NameUse, list[tuple[bytes, list[Entry]]]]]:
     for use, key in naming_keys(node, patient):
-        names = list(entries_under_names(node, key, patient, partial(names_for, use)))
+        names = list(entries_under_names(node, key, patient, partial(next_unlinkable_names, use)))
         # Where whole rounds of names are used, many more may be: each look costs a drive's round.
         full = sum(bool(entries) for _, entries in names) // NAMES_AT_ONCE
         for first in range(len(names), LOOK_AHEAD * full * NAMES_AT_ONCE, NAMES_AT_ONCE):
-            names += ((name, []) for name in names_for(use, key, patient, first))
+            names += ((name, []) for name in next_unlinkable_names(use, key, patient, first))
         yield use, names
 
 

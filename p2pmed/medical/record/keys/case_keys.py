@@ -82,7 +82,7 @@ def wrap_case(
     padded = sealing.pad(codec.encode(content), PAD_BYTES)
     return tuple(
         WrappedKeys(
-            grantee=sealing.box_id(party),
+            grantee=sealing.public_key_id(party),
             wrapped=sealing.wrap(
                 party,
                 padded,

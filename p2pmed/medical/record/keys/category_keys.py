@@ -13,11 +13,11 @@ from typing import Annotated, Final, Protocol
 import msgspec
 
 from p2pmed.identity import sealing
-from p2pmed.kinds.fields import twice_fault
+from p2pmed.kinds.fields import duplicate_fault
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.record.keys.category_locks import LOCKED_BYTES, Lock, join_locked, part_locked
 from p2pmed.values import Redacted
-from p2pmed.wire.codec import Bytes16, Count, Wire
+from p2pmed.wire.codec import Bytes16, NonNegativeInt, Wire
 
 __all__ = [
     "EVERY_CATEGORY",
@@ -41,7 +41,7 @@ def categories_fault(categories: tuple[Category, ...]) -> str:
     """``Wire.fault`` of what an emergency shall open: records, each category once."""
     if Category.CONSENT in categories:
         return "categories: no emergency opens who may read what"
-    return twice_fault("categories", categories)
+    return duplicate_fault("categories", categories)
 
 
 HANDLE_BYTES: Final = 16
@@ -87,7 +87,7 @@ class KeptRow(Wire):
     """A key as a ``Keeper`` tells of it, or is told."""
 
     category: Category
-    epoch: Count
+    epoch: NonNegativeInt
     key_id: Bytes16
     handle: Annotated[bytes, msgspec.Meta(max_length=HANDLE_BYTES)]
     """Empty while it is locked."""

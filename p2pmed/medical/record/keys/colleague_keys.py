@@ -13,7 +13,7 @@ from typing import Final
 from p2pmed.errors import Denied
 from p2pmed.identity.joint import open_by_shared_secret
 from p2pmed.identity.sealing import BoxSecret
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.facilities import FacilityWraps
 from p2pmed.medical.record.vault.face import ephemeral_of
 
@@ -31,8 +31,8 @@ def seal_secrets(
     return FacilityWraps(public, wraps_envelope(network, public).wrap_for([facility], rows)[0])
 
 
-def wraps_envelope(network: bytes, public: bytes) -> Envelope:
-    return Envelope("facility wraps", (network, public))
+def wraps_envelope(network: bytes, public: bytes) -> ReaderEnvelope:
+    return ReaderEnvelope("facility wraps", (network, public))
 
 
 class ColleagueKey:

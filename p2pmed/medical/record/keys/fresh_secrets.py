@@ -18,12 +18,12 @@ from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keys.keyring import WrappedKeys
-from p2pmed.medical.record.patients import WRAPS_MAX, about_patient, wraps_fault
+from p2pmed.medical.record.patients import WRAPS_MAX, check_about_patient, wraps_fault
 from p2pmed.medical.record.traits import SealedFor
-from p2pmed.wire.codec import Bytes16, Count, Wire
+from p2pmed.wire.codec import Bytes16, NonNegativeInt, Wire
 
 FRESH: Final = "access.secret"
 FRESH_PURPOSE: Final = "secret"
@@ -37,7 +37,7 @@ class AccessSecret(Wire):
 
     name: Bytes16
     """The key id of the secret."""
-    epochs: Annotated[tuple[Count, ...], msgspec.Meta(max_length=COVERED_MAX)]
+    epochs: Annotated[tuple[NonNegativeInt, ...], msgspec.Meta(max_length=COVERED_MAX)]
     """It is for the record's keys of these epochs."""
     cases: Annotated[tuple[Bytes16, ...], msgspec.Meta(max_length=COVERED_MAX)]
     """And for the referrals' and consultations' keys with these ids."""
@@ -68,7 +68,7 @@ def patients_with_secrets(view: Readable) -> list[bytes]:
 
 
 def _check(act: Act[AccessSecret], view: View) -> Checked:
-    return about_patient(act, view) or wraps_fault(act.body.wraps)
+    return check_about_patient(act, view) or wraps_fault(act.body.wraps)
 
 
 @transaction(
@@ -79,7 +79,7 @@ def _check(act: Act[AccessSecret], view: View) -> Checked:
     roles=CARE_ROLES,
     since=13,
     concerns=AWAITED,
-    traits=(SealedFor.NAMED, Trait.AUTOMATIC),
+    traits=(SealedFor.NAMED, TransactionTrait.AUTOMATIC),
 )
 def _secret(act: Act[AccessSecret], view: View) -> None:
     """Refused unless the patient is registered and each reader is named once. It gives no right."""

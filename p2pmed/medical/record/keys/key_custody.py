@@ -114,7 +114,7 @@ class PatientSecrets(Value, eq=False):
     def box_secrets(self) -> dict[bytes, bytes]:
         """X25519 secrets by the ``box_id`` of their public halves."""
         return {
-            sealing.box_id(sealing.box_public(pair.box_secret)): pair.box_secret
+            sealing.public_key_id(sealing.box_public(pair.box_secret)): pair.box_secret
             for pair in self.pairs
         }
 

@@ -39,7 +39,7 @@ from p2pmed.medical.record.keys.category_locks import LOCKED_BYTES, Lock, part_l
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import Bytes16, Count, Wire
+from p2pmed.wire.codec import Bytes16, NonNegativeInt, Wire
 
 __all__ = [
     "EVERY_CATEGORY",
@@ -78,7 +78,7 @@ class WrappedKeys(Wire):
 
 class _Row(Wire):
     category: Category
-    epoch: Count
+    epoch: NonNegativeInt
     key_id: Bytes16
     key: Annotated[bytes, msgspec.Meta(min_length=32, max_length=LOCKED_BYTES)]
     """32 bytes, or ``LOCKED_BYTES``: a lock, and the key sealed under it."""
@@ -273,7 +273,7 @@ class KeyRing:
         if keeper is not None:
             kept = [for_keeper(key, keeper) for key in self]
             wrapped = keeper.wrap_keys(kept, grantee_key, network, self.patient, purpose)
-            return WrappedKeys(grantee=sealing.box_id(grantee_key), wrapped=wrapped)
+            return WrappedKeys(grantee=sealing.public_key_id(grantee_key), wrapped=wrapped)
         rows = [[key.category.value, key.epoch, key.key_id, key.spelled] for key in self]
         wrapped = sealing.wrap(
             grantee_key,
@@ -282,7 +282,7 @@ class KeyRing:
             context=(network, self.patient, purpose),
             wrapper=wrapper,
         )
-        return WrappedKeys(grantee=sealing.box_id(grantee_key), wrapped=wrapped)
+        return WrappedKeys(grantee=sealing.public_key_id(grantee_key), wrapped=wrapped)
 
     @classmethod
     def open(

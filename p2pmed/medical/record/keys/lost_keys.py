@@ -12,7 +12,7 @@ from collections.abc import Container, Iterable, Iterator, Mapping
 from typing import Final
 
 from p2pmed.errors import Denied
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.facilities import HOLDERS, facility_keys
@@ -51,7 +51,7 @@ def lost_keys(view: Readable, inherited: Container[bytes] = ()) -> LostKeys:
     revoked = dict.fromkeys(each for each, _ in all_revocations(view))
     for device in revoked:
         row = member(view, device)
-        if row is not None and row.revoked and (key := box_id(row.box_key)) not in inherited:
+        if row is not None and row.revoked and (key := public_key_id(row.box_key)) not in inherited:
             lost[key], succeeded[key] = _fate(view, device, row)
             places[row.place] = None
     for key, place in _dropped(view, inherited) if revoked else ():
@@ -67,8 +67,8 @@ def lost_keys(view: Readable, inherited: Container[bytes] = ()) -> LostKeys:
 def _dropped(view: Readable, inherited: Container[bytes]) -> Iterator[tuple[bytes, str]]:
     """The key id and clinic of each device whose admission ended with its admitter's theft."""
     for device, place in dropped_devices(view):
-        if (row := member(view, device)) and box_id(row.box_key) not in inherited:
-            yield box_id(row.box_key), place
+        if (row := member(view, device)) and public_key_id(row.box_key) not in inherited:
+            yield public_key_id(row.box_key), place
 
 
 def _grouped(lost: dict[bytes, bool], exposed: set[bytes], heirs: dict[bytes, bytes]) -> LostKeys:
@@ -82,7 +82,7 @@ def _fate(view: Readable, device: bytes, row: Member) -> tuple[bool, bytes]:
 
     A stolen successor had the key too.
     """
-    line = [(device, row), *successors(view, row.place, box_id(row.box_key))]
+    line = [(device, row), *successors(view, row.place, public_key_id(row.box_key))]
     working = next((each.box_key for _, each in line if not each.revoked), b"")
     return any(is_distrusted(view, key) for key, _ in line), working
 
@@ -94,7 +94,7 @@ def granted_to(view: Readable, keys: Container[bytes]) -> list[bytes]:
 
 def refuse_dead(view: Readable, readers: Iterable[bytes]) -> None:
     """Raise ``Denied`` if only revoked devices hold one of these X25519 keys."""
-    if not lost_keys(view).dead.isdisjoint(map(box_id, readers)):
+    if not lost_keys(view).dead.isdisjoint(map(public_key_id, readers)):
         hint = "for the device that replaces it, name the facility, such as `place:shan/mu`"
         raise Denied(
             "that computer has been blocked, and cannot be given access",
@@ -112,7 +112,7 @@ def _add_facility(
     """
     exposed, later, maker = set[bytes](), set[bytes](), b""
     for row in reversed(facility_keys(view, place)):
-        given, key = HOLDERS.get(view, row.entry), box_id(row.public)
+        given, key = HOLDERS.get(view, row.entry), public_key_id(row.public)
         holders = {*given.holders} if given else set()
         later = holders | later if not given or maker in holders else holders
         if given and later <= lost.keys():
@@ -120,5 +120,5 @@ def _add_facility(
             succeeded[key] = max(filter(None, map(succeeded.get, later)), default=b"")
         elif not given or not later.isdisjoint(lost):
             exposed.add(key)
-        maker = box_id(author.box_key) if (author := member(view, row.author)) else b""
+        maker = public_key_id(author.box_key) if (author := member(view, row.author)) else b""
     return exposed

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from p2pmed.identity import sealing
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 
 FACILITY_DOMAIN: Final = "facility"
@@ -38,4 +38,4 @@ def wrap_facility_secrets(
         context=(network, place, str(epoch)),
         wrapper=wrapper,
     )
-    return WrappedKeys(grantee=box_id(device_key), wrapped=wrapped)
+    return WrappedKeys(grantee=public_key_id(device_key), wrapped=wrapped)

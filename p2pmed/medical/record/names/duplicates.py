@@ -28,7 +28,7 @@ from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.traits import EffectOnReads, Trait
+from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.state import View
 from p2pmed.medical.record.blind_index import index_topic
 from p2pmed.medical.record.keys.keyring import Category, CategoryKey
@@ -42,12 +42,12 @@ from p2pmed.medical.record.names.name_spelling import (
     sounds,
     whole_sounds,
 )
-from p2pmed.medical.record.patients import about_patient
+from p2pmed.medical.record.patients import check_about_patient
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, Value, field, replace
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import ERASABLE, Bytes16, Count, Wire
+from p2pmed.wire.codec import ERASABLE, Bytes16, NonNegativeInt, Wire
 from p2pmed.wire.text import nfc_text
 
 FILTER_BITS: Final = 512
@@ -112,7 +112,7 @@ class MatchEntry(Wire):
     """``match.entry``: the subject's encoding, sealed to holders of the linkage key."""
 
     scope: Bytes16
-    epoch: Count
+    epoch: NonNegativeInt
     sealed: Annotated[
         bytes,
         msgspec.Meta(min_length=SEALED_BYTES, max_length=2 * SEALED_BYTES, extra=ERASABLE),
@@ -389,7 +389,7 @@ def candidates(
 
 
 def _check_match(act: Act[MatchEntry], view: View) -> Rejection | None:
-    return about_patient(act, view)
+    return check_about_patient(act, view)
 
 
 @transaction(
@@ -398,7 +398,12 @@ def _check_match(act: Act[MatchEntry], view: View) -> Rejection | None:
     _check_match,
     ordered=False,
     concerns=Concerns(topics=lambda body: [index_topic(body.scope, body.epoch)]),
-    traits=(SealedFor.NAMED, Trait.AUTOMATIC, EffectOnReads.NONE, Trait.READ_TO_LOOK_BACK),
+    traits=(
+        SealedFor.NAMED,
+        TransactionTrait.AUTOMATIC,
+        EffectOnReads.NONE,
+        TransactionTrait.READ_TO_LOOK_BACK,
+    ),
 )
 def _match(act: Act[MatchEntry], view: View) -> None:
     """Refused unless the patient is registered.

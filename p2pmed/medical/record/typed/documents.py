@@ -12,10 +12,10 @@ from typing import Annotated, Any, ClassVar, Final
 from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.record.typed.fields import (
     ATC,
+    HL7_CODE_SYSTEMS,
     LOINC,
     NO_TIME,
     SNOMED_CT,
-    TERMINOLOGY,
     Code,
     Coding,
     OptionalTime,
@@ -62,8 +62,8 @@ class AllergyIntolerance(Resource, kw_only=True):
 
     def to_fhir(self) -> bytes:
         """Encode it as a FHIR R4 AllergyIntolerance in JSON."""
-        status = Coding(self.clinical_status, TERMINOLOGY + "allergyintolerance-clinical")
-        verified = TERMINOLOGY + "allergyintolerance-verification"
+        status = Coding(self.clinical_status, HL7_CODE_SYSTEMS + "allergyintolerance-clinical")
+        verified = HL7_CODE_SYSTEMS + "allergyintolerance-verification"
         return fhir_json(
             resourceType="AllergyIntolerance",
             clinicalStatus=codeable_concept(status),
@@ -130,7 +130,7 @@ class DiagnosticReport(Resource, kw_only=True):
         return fhir_json(
             resourceType="DiagnosticReport",
             status=self.status,
-            category=[codeable_concept(Coding(self.service, TERMINOLOGY + "v2-0074"))],
+            category=[codeable_concept(Coding(self.service, HL7_CODE_SYSTEMS + "v2-0074"))],
             code=self.spelled("code"),
             subject=patient_reference(self.patient),
             effectiveDateTime=self.spelled("effective"),

@@ -47,7 +47,7 @@ DOSE_UNITS: Final = "urn:p2pmed:dose-unit"
 UCUM: Final = "http://unitsofmeasure.org"
 VIAL: Final = "urn:p2pmed:vial"
 """Numbers of vials out of which several people are vaccinated."""
-TERMINOLOGY: Final = "http://terminology.hl7.org/CodeSystem/"
+HL7_CODE_SYSTEMS: Final = "http://terminology.hl7.org/CodeSystem/"
 
 DIED: Final = "yes"
 """In the place of the date of a death that nobody wrote down."""

@@ -21,11 +21,11 @@ from p2pmed.medical.fhir.categories import observation_category
 from p2pmed.medical.record.typed.fields import (
     ATC,
     CVX,
+    HL7_CODE_SYSTEMS,
     ICD_10,
     LOINC,
     NO_TIME,
     SNOMED_CT,
-    TERMINOLOGY,
     UCUM,
     VIAL,
     Code,
@@ -199,7 +199,7 @@ class Encounter(Resource, kw_only=True):
         return fhir_json(
             resourceType="Encounter",
             status=self.status,
-            **{"class": {"system": TERMINOLOGY + "v3-ActCode", "code": self.kind}},
+            **{"class": {"system": HL7_CODE_SYSTEMS + "v3-ActCode", "code": self.kind}},
             subject=patient_reference(self.patient),
             period=without_empty(
                 start=self.spelled("period_start"), end=self.spelled("period_end")
@@ -264,7 +264,7 @@ class Observation(Resource, kw_only=True):
             resourceType="Observation",
             status=self.status,
             category=[
-                codeable_concept(Coding(self.category, TERMINOLOGY + "observation-category"))
+                codeable_concept(Coding(self.category, HL7_CODE_SYSTEMS + "observation-category"))
             ],
             code=self.spelled("code"),
             subject=patient_reference(self.patient),
@@ -300,14 +300,14 @@ class Condition(Resource, kw_only=True):
 
     def to_fhir(self) -> bytes:
         """Encode it as a FHIR R4 Condition in JSON."""
-        verified = TERMINOLOGY + "condition-ver-status"
+        verified = HL7_CODE_SYSTEMS + "condition-ver-status"
         # "active" is only the default: a search by that status must not find what was refuted.
         is_ruled_out = (self.certainty, self.clinical_status) == ("refuted", "active")
         status = "" if is_ruled_out else self.clinical_status
         return fhir_json(
             resourceType="Condition",
             clinicalStatus=status
-            and codeable_concept(Coding(status, TERMINOLOGY + "condition-clinical")),
+            and codeable_concept(Coding(status, HL7_CODE_SYSTEMS + "condition-clinical")),
             verificationStatus=self.certainty
             and codeable_concept(Coding(self.certainty, verified)),
             code=self.spelled("code"),

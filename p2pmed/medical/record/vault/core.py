@@ -168,13 +168,13 @@ class VaultCore:
         return self._opened
 
     def _forget_person(self, request: m.ForgetPerson) -> m.Answer:
-        self._boxes.pop(sealing.box_id(self._session().keys.box_public), None)
+        self._boxes.pop(sealing.public_key_id(self._session().keys.box_public), None)
         self._opened, self._file = None, b""
         return m.Data(b"")
 
     def _hold(self, secret: bytes) -> bytes:
         public = sealing.box_public(secret)
-        self._boxes[sealing.box_id(public)] = secret
+        self._boxes[sealing.public_key_id(public)] = secret
         if len(self._boxes) > BOXES_MAX:
             raise LocalProtocolError("too many boxes in one session", hint="lock and unlock again")
         return public
@@ -372,7 +372,7 @@ class VaultCore:
     def _lend(self, request: m.Lend) -> m.Answer:
         publics = []
         for secret in request.secrets:
-            name = sealing.box_id(sealing.box_public(secret))
+            name = sealing.public_key_id(sealing.box_public(secret))
             if name not in self._boxes or name in self._lent:
                 self._lent[name] += 1
             publics.append(self._hold(secret))

@@ -14,7 +14,7 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import InvariantError, Locked
 from p2pmed.identity.key_stretching import Cost
 from p2pmed.identity.persons import Countersignature
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.record.keys.category_keys import Category, KeptRow
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.vault import messages as m
@@ -35,13 +35,15 @@ class KeptBox(Redacted, eq=False):
 
     def unwrap(self, wrapped: bytes, *, domain: str, context: Sequence[bytes | str]) -> bytes:
         """As ``sealing.unwrap``; refuses what must stay in the vault."""
-        return self.vault.unwrap(box_id(self.public), wrapped, domain=domain, context=context)
+        return self.vault.unwrap(
+            public_key_id(self.public), wrapped, domain=domain, context=context
+        )
 
     def open_keys(
         self, wrapped: bytes, network: bytes, patient: bytes, purpose: str
     ) -> list[KeptRow]:
         """A patient's keys that are wrapped to it; they stay in the vault."""
-        return self.vault.open_keys(box_id(self.public), wrapped, network, patient, purpose)
+        return self.vault.open_keys(public_key_id(self.public), wrapped, network, patient, purpose)
 
 
 class KeptTogether(Redacted, kw_only=True, eq=False):
@@ -222,8 +224,8 @@ class Vault:
         return {name: secret for name, secret in zip(whole, secrets, strict=True) if secret}
 
     def kept(self, publics: Iterable[bytes]) -> dict[bytes, KeptBox]:
-        """Boxes by ``box_id``, for those of ``publics`` that are here."""
-        return {box_id(public): KeptBox(self, public) for public in publics}
+        """Boxes by ``public_key_id``, for those of ``publics`` that are here."""
+        return {public_key_id(public): KeptBox(self, public) for public in publics}
 
     def open_facility(
         self, box: bytes, wrapped: bytes, *, network: bytes, place: str, epoch: int
@@ -243,19 +245,21 @@ class Vault:
     ) -> tuple[bytes, tuple[WrappedKeys, ...]]:
         """A facility's new key: the public half, and the wraps to ``devices``.
 
-        ``older`` are ``box_id`` of secrets that are handed on, the newest first.
+        ``older`` are ``public_key_id`` of secrets that are handed on, the newest first.
         """
         request = m.MakeFacility(tuple(older), tuple(devices), network, place, epoch)
         public, *wraps = self._put(request, m.Many).items
         pairs = zip(devices, wraps, strict=True)
-        return public, tuple(WrappedKeys(grantee=box_id(key), wrapped=wrap) for key, wrap in pairs)
+        return public, tuple(
+            WrappedKeys(grantee=public_key_id(key), wrapped=wrap) for key, wrap in pairs
+        )
 
     def lend(self, secrets: Iterable[bytes]) -> list[bytes]:
         """Take in the secrets of a card on the table; their public halves."""
         return list(self._put(m.Lend(tuple(secrets)), m.Many).items)
 
     def take_back(self, boxes: Iterable[bytes]) -> None:
-        """Forget the secrets of a card (by ``box_id``), once for each time that they were lent."""
+        """Forget the secrets of a card (by ``public_key_id``), once for each loan of them."""
         self._put(m.TakeBack(tuple(boxes)), m.Data)
 
     # --- people -----------------------------------------------------------------------------

@@ -16,7 +16,7 @@ from p2pmed.identity.key_stretching import CHARS_MAX, Cost
 from p2pmed.identity.staff import STAFF_BYTES_MAX
 from p2pmed.medical.record.keys.category_keys import HANDLE_BYTES, Category, KeptRow
 from p2pmed.medical.record.keys.category_locks import LOCKED_BYTES
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Text, TimeMs, Wire
 
 FRAME_BYTES_MAX: Final = 1024 * 1024
 MANY_MAX: Final = 256
@@ -55,7 +55,7 @@ class MakeKeys(Wire, tag=3):
 
     patient: Bytes16
     categories: Annotated[tuple[Category, ...], msgspec.Meta(max_length=len(Category))]
-    epoch: Count
+    epoch: NonNegativeInt
     locks: Annotated[tuple[Long, ...], msgspec.Meta(max_length=len(Category))]
 
 
@@ -110,7 +110,7 @@ class OpenFacility(Wire, tag=9):
     wrapped: Long
     network: Bytes32
     place: Text
-    epoch: Count
+    epoch: NonNegativeInt
 
 
 class MakeFacility(Wire, tag=10):
@@ -120,7 +120,7 @@ class MakeFacility(Wire, tag=10):
     devices: Keys
     network: Bytes32
     place: Text
-    epoch: Count
+    epoch: NonNegativeInt
 
 
 class Lend(Wire, tag=11):
@@ -189,7 +189,9 @@ class OpenTogether(Wire, tag=19):
 
     public: Bytes32
     shares: Annotated[tuple[OwnShare, ...], msgspec.Meta(max_length=HOLDERS_MAX)]
-    given: Annotated[tuple[tuple[Count, Bytes32], ...], msgspec.Meta(max_length=HOLDERS_MAX)]
+    given: Annotated[
+        tuple[tuple[NonNegativeInt, Bytes32], ...], msgspec.Meta(max_length=HOLDERS_MAX)
+    ]
     """Points and partials."""
     wrapped: Long
     network: Bytes32

@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.errors import INPUT_ERRORS, Invalid
-from p2pmed.extras import Extra
+from p2pmed.extras import OptionalExtra
 from p2pmed.functions.columns import death
 from p2pmed.medical.fhir.instants import day_of
 from p2pmed.medical.record.names.romanisation import han_words, is_han, latin
@@ -142,7 +142,7 @@ def print_sheet(sheet: Sheet, *, font: Path | None = None, paper: str = "a4") ->
     try:
         from reportlab.pdfgen.canvas import Canvas
     except ImportError:
-        raise Extra.PRINT.missing() from None
+        raise OptionalExtra.PRINT.missing() from None
     fonts, on = _fonts(font, sheet), PAPERS[paper]
     while True:
         into = BytesIO()

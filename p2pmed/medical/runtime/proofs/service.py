@@ -42,7 +42,7 @@ from p2pmed.node.admin.lookup import find_entry_id
 from p2pmed.node.functions import all_functions
 from p2pmed.node.home.setup import read_retirements
 from p2pmed.storage.named_files import local_path
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.values import asdict, field
 from p2pmed.wire import codec
 
@@ -163,7 +163,7 @@ class Proofs:
         raw = await prove(node, entry, reveal=open)
         checked = check_proof(raw, network=node.network)  # what is handed out holds
         raw = await in_thread(lambda: as_named(file, raw))
-        await in_thread(lambda: write_new(file, raw, force=force))
+        await in_thread(lambda: write_new_file(file, raw, force=force))
         since = ""
         row = record_row(node.state(), entry.id)
         hooks = (load(each.undone) for each in all_functions(medicine=True) if each.undone)

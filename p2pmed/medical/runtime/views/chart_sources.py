@@ -12,7 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.medical.record.access.medicine_names import entries_under_names, naming_keys
-from p2pmed.medical.record.named_things import NameUse, names_for
+from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
 
 if TYPE_CHECKING:
     from p2pmed.medical.access_context import Viewed
@@ -55,7 +55,11 @@ class ChartSources:
     def _names(self, patient: bytes) -> Iterator[tuple[bytes, bool]]:
         for use, key in naming_keys(self._node, patient):
             if use not in _IN_NO_TIMELINE:
-                found = [*entries_under_names(self._node, key, patient, partial(names_for, use))]
+                found = [
+                    *entries_under_names(
+                        self._node, key, patient, partial(next_unlinkable_names, use)
+                    )
+                ]
                 used = max((at for at, (_, entries) in enumerate(found, 1) if entries), default=0)
                 yield from ((name, bool(entries)) for name, entries in found[: used + FREE_NAMES])
 

@@ -39,7 +39,7 @@ from p2pmed.functions.views import View
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.backlog import Backlog
 from p2pmed.ledger.logs import REVISED
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.patient.chart.record_status import CLINICAL_TABLES
 from p2pmed.medical.record.access.closed_places import closed_places, granted_at
@@ -56,7 +56,7 @@ from p2pmed.medical.record.traits import InViews
 from p2pmed.medical.record.unlinkable_notes import NOTE
 from p2pmed.medical.runtime.views import chart_sources
 from p2pmed.medical.runtime.views.store import Store
-from p2pmed.mesh.colleagues import is_at, places_of
+from p2pmed.mesh.colleagues import facility_places, is_at_facility
 from p2pmed.mesh.departures import CHANGES, points
 from p2pmed.mesh.membership import member
 from p2pmed.world import Space, rows_under
@@ -162,7 +162,7 @@ class Follower:
     def step(self) -> bool:
         """Do a few milliseconds of the work; whether there may be more."""
         try:
-            with partly(False):
+            with skipping_unreachable(False):
                 return self._step()
         except OutOfReach:  # nobody can tell whose rows are outdated, so all are read again
             self._is_lost, self._seen = True, None
@@ -235,7 +235,7 @@ class Follower:
         node, store = self._node, self.store
         me = member(node.state(), node.key)
         placing = node.desk.is_placing
-        places = " ".join(places_of(node.state(), me.place)) if me else ""
+        places = " ".join(facility_places(node.state(), me.place)) if me else ""
         now = places, placing, node.ledger or b"", sorted(node.opener.secrets())
         raw = msgspec.msgpack.encode(now)
         before = store.mark(b"device")
@@ -574,7 +574,7 @@ def is_ours(node: Viewed, entry: Entry) -> bool:
         return True
     state = node.state()
     me, theirs = member(state, node.key), record_row(state, entry.id) or member(state, entry.author)
-    return me is not None and theirs is not None and is_at(state, me.place, theirs.place)
+    return me is not None and theirs is not None and is_at_facility(state, me.place, theirs.place)
 
 
 def permission(node: Viewed, patient: bytes, *, without: bytes = b"") -> tuple[bytes, int | None]:

@@ -25,7 +25,7 @@ from p2pmed.errors import INPUT_ERRORS, DecodeError, Denied, Locked, P2pmedError
 from p2pmed.functions.hooks import load
 from p2pmed.functions.purposes import scope
 from p2pmed.functions.views import Row, View
-from p2pmed.identity.sealing import box_id, wrap
+from p2pmed.identity.sealing import public_key_id, wrap
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.partly import or_later, pass_over
 from p2pmed.medical.fhir.category import Category
@@ -445,7 +445,9 @@ class Views:
         box, context = node.keys.box_public, (node.network, node.key)
         with contextlib.suppress(FileNotFoundError, Denied, DecodeError):
             wrapped = file.read_bytes()
-            return node.sessions._vault.unwrap(box_id(box), wrapped, domain=DOMAIN, context=context)
+            return node.sessions._vault.unwrap(
+                public_key_id(box), wrapped, domain=DOMAIN, context=context
+            )
         delete_files(path)
         key = node.desk.entropy.token(KEY_BYTES)
         replace_file(file, wrap(box, key, domain=DOMAIN, context=context))

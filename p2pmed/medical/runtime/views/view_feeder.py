@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.errors import Denied, InvalidTransaction, NotFound
 from p2pmed.functions.views import OpenedRecord, Row, View
-from p2pmed.ledger.partly import Reach, partly
+from p2pmed.ledger.partly import Reach, skipping_unreachable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.display.stored_summary import is_directory
 from p2pmed.medical.record.access.bodies import open_all
@@ -139,7 +139,7 @@ class Batch:
         try:
             with node.sessions.unattended(), node.opener.lasting():
                 for patient in patients:
-                    with partly() as reach:
+                    with skipping_unreachable() as reach:
                         plans.append(await self._plan(patient))
                     plans[-1].lacking = reach.place
                     size += len(plans[-1].candidates) + 1
@@ -148,10 +148,10 @@ class Batch:
                 for stage in (self._find_keys, self._choose_all):
                     for plan in filter(lambda plan: plan.wanted, plans):
                         await self._pause()
-                        with partly() as reach:
+                        with skipping_unreachable() as reach:
                             await stage(plan)
                         plan.lacking = reach.place or plan.lacking
-                with partly() as self._reach:
+                with skipping_unreachable() as self._reach:
                     await self._feed_all(plans, is_much=size > MUCH)
             return size
         finally:

@@ -13,7 +13,7 @@ from datetime import date
 from typing import Final
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.sentences import say
 from p2pmed.values import Value
@@ -77,7 +77,7 @@ def _minute(text: str) -> int:
     stamp = read_stamp(text)
     if stamp is None:
         raise ValueError("no time")
-    days = (date.fromisoformat(stamp.date) - EPOCH).days if stamp.date else 0
+    days = (date.fromisoformat(stamp.date) - DAY_ZERO).days if stamp.date else 0
     return days * DAY + stamp.second // 60
 
 

@@ -13,11 +13,11 @@ from typing import Final
 
 import msgspec
 
-from p2pmed.kinds.fields import DAY_MS, Code
+from p2pmed.kinds.fields import DAY_MS, CodeText
 from p2pmed.medical.supply.coldchain.limits import Limit, Phase
 from p2pmed.medical.supply.products import Degrees
 from p2pmed.values import Value
-from p2pmed.wire.codec import Count, TimeMs, Wire
+from p2pmed.wire.codec import NonNegativeInt, TimeMs, Wire
 
 MINUTE_MS: Final = 60_000
 
@@ -43,9 +43,9 @@ class Span(Value, kw_only=True):
 class Running(Wire):
     """For how long a sensor has been beyond a limit, from one reading to the next."""
 
-    code: Code
+    code: CodeText
     since: TimeMs
-    beyond_ms: Count
+    beyond_ms: NonNegativeInt
     lowest: Degrees
     highest: Degrees
 
@@ -57,7 +57,7 @@ class Excursion(Wire):
     since: TimeMs
     until: TimeMs
     """Of the last span beyond it; it may go on."""
-    beyond_ms: Count
+    beyond_ms: NonNegativeInt
     lowest: Degrees
     highest: Degrees
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, local_iso_time, verdict_lines
+from p2pmed.functions.columns import column_lines, local_iso_time, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.supply.coldchain.limits import Limit
 from p2pmed.sentences import join_sentences, say, say_check, say_code, say_count, say_stop
@@ -189,8 +189,8 @@ def overview(answer: Mapping[str, Any]) -> list[str]:
         for row in answer["held"]
     ]
     return [
-        *columns(fridges, empty=say("no thermometer readings are recorded here")),
-        *columns(held, empty=say("nothing is in quarantine")),
+        *column_lines(fridges, empty=say("no thermometer readings are recorded here")),
+        *column_lines(held, empty=say("nothing is in quarantine")),
         *map(_warmed, answer["warmed"]),
         *([NO_LIMITS] if answer["unjudged"] else []),
     ]

@@ -15,7 +15,7 @@ import msgspec
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.json_tables import Fields, shipped_json
-from p2pmed.kinds.fields import Code
+from p2pmed.kinds.fields import CodeText
 from p2pmed.medical.supply.products import Degrees, hundredths, keeping_of
 from p2pmed.sentences import say
 from p2pmed.values import Value
@@ -59,7 +59,7 @@ class Releaser(StrEnum):
 class Limit(Wire):
     """One line of the table."""
 
-    code: Code
+    code: CodeText
     phase: Phase
     above: bool
     """Beyond is at or above ``degrees``; else at or below."""
@@ -67,12 +67,12 @@ class Limit(Wire):
     minutes: Minutes
     in_all: bool
     """All times beyond it count together, and not only one without a break."""
-    kinds: Annotated[tuple[Code, ...], msgspec.Meta(max_length=8)]
+    kinds: Annotated[tuple[CodeText, ...], msgspec.Meta(max_length=8)]
     """How things are kept that it is about (``products``); empty: all."""
-    except_kinds: Annotated[tuple[Code, ...], msgspec.Meta(max_length=8)]
+    except_kinds: Annotated[tuple[CodeText, ...], msgspec.Meta(max_length=8)]
     effect: Effect
     releaser: Releaser
-    evidence: Annotated[tuple[Code, ...], msgspec.Meta(max_length=8)]
+    evidence: Annotated[tuple[CodeText, ...], msgspec.Meta(max_length=8)]
     """One of these releases what it holds; empty: a reason is enough."""
     do: Line
     """What staff do then."""

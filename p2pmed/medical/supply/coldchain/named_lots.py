@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError
 from p2pmed.functions.desk import Desk
-from p2pmed.kinds.fields import Code
+from p2pmed.kinds.fields import CodeText
 from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
 from p2pmed.medical.record.facility_notes import NOTE
 from p2pmed.medical.supply.coldchain.local_rows import NAMED_LOTS, POSITIONS
@@ -27,7 +27,7 @@ NOTE_BYTES: Final = 160
 
 
 class _TickedLots(Wire):
-    sensor: Code
+    sensor: CodeText
     read: TimeMs
     lots: tuple[str, ...]
 

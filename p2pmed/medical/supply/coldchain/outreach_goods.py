@@ -12,10 +12,10 @@ import msgspec
 
 from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declarations import transaction
-from p2pmed.kinds.fields import twice_fault
+from p2pmed.kinds.fields import duplicate_fault
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS
+from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.coldchain.rows import OUTSIDE, ColdItem, OutsideRow, item_key
 from p2pmed.wire.codec import TimeMs, Wire
@@ -44,7 +44,7 @@ class ColdOutside(Wire):
         """See ``Wire.fault``."""
         if self.until <= self.since:
             return "until: before it began"
-        return twice_fault("items", [f"{each.gtin} {each.lot}" for each in self.items])
+        return duplicate_fault("items", [f"{each.gtin} {each.lot}" for each in self.items])
 
 
 def _key(item: ColdItem, place: str, team: str) -> bytes:
@@ -70,7 +70,7 @@ def _check(act: Act[ColdOutside], view: View) -> Checked:
     ColdOutside,
     _check,
     everywhere=True,
-    roles=CARE_ROLES | OVERSEERS,
+    roles=CARE_ROLES | OVERSEER_ROLES,
     refusals=OutsideRefusal,
     since=5,
     concerns=INVOLVED,

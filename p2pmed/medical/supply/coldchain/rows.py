@@ -12,9 +12,9 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.kinds.entry_ids import EntryId
-from p2pmed.kinds.fields import Code, Gtin, Lot
+from p2pmed.kinds.fields import CodeText, Gtin, Lot
 from p2pmed.kinds.published_tables import PublishedTable
-from p2pmed.kinds.tables import Newest, Table
+from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.coldchain.excursion_rules import Running
 from p2pmed.medical.supply.coldchain.heat import Warm, within, without
@@ -56,12 +56,12 @@ class HoldRow(Wire):
     """That an item is set aside, and what ends that."""
 
     lot: Lot
-    reason: Code
+    reason: CodeText
     place: Text
     by: Bytes32
     since: TimeMs
     releaser: Releaser
-    evidence: Annotated[tuple[Code, ...], msgspec.Meta(max_length=8)]
+    evidence: Annotated[tuple[CodeText, ...], msgspec.Meta(max_length=8)]
     standing: HoldStatus
     decided: OptionalId
 
@@ -114,7 +114,7 @@ class StayRow(Wire):
     """That an item was beside a thermometer while it was warm there."""
 
     place: Text
-    sensor: Code
+    sensor: CodeText
     since: TimeMs
     until: TimeMs
 
@@ -127,7 +127,7 @@ class OutsideRow(Wire):
     """What is left then is thrown away."""
 
 
-class LimitsRow(Newest):
+class LimitsRow(NewestWinsRow):
     """The table that holds now."""
 
     limits: Annotated[tuple[Limit, ...], msgspec.Meta(max_length=LIMITS_MAX)]

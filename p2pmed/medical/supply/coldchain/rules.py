@@ -15,12 +15,12 @@ import msgspec
 from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declarations import Family, well_formed
 from p2pmed.kinds.entry_ids import EntryId
-from p2pmed.kinds.fields import Code, twice_fault
+from p2pmed.kinds.fields import CodeText, duplicate_fault
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS, Role, roles
+from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES, Role, role_texts
 from p2pmed.kinds.tables import put_newest
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.coldchain.excursion_rules import Excursion, Running, judge
 from p2pmed.medical.supply.coldchain.heat import Warm
@@ -45,13 +45,13 @@ from p2pmed.medical.supply.coldchain.rows import (
 )
 from p2pmed.medical.supply.coldchain.typed_temperatures import Typed, spans_typed, with_typed
 from p2pmed.medical.supply.products import Degrees
-from p2pmed.wire.codec import Count, Text, TimeMs, Wire
+from p2pmed.wire.codec import NonNegativeInt, Text, TimeMs, Wire
 
 ITEMS_MAX: Final = 500
 WARM_MAX: Final = 500
 EXCURSIONS_MAX: Final = 40
 assert EXCURSIONS_MAX >= LIMITS_MAX  # at least one for each limit
-KEEPERS: Final = CARE_ROLES | OVERSEERS | roles(Role.MANUFACTURER)
+KEEPERS: Final = CARE_ROLES | OVERSEER_ROLES | role_texts(Role.MANUFACTURER)
 _HOLDS: Final = {Effect.HOLD, Effect.DISCARD}
 _transaction: Final = Family(everywhere=True)
 
@@ -83,7 +83,7 @@ class ColdLimits(Wire):
     @property
     def fault(self) -> str:
         """A code that stands twice."""
-        return twice_fault("limits", [each.code for each in self.limits])
+        return duplicate_fault("limits", [each.code for each in self.limits])
 
 
 class Held(Wire):
@@ -97,7 +97,7 @@ class Held(Wire):
 class ColdRead(Wire):
     """``cold.read``: what a thermometer showed since it was last read."""
 
-    sensor: Code
+    sensor: CodeText
     phase: Phase
     since: TimeMs
     at: TimeMs
@@ -106,7 +106,7 @@ class ColdRead(Wire):
     """At that moment."""
     lowest: Degrees
     highest: Degrees
-    readings: Count
+    readings: NonNegativeInt
     running: Annotated[tuple[Running, ...], msgspec.Meta(max_length=LIMITS_MAX)]
     excursions: Annotated[tuple[Excursion, ...], msgspec.Meta(max_length=EXCURSIONS_MAX)]
     items: Annotated[tuple[Held, ...], msgspec.Meta(max_length=ITEMS_MAX)]
@@ -135,7 +135,7 @@ class ColdRead(Wire):
 class ColdWithdraw(Wire):
     """``cold.withdraw``: a logger's file no longer counts. What it held stays held."""
 
-    sensor: Code
+    sensor: CodeText
     at: TimeMs
     """Of its last reading."""
     kept: Annotated[tuple[EntryId, ...], msgspec.Meta(max_length=ITEMS_MAX)]
@@ -147,10 +147,10 @@ class ColdHold(Wire):
     """``cold.hold``: these are set aside by hand, at the author's place."""
 
     items: Items
-    reason: Code
+    reason: CodeText
     spoilt: bool = False
     """Nobody can release them: a heat mark is dark, or a vial is broken."""
-    evidence: Annotated[tuple[Code, ...], msgspec.Meta(max_length=8)] = ()
+    evidence: Annotated[tuple[CodeText, ...], msgspec.Meta(max_length=8)] = ()
     """One of these releases them; empty: a reason is enough."""
 
 
@@ -165,13 +165,13 @@ class ColdDecide(Wire):
     discard: bool
     evidence: Annotated[str, msgspec.Meta(pattern=r"\A[a-z0-9-]{0,32}\Z")]
     """What was looked at: ``shake-test``, ``heat-marks``, ``maker-letter``."""
-    reason: Code
+    reason: CodeText
 
 
 # --- the rules ----------------------------------------------------------------------------
 
 
-@_transaction("cold.limits", ColdLimits, well_formed, roles=OVERSEERS, since=5)
+@_transaction("cold.limits", ColdLimits, well_formed, roles=OVERSEER_ROLES, since=5)
 def _limits(act: Act[ColdLimits], view: View) -> None:
     """It names no patient, and no code twice. The one that was written last holds."""
     entry, body = act.entry, act.body
@@ -199,7 +199,7 @@ def _before_read(body: ColdRead, state: Readable) -> Iterator[bytes]:
     since=5,
     title="temperatures of a refrigerator",
     concerns=Concerns(is_public=lambda body: bool(body.items or body.stays or body.logged_since)),
-    traits=(Trait.READ_TO_LOOK_BACK,),
+    traits=(TransactionTrait.READ_TO_LOOK_BACK,),
 )
 def _read_kind(act: Act[ColdRead], view: View) -> None:
     """Never refused, unless its numbers cannot be. It holds what was beyond a limit."""
@@ -304,7 +304,7 @@ def _before_decide(body: ColdDecide, state: Readable) -> Iterator[bytes]:
 
 
 def _check_decide(act: Act[ColdDecide], view: View) -> Checked:
-    body, oversees = act.body, not OVERSEERS.isdisjoint(act.member.roles)
+    body, oversees = act.body, not OVERSEER_ROLES.isdisjoint(act.member.roles)
     for item in body.items:
         row = HOLDS.get(view, item_key(item, body.place), body.cause)
         if row is None:

@@ -17,7 +17,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.loads import Choose, Load, begin, later_loads, take_back_first
 from p2pmed.functions.importing.published_loads import write_table
-from p2pmed.functions.roles import ANYBODY, STOCK
+from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.functions.typed_lookups import moment_ms, own_place, validated_body
@@ -144,7 +144,7 @@ class ColdChain:
                 hint="write the name on the thermometer too",
             ) from None
 
-    @act(STOCK, example="fridge-1 4.5", words=formatters.read_out)
+    @act(STOCK_ROLES, example="fridge-1 4.5", words=formatters.read_out)
     async def read(
         self,
         sensor: Sensor,
@@ -182,7 +182,7 @@ class ColdChain:
         phase = Phase.SHIPMENT if shipment else Phase.STORE
         return await self._write(typed(self._desk, sensor, new, phase, beside))
 
-    @act(STOCK, name="load", example="fridge-1 readings.csv", words=formatters.read_out)
+    @act(STOCK_ROLES, name="load", example="fridge-1 readings.csv", words=formatters.read_out)
     async def load(
         self,
         sensor: Sensor,
@@ -250,7 +250,7 @@ class ColdChain:
             )
         return read_out(self._desk, found, spoilt, receipt)
 
-    @act(STOCK, name="close", example="fridge-1 sensor-broken", words=formatters.read_out)
+    @act(STOCK_ROLES, name="close", example="fridge-1 sensor-broken", words=formatters.read_out)
     async def close(
         self,
         sensor: Sensor,
@@ -259,7 +259,7 @@ class ColdChain:
         """Stop tracking a thermometer because it is lost or broken, or its shipment has arrived."""
         return await self._write(closing(self._desk, sensor, why.value))
 
-    @act(ANYBODY, name="list", words=formatters.overview)
+    @act(ALL_STAFF, name="list", words=formatters.overview)
     def overview(self) -> Overview:
         """List this place's thermometers, and the goods that are quarantined."""
         state = self._desk.state()
@@ -270,7 +270,7 @@ class ColdChain:
             warmed=here(self._desk, own_place(self._desk)),
         )
 
-    @act(STOCK, example="09506000134352 L1 adverse-event", words=formatters.set_aside)
+    @act(STOCK_ROLES, example="09506000134352 L1 adverse-event", words=formatters.set_aside)
     async def hold(
         self,
         gtin: Annotated[str, Says(help="the bar code number (14 digits)")],
@@ -295,7 +295,7 @@ class ColdChain:
         body = validated_body(lambda: ColdHold(items=items, reason=reason, spoilt=spoilt))
         return SetAside(receipt=await self._desk.submit(body), items=len(items))
 
-    @act(STOCK, example="3f2a shake-test", words=formatters.released)
+    @act(STOCK_ROLES, example="3f2a shake-test", words=formatters.released)
     async def release(
         self,
         hold: HoldId,
@@ -308,7 +308,7 @@ class ColdChain:
         """Release quarantined goods that were checked and are safe to use, lot by lot."""
         return await self._decide(hold, lots, evidence, evidence, discard=False)
 
-    @act(STOCK, example="3f2a frozen", words=formatters.discarded, does="Discard")
+    @act(STOCK_ROLES, example="3f2a frozen", words=formatters.discarded, does="Discard")
     async def discard(self, hold: HoldId, reason: ReasonCode, *, lots: Lots = ()) -> SetAside:
         """Discard quarantined goods that are spoilt."""
         return await self._decide(hold, lots, "", reason, discard=True)
@@ -329,7 +329,7 @@ class ColdChain:
             receipt=await self._desk.submit(validated_body(lambda: body)), items=len(items)
         )
 
-    @act(STOCK, name="limits", example="limits.json", words=formatters.published)
+    @act(STOCK_ROLES, name="limits", example="limits.json", words=formatters.published)
     async def publish(
         self,
         table: Annotated[

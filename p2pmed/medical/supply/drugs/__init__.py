@@ -101,9 +101,9 @@ if TYPE_CHECKING:  # what other functions may import
         SHIPMENTS,
         UNITS,
         Pack,
-        UnitState,
+        PackState,
         lot_key,
-        unit_key,
+        pack_key,
     )
     from p2pmed.medical.supply.drugs.sales import is_sale, lot_of_pack, pack_sale, sales_undone
     from p2pmed.medical.supply.drugs.service import Drugs
@@ -155,6 +155,7 @@ __all__ = [
     "PackContents",
     "PackHolding",
     "PackLine",
+    "PackState",
     "PackStay",
     "PartOver",
     "PartialReceive",
@@ -165,7 +166,6 @@ __all__ = [
     "Ship",
     "SoldOnDay",
     "Transfer",
-    "UnitState",
     "UnitStatus",
     "UnpackBox",
     "ask_which_lot",
@@ -197,6 +197,7 @@ __all__ = [
     "monthly_use",
     "one_shelf",
     "opened_size",
+    "pack_key",
     "pack_lines",
     "pack_readings",
     "pack_sale",
@@ -220,7 +221,6 @@ __all__ = [
     "to_order",
     "typed_expiry",
     "under_way",
-    "unit_key",
     "unit_status",
 ]
 if not TYPE_CHECKING:

@@ -16,7 +16,7 @@ import msgspec
 from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId
-from p2pmed.kinds.fields import Code, Gtin, Serial, check_gtin
+from p2pmed.kinds.fields import CodeText, Gtin, Serial, check_gtin
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARE_ROLES
@@ -31,11 +31,11 @@ from p2pmed.medical.supply.drugs.rows import (
     PEDIGREE,
     UNITS,
     Pack,
-    UnitRow,
-    UnitState,
+    PackRow,
+    PackState,
     last_moves,
     lot_key,
-    unit_key,
+    pack_key,
 )
 from p2pmed.mesh.discrepancies import Ruling, decide, discrepancy_id, is_decided
 from p2pmed.mesh.membership import MEMBERS, member
@@ -76,7 +76,7 @@ class SettleSeen(Wire):
     """``drug.settle``: what it was: ``copy``, ``wrong-scan``, ``moved``, ``patient``."""
 
     seen: EntryId
-    finding: Code
+    finding: CodeText
 
 
 class CalledPatient(Wire):
@@ -142,15 +142,15 @@ CALLS: Final = Table("recall_call", CalledRow, b"rk")
 _transaction: Final = Family(everywhere=True, since=5)
 
 
-def is_elsewhere(view: Readable, row: UnitRow, place: str) -> bool:
+def is_elsewhere(view: Readable, row: PackRow, place: str) -> bool:
     """Whether a pack cannot be at ``place``: it lies on another shelf, or no longer exists.
 
     What a patient has may be anywhere, and so may what is on its way.
     """
-    if row.state in (UnitState.DESTROYED, UnitState.RETURNED):
+    if row.state in (PackState.DESTROYED, PackState.RETURNED):
         return True
     holder = member(view, row.holder)
-    return row.state is UnitState.HELD and holder is not None and holder.place != place
+    return row.state is PackState.HELD and holder is not None and holder.place != place
 
 
 def impossible(view: Readable, moves: Callable[[bytes], Move | None]) -> Iterator[Seen]:
@@ -159,7 +159,7 @@ def impossible(view: Readable, moves: Callable[[bytes], Move | None]) -> Iterato
     ``moves`` says when and where a transaction moved a pack, if it is here.
     """
     for entry_id, seen in SEEN.scan(view):
-        key = unit_key(seen.pack, seen.serial)
+        key = pack_key(seen.pack, seen.serial)
         row = UNITS.get(view, key)
         if row is None or seen.settled:
             continue
@@ -173,15 +173,15 @@ def impossible(view: Readable, moves: Callable[[bytes], Move | None]) -> Iterato
                 place=seen.place,
                 at=seen.at,
                 holder=row.holder,
-                given=row.state is UnitState.DISPENSED,
+                given=row.state is PackState.DISPENSED,
             )
 
 
-def _is_explained(view: Readable, row: UnitRow, place: str, later: Sequence[Move]) -> bool:
+def _is_explained(view: Readable, row: PackRow, place: str, later: Sequence[Move]) -> bool:
     """Whether a pack can have been at ``place``, by what was written after it was seen there."""
     if any(step.place == place for step in later):
         return True  # its receipt was written down afterwards
-    if row.state is UnitState.DISPENSED:  # did its patient bring it? Whoever scanned it knows
+    if row.state is PackState.DISPENSED:  # did its patient bring it? Whoever scanned it knows
         holder = member(view, row.holder)
         return holder is None or holder.place == place
     return not is_elsewhere(view, row, place)
@@ -194,7 +194,7 @@ def _before_seen(body: SeenPack, state: Readable) -> Iterator[bytes]:
 def _seen_and_held(state: Readable, since_ms: int) -> Iterator[tuple[str, str]]:
     """Where a pack was seen, and where the ledger has it: both places are to be alerted."""
     for _, seen in SEEN.scan(state):
-        row = UNITS.get(state, unit_key(seen.pack, seen.serial)) if seen.at >= since_ms else None
+        row = UNITS.get(state, pack_key(seen.pack, seen.serial)) if seen.at >= since_ms else None
         if holder := row and member(state, row.holder):
             yield seen.place, holder.place
 
@@ -258,7 +258,7 @@ def _before_called(body: CalledPatient, state: Readable) -> Iterator[bytes]:
 
 
 def _check_called(act: Act[CalledPatient], view: View) -> Checked:
-    row = UNITS.get(view, unit_key(act.body.gtin, act.body.serial))
+    row = UNITS.get(view, pack_key(act.body.gtin, act.body.serial))
     if row is None:
         return Rejection.UNIT_UNKNOWN
     return None if shares_shelf(act, view, row.holder) else Rejection.UNIT_NOT_HELD
@@ -267,7 +267,7 @@ def _check_called(act: Act[CalledPatient], view: View) -> Checked:
 def _check_called_for_closed(act: Act[CalledPatient], view: View) -> Checked:
     """Others may call for a place that has closed."""
     fault = _check_called(act, view)
-    row = UNITS.get(view, unit_key(act.body.gtin, act.body.serial))
+    row = UNITS.get(view, pack_key(act.body.gtin, act.body.serial))
     holder = member(view, row.holder) if fault and row else None
     if holder is None or not holder.revoked:
         return fault
@@ -291,7 +291,7 @@ def base_called(act: Act[CalledPatient], view: View) -> None:
 
     That a patient has a recalled pack is settled once the patient was reached.
     """
-    body, unit = act.body, UNITS.get(view, unit_key(act.body.gtin, act.body.serial))
+    body, unit = act.body, UNITS.get(view, pack_key(act.body.gtin, act.body.serial))
     assert unit is not None  # the check has read it
     CALLS.put(view, CalledRow(body.reached, act.entry.id), body.handed)
     lot = LOTS.get(view, lot_key(body.gtin, unit.lot))

@@ -10,7 +10,7 @@ import msgspec
 
 from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declarations import Family
-from p2pmed.kinds.fields import twice_fault
+from p2pmed.kinds.fields import duplicate_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.traits import EffectOnReads
@@ -26,7 +26,7 @@ from p2pmed.medical.supply.drugs.boxes import (
 )
 from p2pmed.medical.supply.drugs.custody import STOCKISTS, UNITS_MAX, shares_shelf
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState, last_moves, unit_key
+from p2pmed.medical.supply.drugs.rows import UNITS, Pack, PackState, last_moves, pack_key
 from p2pmed.wire.codec import Wire
 
 _transaction: Final = Family(
@@ -56,7 +56,7 @@ class PackBox(Wire):
             return "units: nothing is put in"
         if self.box in self.boxes:
             return "boxes: a box cannot be inside itself"
-        return twice_fault("units", self.units) or twice_fault("boxes", self.boxes)
+        return duplicate_fault("units", self.units) or duplicate_fault("boxes", self.boxes)
 
 
 class UnpackBox(Wire):
@@ -83,12 +83,12 @@ def _before_pack(body: PackBox, state: Readable) -> Iterator[bytes]:
 
 def _on_shelf(act: Act[Any], view: View, packs: Iterable[Pack]) -> Checked:
     for pack in packs:
-        row = UNITS.get(view, unit_key(pack.gtin, pack.serial))
+        row = UNITS.get(view, pack_key(pack.gtin, pack.serial))
         if row is None:
             return Rejection.UNIT_UNKNOWN
-        if row.state is UnitState.IN_TRANSIT:
+        if row.state is PackState.IN_TRANSIT:
             return Rejection.UNIT_IN_TRANSIT
-        if row.state is not UnitState.HELD:
+        if row.state is not PackState.HELD:
             return DrugRefusal.PACK_GONE
         if not shares_shelf(act, view, row.holder):
             return Rejection.UNIT_NOT_HELD

@@ -8,10 +8,10 @@ from typing import Annotated, Any, Final, TypeAlias
 from p2pmed.errors import Invalid, NotFound, P2pmedError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.as_of import OWN, AsOf
-from p2pmed.functions.columns import columns, device_text, verdict_lines
+from p2pmed.functions.columns import column_lines, device_text, verdict_lines
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ANYBODY, STOCK
+from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.kinds.shown_things import Thing
@@ -20,9 +20,9 @@ from p2pmed.medical.supply.drugs.boxes import around, box_name, packs_in
 from p2pmed.medical.supply.drugs.codes import PackCode, pack_readings
 from p2pmed.medical.supply.drugs.custody import UNITS_MAX
 from p2pmed.medical.supply.drugs.questions import ask_which_pack, read_code
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, unit_key
+from p2pmed.medical.supply.drugs.rows import UNITS, Pack, pack_key
 from p2pmed.medical.supply.products import product_of
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import join_sentences, say, say_count
 from p2pmed.values import Value, replace
 
@@ -83,7 +83,7 @@ def _contents(answer: Mapping[str, Any]) -> list[str]:
     ]
     where = [say("at {0}", device_text(answer["holder"]))] if answer["holder"] else []
     outer = [say("in {0}", join_sentences(" in ", answer["inside"]))] if answer["inside"] else []
-    return [*where, *outer, *columns(rows, empty=say("no contents are recorded for this box"))]
+    return [*where, *outer, *column_lines(rows, empty=say("no contents are recorded for this box"))]
 
 
 def _box(desk: Desk, text: str) -> str:
@@ -116,7 +116,7 @@ def _box_shown(desk: Desk, box: str) -> Thing:
 def _box_thing(desk: Desk, name: str) -> Thing:
     with desk.asking.reading(None):
         state = desk.state()
-    rows = (UNITS.get(state, unit_key(each.gtin, each.serial)) for each in packs_in(state, name))
+    rows = (UNITS.get(state, pack_key(each.gtin, each.serial)) for each in packs_in(state, name))
     place = next((desk.describe(row.holder).place for row in rows if row), "")
     return Thing(topic="box", arguments=(name.encode(),), kept_at=place or "")
 
@@ -141,7 +141,7 @@ def scanned_packs(desk: Desk, scans: Iterable[str]) -> tuple[tuple[Pack, ...], t
             continue
         code = read_code(desk, scan, needed=("serial",))
         pack = Pack(gtin=code.gtin, serial=code.serial)
-        if UNITS.get(state, unit_key(pack.gtin, pack.serial)) is not None:
+        if UNITS.get(state, pack_key(pack.gtin, pack.serial)) is not None:
             packs[pack] = True
         elif next(packs_in(state, f"01{pack.gtin}21{pack.serial}"), None) is not None:
             boxes[f"01{pack.gtin}21{pack.serial}"] = True
@@ -157,14 +157,14 @@ class Boxes:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(STOCK, example=f"{SSCC} '(01)09506000134352(21)A0001'", words=_packed)
+    @act(STOCK_ROLES, example=f"{SSCC} '(01)09506000134352(21)A0001'", words=_packed)
     async def pack(self, box: Box, scans: Scans) -> PackedBox:
         """Put packs or boxes into a box, so that they are shipped together."""
         packs, boxes = scanned_packs(self._desk, scans)
         body = validated_body(lambda: PackBox(box=box, units=packs, boxes=boxes))
         return self._packed_box(box, await self._desk.submit(body))
 
-    @act(STOCK, example=SSCC, words=_packed)
+    @act(STOCK_ROLES, example=SSCC, words=_packed)
     async def unpack(
         self,
         box: Box,
@@ -179,7 +179,7 @@ class Boxes:
         ] = (),
     ) -> PackedBox:
         """Take packs out of a box; without a serial number, all of them."""
-        wanted = tuple(map(typed_code, serials))
+        wanted = tuple(map(typed_lot_or_serial, serials))
         units = tuple(
             pack for pack in packs_in(self._desk.state(), box) if wanted and pack.serial in wanted
         )
@@ -200,7 +200,7 @@ class Boxes:
         packs = sum(1 for _ in packs_in(self._desk.state(), box))
         return PackedBox(receipt=receipt, box=box, packs=packs)
 
-    @act(ANYBODY, example=SSCC, words=_contents, shows=_box_shown)
+    @act(ALL_STAFF, example=SSCC, words=_contents, shows=_box_shown)
     def box(self, box: Box) -> BoxContents:
         """List what is in a box."""
         with self._desk.asking.reading(_box_thing(self._desk, box)) as as_of:
@@ -211,7 +211,7 @@ class Boxes:
         lots: dict[tuple[str, str], list[str]] = {}
         holder = b""
         for pack in packs_in(state, box):
-            row = UNITS.get(state, unit_key(pack.gtin, pack.serial))
+            row = UNITS.get(state, pack_key(pack.gtin, pack.serial))
             assert row is not None  # what is in a box is known
             holder = row.holder
             lots.setdefault((pack.gtin, row.lot), []).append(pack.serial)

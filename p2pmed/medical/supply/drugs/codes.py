@@ -19,7 +19,7 @@ from datetime import date, timedelta
 from typing import Final
 
 from p2pmed.errors import Invalid, InvalidTransaction
-from p2pmed.functions.calendars import EPOCH, Calendar, typed_date
+from p2pmed.functions.calendars import DAY_ZERO, Calendar, typed_date
 from p2pmed.functions.desk import Days
 from p2pmed.functions.typed_dates import date_parts
 from p2pmed.kinds.fields import SET_82, FieldFault, check_gtin
@@ -117,7 +117,7 @@ def typed_expiry(text: str, days: Days) -> int:
     calendar = Calendar.GREGORIAN if re.search("[A-Za-z\u0621-\u064a]", typed) else days.calendar
     if len(parts) > 1:
         typed = "-".join(f"{part:02}" for part in parts)
-    own = typed_date(typed, calendar, EPOCH + timedelta(today)) if _ISO.match(typed) else ""
+    own = typed_date(typed, calendar, DAY_ZERO + timedelta(today)) if _ISO.match(typed) else ""
     last = expiry_day(own or typed)
     if last > today + FAR_DAYS:
         raise Invalid.of(

@@ -10,7 +10,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.coldchain import ColdItem, Stay
 from p2pmed.medical.supply.drugs.custody import Ship
 from p2pmed.medical.supply.drugs.queries import pedigree, shelf_of
-from p2pmed.medical.supply.drugs.rows import UnitState
+from p2pmed.medical.supply.drugs.rows import PackState
 from p2pmed.medical.supply.drugs.views import LEAVING, packs_passing
 from p2pmed.values import Value
 
@@ -43,7 +43,7 @@ def kept_cold(desk: Desk, since_ms: int, until_ms: int, *, shipped: bool = False
     for pack, row in packs_passing(desk, sorted(shelf), since_ms):
         gtin, serial = pack.gtin, pack.serial
         history = [step(each) for each in pedigree(state, gtin, serial)]
-        if row.state is UnitState.HELD and row.holder in shelf:
+        if row.state is PackState.HELD and row.holder in shelf:
             history[-1] = Step(history[-1].at_ms, here=True, coming=False)
         item, last = ColdItem(gtin=gtin, lot=row.lot, serial=serial), Step(until_ms, False, False)
         for one, following in pairwise([*history, last]):

@@ -13,7 +13,7 @@ import msgspec
 
 from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declarations import transaction
-from p2pmed.kinds.fields import Code
+from p2pmed.kinds.fields import CodeText
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.traits import EffectOnReads
@@ -27,10 +27,10 @@ from p2pmed.medical.supply.drugs.rows import (
     UNITS,
     OpenedRow,
     Pack,
+    PackState,
     Units,
-    UnitState,
     last_moves,
-    unit_key,
+    pack_key,
 )
 from p2pmed.wire.codec import Wire
 
@@ -44,15 +44,15 @@ class PackContents(Wire):
     size: Units
     """How many were in the full pack."""
     left: Annotated[int, msgspec.Meta(ge=0, le=1_000_000)]
-    reason: Code
+    reason: CodeText
 
 
 def contents_of(state: Readable, packs: Iterable[Pack]) -> Iterator[PackContents]:
     """What to write before these packs are shipped: one for each that is open and on a shelf."""
     for pack in packs:
-        key = unit_key(pack.gtin, pack.serial)
+        key = pack_key(pack.gtin, pack.serial)
         opened, row = OPENED.get(state, key), UNITS.get(state, key)
-        if opened is not None and row is not None and row.state is UnitState.HELD:
+        if opened is not None and row is not None and row.state is PackState.HELD:
             yield PackContents(unit=pack, size=opened.size, left=opened.left, reason="shipped")
 
 
@@ -61,11 +61,11 @@ def _before(body: PackContents, state: Readable) -> Iterator[bytes]:
 
 
 def _check(act: Act[PackContents], view: View) -> Checked:
-    body, key = act.body, unit_key(act.body.unit.gtin, act.body.unit.serial)
+    body, key = act.body, pack_key(act.body.unit.gtin, act.body.unit.serial)
     row, opened = UNITS.get(view, key), OPENED.get(view, key)
     if row is None:
         return Rejection.UNIT_UNKNOWN
-    if row.state is UnitState.DISPENSED:
+    if row.state is PackState.DISPENSED:
         return Rejection.UNIT_DISPENSED
     if row.state in GONE:
         return DrugRefusal.PACK_GONE
@@ -96,7 +96,7 @@ def _contents(act: Act[PackContents], view: View) -> None:
     where the pack was opened with another size, and `units_over` where more is said than can be
     left in it. What another ledger gave of it counts as missing.
     """
-    body, key = act.body, unit_key(act.body.unit.gtin, act.body.unit.serial)
+    body, key = act.body, pack_key(act.body.unit.gtin, act.body.unit.serial)
     opened = OPENED.get(view, key)
     if opened is not None or body.left < body.size:
         given = opened.given if opened is not None else 0

@@ -15,10 +15,10 @@ from p2pmed.medical.supply.drugs.rows import (
     LOTS,
     SHIPMENTS,
     UNITS,
-    UnitRow,
-    UnitState,
+    PackRow,
+    PackState,
     lot_key,
-    unit_key,
+    pack_key,
 )
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.outcomes import refused_spends
@@ -33,10 +33,10 @@ def look_up_pack(lookup: Lookup, arguments: Sequence[bytes]) -> None:
     gtin, serial = (each.decode("ascii") for each in arguments)
     state, general, whole = lookup.state, lookup.general, lookup.unrecorded
     product_of(general, gtin)
-    if (row := UNITS.get(state, unit_key(gtin, serial))) is None:
+    if (row := UNITS.get(state, pack_key(gtin, serial))) is None:
         list(islice(LOTS.scan(general, gtin.encode()), 1))  # whether the product is known
         for like in units_like(whole, gtin, serial):
-            UNITS.get(state, unit_key(gtin, like))
+            UNITS.get(state, pack_key(gtin, like))
         return
     for step in pedigree(state, gtin, serial):
         entry = lookup.entry(step)
@@ -46,7 +46,7 @@ def look_up_pack(lookup: Lookup, arguments: Sequence[bytes]) -> None:
             lookup.concerns(to)
     lookup.place_of(row.maker)
     lookup.concerns(holder := lookup.place_of(row.holder))
-    if row.state is not UnitState.HELD:  # any pack on a shelf may have gone to a named patient
+    if row.state is not PackState.HELD:  # any pack on a shelf may have gone to a named patient
         lookup.only_if_named(holder)
     if refused := _refused_handover(lookup, gtin, serial, row):
         lookup.result(REFUSED_HANDOVER, refused)
@@ -56,10 +56,10 @@ def look_up_pack(lookup: Lookup, arguments: Sequence[bytes]) -> None:
         LOTS.get(general, lot_key(gtin, lot))
 
 
-def _refused_handover(lookup: Lookup, gtin: str, serial: str, row: UnitRow) -> bytes:
+def _refused_handover(lookup: Lookup, gtin: str, serial: str, row: PackRow) -> bytes:
     """The id of a hand-over of the pack since its last step that the county refused; or empty."""
     whole = lookup.unrecorded
-    if row.state is not UnitState.HELD:
+    if row.state is not PackState.HELD:
         return b""
     for device in sorted(shelf_of(whole, row.holder)):
         late = (each.id for each in lookup.after_revocation(device, "drug.dispense"))
@@ -91,5 +91,5 @@ def look_up_box(lookup: Lookup, arguments: Sequence[bytes]) -> None:
     around(lookup.state, box)
     for pack in packs_in(lookup.state, box):
         product_of(lookup.general, pack.gtin)
-        if row := UNITS.get(lookup.state, unit_key(pack.gtin, pack.serial)):
+        if row := UNITS.get(lookup.state, pack_key(pack.gtin, pack.serial)):
             lookup.concerns(lookup.place_of(row.holder))

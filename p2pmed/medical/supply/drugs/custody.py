@@ -1,7 +1,7 @@
 """Packs that change hands: shipped, received in whole or in part, taken back.
 
 Rule: devices of one place that share a role share a shelf: the tills of a pharmacy. Each ships,
-receives and dispenses what any of them has taken in; ``UnitRow.holder`` is the device that did so.
+receives and dispenses what any of them has taken in; ``PackRow.holder`` is the device that did so.
 A ward and the pharmacy of a hospital ship to each other.
 
 What has come of a shipment is the addressee's (``PartialReceive``). The rest stays on its way until
@@ -23,7 +23,7 @@ from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.fields import FieldFault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, Refusal
-from p2pmed.kinds.roles import CARE_ROLES, Role, roles
+from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.state import Readable, View
@@ -39,19 +39,19 @@ from p2pmed.medical.supply.drugs.rows import (
     UNITS,
     LotMark,
     Pack,
+    PackRow,
+    PackState,
     PedigreeRow,
     ShipmentRow,
-    UnitRow,
-    UnitState,
     last_moves,
-    unit_key,
+    pack_key,
 )
 from p2pmed.mesh.membership import incarnations, may_withdraw, member
 from p2pmed.wire.codec import Bytes32, Wire
 
 UNITS_MAX: Final = 500
 """Packs named by one transaction: 500 longest ones are a fifth of an entry's size."""
-STOCKISTS: Final = CARE_ROLES | roles(Role.MANUFACTURER, Role.COUNTY)
+STOCKISTS: Final = CARE_ROLES | role_texts(Role.MANUFACTURER, Role.COUNTY)
 
 Keeps = Callable[[Act[Any], View, bytes], bool]
 """Whether an author may move what a device has taken in."""
@@ -108,16 +108,16 @@ def shares_shelf(act: Act[Any], view: View, holder: bytes) -> bool:
 # --- a pack's next step --------------------------------------------------------------------
 
 
-def rows_of(view: View, units: Iterable[Pack]) -> Iterator[tuple[bytes, UnitRow]]:
+def rows_of(view: View, units: Iterable[Pack]) -> Iterator[tuple[bytes, PackRow]]:
     """Keys and rows of packs that a check has seen."""
     for unit in units:
-        key = unit_key(unit.gtin, unit.serial)
+        key = pack_key(unit.gtin, unit.serial)
         row = UNITS.get(view, key)
         assert row is not None
         yield key, row
 
 
-def move(view: View, key: bytes, row: UnitRow, entry_id: bytes, **changes: Any) -> None:
+def move(view: View, key: bytes, row: PackRow, entry_id: bytes, **changes: Any) -> None:
     """Write the next step of a pack's life."""
     new = msgspec.structs.replace(row, last=entry_id, events=row.events + 1, **changes)
     UNITS.put(view, new, key)
@@ -129,7 +129,7 @@ def hand_to(holder: bytes, view: View, units: tuple[Pack, ...], entry_id: bytes)
     for key, row in rows_of(view, units):
         STOCK.delete(view, row.holder, key)
         STOCK.put(view, LotMark(lot=row.lot), holder, key)
-        move(view, key, row, entry_id, state=UnitState.HELD, holder=holder)
+        move(view, key, row, entry_id, state=PackState.HELD, holder=holder)
     take_out(view, units)
 
 
@@ -158,11 +158,11 @@ def _check_ship(act: Act[Ship], view: View) -> Checked:
 
 def check_leaving(act: Act[Any], view: View, keeps: Keeps) -> Checked:
     """Whether the author may send these packs away."""
-    rows = [UNITS.get(view, unit_key(unit.gtin, unit.serial)) for unit in act.body.units]
+    rows = [UNITS.get(view, pack_key(unit.gtin, unit.serial)) for unit in act.body.units]
     known = [row for row in rows if row is not None]
     if len(known) < len(rows):
         return Rejection.UNIT_UNKNOWN
-    if any(row.state is UnitState.DISPENSED for row in known):
+    if any(row.state is PackState.DISPENSED for row in known):
         return Rejection.UNIT_DISPENSED
     if any(row.state in GONE for row in known):
         return DrugRefusal.PACK_GONE
@@ -170,7 +170,7 @@ def check_leaving(act: Act[Any], view: View, keeps: Keeps) -> Checked:
     own = all(keeps(act, view, holder) for holder in holders)
     if not own and (len(holders) > 1 or not _may_ship_for(act, view, known[0].holder)):
         return Rejection.UNIT_NOT_HELD
-    if any(row.state is UnitState.IN_TRANSIT for row in known):
+    if any(row.state is PackState.IN_TRANSIT for row in known):
         return Rejection.UNIT_IN_TRANSIT
     return Rejection.REFERENCE_MISMATCH if act.body.to in holders else None
 
@@ -196,7 +196,7 @@ def packs_named(body: Any, state: Readable) -> int:
     everywhere=True,
     in_turn=True,
     refusals=DrugRefusal,
-    roles=STOCKISTS | roles(Role.AUTHORITY),
+    roles=STOCKISTS | role_texts(Role.AUTHORITY),
     since=4,
     title="shipment of packs",
     traits=(EffectOnReads.ADDS,),
@@ -211,7 +211,7 @@ def _ship(act: Act[Ship], view: View) -> None:
     sender = act.entry.author
     for key, row in rows_of(view, body.units):
         sender = row.holder
-        move(view, key, row, act.entry.id, state=UnitState.IN_TRANSIT)
+        move(view, key, row, act.entry.id, state=PackState.IN_TRANSIT)
     take_out(view, body.units)
     shipment = ShipmentRow(sender=sender, to=body.to, units=body.units, received=b"")
     SHIPMENTS.put(view, shipment, act.entry.id)

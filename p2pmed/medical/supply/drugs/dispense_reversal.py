@@ -20,7 +20,7 @@ from p2pmed.medical.supply.drugs.codes import PackCode
 from p2pmed.medical.supply.drugs.pack_disposal import ReturnPack
 from p2pmed.medical.supply.drugs.pack_trace import patient_of
 from p2pmed.medical.supply.drugs.queries import pedigree
-from p2pmed.medical.supply.drugs.rows import SHIPMENTS, UNITS, UnitState, unit_key
+from p2pmed.medical.supply.drugs.rows import SHIPMENTS, UNITS, PackState, pack_key
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver
 from p2pmed.sentences import say
 
@@ -87,10 +87,10 @@ class PackUndoing:
             return entry is not None and is_pack and patient_of(desk, entry) == patient
 
         pack = code.gtin, code.serial
-        row = UNITS.get(desk.state(), unit_key(*pack))
+        row = UNITS.get(desk.state(), pack_key(*pack))
         if waiting := list(filter(is_theirs, held.entries())):
             yield from map(held.dropped, waiting)
-        elif row and row.state is UnitState.DISPENSED and is_theirs(desk.find(row.last)):
+        elif row and row.state is PackState.DISPENSED and is_theirs(desk.find(row.last)):
             back = ReturnPack(gtin=code.gtin, serial=code.serial, reason="undone", on_counter=True)
             if not (verdict := held.verdict(back, b"")).applied:
                 raise Conflict(desk.meaning(verdict.code), code="refused")

@@ -33,7 +33,7 @@ from p2pmed.medical.supply.drugs.rows import (
     Pack,
     PartRow,
     lot_key,
-    unit_key,
+    pack_key,
 )
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, PartOver, before_hand_over
 from p2pmed.mesh.discrepancies import record_discrepancy
@@ -45,12 +45,12 @@ def _check_hand_over(act: Act[HandOver | PartOver], view: View) -> Checked:
     if fault is not None:
         return fault
     body, now = act.body, act.context.time_ms
-    row = UNITS.get(view, unit_key(body.gtin, body.serial))
+    row = UNITS.get(view, pack_key(body.gtin, body.serial))
     assert row is not None  # the check has read it
     found = None if body.happened else refusing(act, bars(view, body.gtin, body.serial, row, now))
     if found is not None:
         return found.reason
-    opened = OPENED.get(view, unit_key(body.gtin, body.serial))
+    opened = OPENED.get(view, pack_key(body.gtin, body.serial))
     if isinstance(body, HandOver):
         return DrugRefusal.PACK_OPENED if opened is not None else None
     if opened is not None and opened.size != body.size:
@@ -61,7 +61,7 @@ def _check_hand_over(act: Act[HandOver | PartOver], view: View) -> Checked:
 
 def _apply_hand_over(act: Act[HandOver | PartOver], view: View, *, dated: bool = False) -> None:
     body, now = act.body, act.context.time_ms
-    key = unit_key(body.gtin, body.serial)
+    key = pack_key(body.gtin, body.serial)
     row = UNITS.get(view, key)
     assert row is not None  # the check has read it
     if dated:
@@ -89,7 +89,7 @@ def _check_rival(act: Act[HandOver | PartOver], view: View) -> Checked:
     fault, body, refs = _check_hand_over(act, view), act.body, act.entry.envelope.refs
     if not isinstance(fault, Refusal) or fault.other in refs or not rivals.is_foreign(act, view):
         return fault
-    key = unit_key(body.gtin, body.serial)
+    key = pack_key(body.gtin, body.serial)
     row = UNITS.get(view, key)
     assert row is not None  # the check has read it
     for name, copy in list(rivals.COPIES.scan(view, key, b"\x00")):

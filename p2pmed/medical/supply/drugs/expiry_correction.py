@@ -27,11 +27,11 @@ from p2pmed.medical.supply.drugs.rows import (
     PEDIGREE,
     UNITS,
     Pack,
-    UnitState,
+    PackState,
     lot_key,
-    unit_key,
+    pack_key,
 )
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.wire.codec import Wire
 
 
@@ -61,7 +61,7 @@ def _packs(state: Readable, body: Redate) -> list[Pack]:
 def _registrations(body: Redate, state: Readable) -> Iterator[bytes]:
     """The entries that registered the lot's packs: one that came later would keep the old date."""
     for pack in _packs(state, body):
-        if first := PEDIGREE.get(state, unit_key(pack.gtin, pack.serial), b"\x00", bytes(4)):
+        if first := PEDIGREE.get(state, pack_key(pack.gtin, pack.serial), b"\x00", bytes(4)):
             yield first.id
 
 
@@ -72,11 +72,11 @@ def _check(act: Act[Redate], view: View) -> Checked:
     if len(packs) > UNITS_MAX:
         return Rejection.REFERENCE_MISMATCH
     for pack in packs:
-        row = UNITS.get(view, unit_key(pack.gtin, pack.serial))
+        row = UNITS.get(view, pack_key(pack.gtin, pack.serial))
         assert row is not None  # written with its place in the lot
-        if row.state is UnitState.DISPENSED:
+        if row.state is PackState.DISPENSED:
             return Rejection.UNIT_DISPENSED
-        if not acts_as(view, act.entry.author, row.holder) or row.events > 1:
+        if not acts_as_device(view, act.entry.author, row.holder) or row.events > 1:
             return Rejection.UNIT_NOT_HELD
     return None
 
@@ -107,7 +107,7 @@ def _redate(act: Act[Redate], view: View) -> None:
     assert lot is not None  # it has packs
     LOTS.put(view, msgspec.structs.replace(lot, expiry=body.expiry), named)
     for pack in list(packs_of_lot(view, body.gtin, body.lot)):
-        key = unit_key(pack.gtin, pack.serial)
+        key = pack_key(pack.gtin, pack.serial)
         row = UNITS.get(view, key)
         assert row is not None  # the check has read it
         UNITS.put(view, msgspec.structs.replace(row, expiry=body.expiry), key)

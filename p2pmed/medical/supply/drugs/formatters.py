@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, death, device_text, minute_text, verdict_lines
+from p2pmed.functions.columns import column_lines, death, device_text, minute_text, verdict_lines
 from p2pmed.medical.supply.stale_figures import behind_lines
 from p2pmed.medical.supply.stockbook import in_unit
 from p2pmed.sentences import (
@@ -206,7 +206,7 @@ def patients(answer: Mapping[str, Any]) -> list[str]:
     ]
     reached = [say("{0} of {1} patients contacted", answer["reached"], len(rows))] if rows else []
     accounts = [line for each in answer.get("accounts", ()) for line in account(each)]
-    return [*accounts, *columns(rows, empty=nobody_named(accounts)), *reached]
+    return [*accounts, *column_lines(rows, empty=nobody_named(accounts)), *reached]
 
 
 def nobody_named(accounts: Sequence[object]) -> str:
@@ -428,7 +428,7 @@ def stocked(answer: Mapping[str, Any]) -> list[str]:
         counted_too.append(say_check("CAREFUL: {0}", says + " " + _some(perhaps)))
     fresh = [say("as of {0}", minute_text(answer["news"]))] if answer["news"] else []
     return [
-        *columns(rows, empty=say("no packs are in stock")),
+        *column_lines(rows, empty=say("no packs are in stock")),
         *coming,
         *leaving,
         *counted_too,
@@ -461,7 +461,7 @@ def traced(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["steps"]
     ]
-    return [*recalled, *(columns(rows, empty="") if rows else _unknown_lines(answer["like"]))]
+    return [*recalled, *(column_lines(rows, empty="") if rows else _unknown_lines(answer["like"]))]
 
 
 def _towards(row: Mapping[str, Any]) -> str:
@@ -488,7 +488,7 @@ def _reach_lines(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["reach"]
     ]
-    lines = columns(rows, empty=say("no pack of this lot is known here"))
+    lines = column_lines(rows, empty=say("no pack of this lot is known here"))
     if any(row["held"] for row in answer["reach"]):
         lines.append(
             say(

@@ -15,10 +15,10 @@ import msgspec
 
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId, OptionalEntryId
-from p2pmed.kinds.fields import Code, Gtin, Lot, check_gtin
+from p2pmed.kinds.fields import CodeText, Gtin, Lot, check_gtin
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import Role, roles
+from p2pmed.kinds.roles import Role, role_texts
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
@@ -35,7 +35,7 @@ class LotRecord(Wire):
 
     gtin: Gtin
     lot: Lot
-    step: Code
+    step: CodeText
     """What was done: ``weighing``, ``sterility-test``."""
     digest: Bytes32
     """SHA-256 of the file."""
@@ -60,7 +60,7 @@ class LotRelease(Wire):
 class RecordRow(Wire):
     """One record, and what released it."""
 
-    step: Code
+    step: CodeText
     digest: Bytes32
     previous: OptionalId
     by: Bytes32
@@ -70,7 +70,7 @@ class RecordRow(Wire):
 
 _RECORDS: Final = Table("lot_record", RecordRow, b"lr")
 """Key: GTIN (14) + lot + 00 + the transaction (32)."""
-_transaction: Final = Family(everywhere=True, roles=roles(Role.MANUFACTURER), since=5)
+_transaction: Final = Family(everywhere=True, roles=role_texts(Role.MANUFACTURER), since=5)
 
 
 def records_of(view: Readable, gtin: str, lot: str) -> tuple[tuple[bytes, RecordRow], ...]:

@@ -9,10 +9,10 @@ from typing import Annotated, Any, Final, TypeAlias
 from p2pmed.errors import Conflict, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.argument_types import ReasonCode
-from p2pmed.functions.columns import columns, device_text, local_iso_time, verdict_lines
+from p2pmed.functions.columns import column_lines, device_text, local_iso_time, verdict_lines
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ANYBODY, STOCK
+from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.medical.supply.drugs.argument_types import LotNumber, Scanned
 from p2pmed.medical.supply.drugs.lot_production import LotRecord, LotRelease, records_of
@@ -89,7 +89,7 @@ def _listed(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["records"]
     ]
-    lines = columns(rows, empty=say("the maker has published no production record here"))
+    lines = column_lines(rows, empty=say("the maker has published no production record here"))
     if answer["compared"]:
         same = answer["same"]
         lines.append(
@@ -108,7 +108,7 @@ class Makers:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(STOCK, name="record", example=f"{PACK} L1 sterility-test test.pdf", words=_recorded)
+    @act(STOCK_ROLES, name="record", example=f"{PACK} L1 sterility-test test.pdf", words=_recorded)
     async def commit_record(
         self, gtin: Scanned, lot: LotNumber, step: ReasonCode, file: RecordFile
     ) -> RecordedStep:
@@ -132,7 +132,7 @@ class Makers:
         receipt = await self._desk.submit(validated_body(lambda: body))
         return RecordedStep(receipt=receipt, records=len(known) + 1)
 
-    @act(STOCK, example=f"{PACK} L1", words=_recorded)
+    @act(STOCK_ROLES, example=f"{PACK} L1", words=_recorded)
     async def release(self, gtin: Scanned, lot: LotNumber) -> RecordedStep:
         """Release a lot for use, confirming that you have read all of its records."""
         code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
@@ -145,7 +145,7 @@ class Makers:
         body = validated_body(lambda: LotRelease(gtin=code.gtin, lot=code.lot, records=known))
         return RecordedStep(receipt=await self._desk.submit(body), records=len(known))
 
-    @act(ANYBODY, example=f"{PACK} L1", words=_listed, good="good")
+    @act(ALL_STAFF, example=f"{PACK} L1", words=_listed, good="good")
     async def records(
         self,
         gtin: Scanned,

@@ -18,17 +18,17 @@ from p2pmed.medical.supply.drugs.rows import (
     LOTS,
     UNITS,
     Pack,
-    UnitRow,
-    UnitState,
+    PackRow,
+    PackState,
     lot_key,
-    unit_key,
+    pack_key,
 )
 
-ABOUT: Final[Mapping[str, Callable[[UnitRow, Sequence[bytes]], bool]]] = {
+ABOUT: Final[Mapping[str, Callable[[PackRow, Sequence[bytes]], bool]]] = {
     Rejection.UNIT_EXISTS: lambda row, shelf: True,
-    Rejection.UNIT_DISPENSED: lambda row, shelf: row.state is UnitState.DISPENSED,
+    Rejection.UNIT_DISPENSED: lambda row, shelf: row.state is PackState.DISPENSED,
     Rejection.UNIT_NOT_HELD: lambda row, shelf: row.holder not in shelf,
-    Rejection.UNIT_IN_TRANSIT: lambda row, shelf: row.state is UnitState.IN_TRANSIT,
+    Rejection.UNIT_IN_TRANSIT: lambda row, shelf: row.state is PackState.IN_TRANSIT,
     Rejection.LOT_EXPIRED: lambda row, shelf: True,
     Rejection.LOT_RECALLED: lambda row, shelf: True,
 }
@@ -40,7 +40,7 @@ def packs_at_fault(desk: Desk, verdict: str, packs: Sequence[Pack]) -> tuple[Pac
     state, shelf = desk.state(), shelf_of(desk.state(), desk.key)
     found = []
     for pack in packs:
-        row = UNITS.get(state, unit_key(pack.gtin, pack.serial))
+        row = UNITS.get(state, pack_key(pack.gtin, pack.serial))
         if row is None and verdict == Rejection.UNIT_UNKNOWN:
             found.append(PackAtFault(serial=pack.serial))
         elif row is not None and verdict in ABOUT and ABOUT[verdict](row, shelf):

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from p2pmed.kinds.concerns import topic_of
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.drugs.boxes import INSIDE, around, child_name
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, lot_key, unit_key
+from p2pmed.medical.supply.drugs.rows import UNITS, Pack, lot_key, pack_key
 
 
 def date_topic(gtin: str, lot: str) -> bytes:
@@ -21,13 +21,13 @@ def date_topic(gtin: str, lot: str) -> bytes:
 
 def contents_topic(pack: Pack) -> bytes:
     """The topic of the entries that say what is left in a pack."""
-    return topic_of(b"contents of the pack " + unit_key(pack.gtin, pack.serial))
+    return topic_of(b"contents of the pack " + pack_key(pack.gtin, pack.serial))
 
 
 def notes_on(state: Readable, packs: Iterable[Pack]) -> Iterator[bytes]:
     """The topics and entries that describe these packs, some of them repeatedly."""
     for pack in packs:
-        key, name = unit_key(pack.gtin, pack.serial), child_name(pack)
+        key, name = pack_key(pack.gtin, pack.serial), child_name(pack)
         if row := UNITS.get(state, key):
             yield date_topic(pack.gtin, row.lot)
         yield contents_topic(pack)  # the county may not know yet that a village has opened it

@@ -7,10 +7,10 @@ from enum import Enum
 from typing import Annotated, Any
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.columns import columns, device_text, local_iso_time
+from p2pmed.functions.columns import column_lines, device_text, local_iso_time
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ANYBODY, STOCK
+from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.typed_lookups import find_one
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.medical.supply.drugs.alerts import Move, Seen, SettleSeen, impossible
@@ -73,7 +73,7 @@ def _listed(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["packs"]
     ]
-    lines = columns(rows, empty=say("no pack was scanned at an unexpected place"))
+    lines = column_lines(rows, empty=say("no pack was scanned at an unexpected place"))
     request = say(
         "each facility should check its pack, or call the patient; if there are two packs, keep "
         "them and tell the county"
@@ -101,7 +101,7 @@ class Alerts:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(ANYBODY, words=_listed)
+    @act(ALL_STAFF, words=_listed)
     def alerts(self) -> SeenPacks:
         """List packs that were scanned at one place, but are on record at another.
 
@@ -125,7 +125,7 @@ class Alerts:
             )
         return SeenPacks(tuple(found))
 
-    @act(STOCK, example="3f2a copy")
+    @act(STOCK_ROLES, example="3f2a copy")
     async def settle(
         self,
         alert: Annotated[

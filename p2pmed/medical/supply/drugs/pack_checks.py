@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 from p2pmed.functions.argument_types import Card, Patient
 from p2pmed.functions.as_of import OWN, AsOf
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ANYBODY
+from p2pmed.functions.roles import ALL_STAFF
 from p2pmed.functions.typed_lookups import day_text, own_place
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.state import Layer, Readable
@@ -30,7 +30,7 @@ from p2pmed.medical.supply.drugs.likeness import alike
 from p2pmed.medical.supply.drugs.pack_trace import patient_of, shown_patient
 from p2pmed.medical.supply.drugs.queries import UnitStatus, VerifyReason, shelf_of, verify_unit
 from p2pmed.medical.supply.drugs.questions import GTIN_DIGITS, pack_shown, pack_thing, read_code
-from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, UnitRow, UnitState, lot_key, unit_key
+from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, PackRow, PackState, lot_key, pack_key
 from p2pmed.medical.supply.drugs.unbooked_packs import dispensed_by_lost_device, dispensed_elsewhere
 from p2pmed.medical.supply.medicines import pack_name
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
@@ -60,7 +60,7 @@ class PackChecks:
         self._node = node
 
     @act(
-        ANYBODY,
+        ALL_STAFF,
         name="verify",
         example=f"{PACK} A0001 L1 2027-03-31",
         words=formatters.checked,
@@ -112,7 +112,7 @@ class PackChecks:
         """
         with self._desk.asking.reading(pack_thing(self._desk, code)):
             state = self._desk.state()
-        row, me = UNITS.get(state, unit_key(code.gtin, code.serial)), member(state, self._desk.key)
+        row, me = UNITS.get(state, pack_key(code.gtin, code.serial)), member(state, self._desk.key)
         if me is None or (row is not None and not is_elsewhere(state, row, me.place)):
             return False
         reported = any(
@@ -148,7 +148,7 @@ class PackChecks:
     ) -> CheckedPack:
         now = self._desk.days.this_day() * DAY_MS
         state, doubt = self._with_unapplied(state, code, as_of, patient, card)
-        row = UNITS.get(state, unit_key(code.gtin, code.serial))
+        row = UNITS.get(state, pack_key(code.gtin, code.serial))
         unseen = tuple(name for name in ("lot", "expiry") if row and not getattr(code, name))
         if row:
             seen = {name: getattr(row, name) for name in unseen}
@@ -213,7 +213,7 @@ class PackChecks:
 
         The pack is the patient's if that entry is hers. For anybody else it is a doubt.
         """
-        desk, key = self._desk, unit_key(code.gtin, code.serial)
+        desk, key = self._desk, pack_key(code.gtin, code.serial)
         row = UNITS.get(state, key)
         if row is None:
             return state, ()
@@ -236,7 +236,7 @@ class PackChecks:
         if not (dispensed := next((each.id for each in own if each.id in doubts), b"")):
             return state, tuple(dict.fromkeys(doubts.values()))
         layer = Layer(state)
-        UNITS.put(layer, replace(row, state=UnitState.DISPENSED, last=dispensed), key)
+        UNITS.put(layer, replace(row, state=PackState.DISPENSED, last=dispensed), key)
         return layer, ()
 
     def recalled_from(self, patient: bytes, *, devices: Iterable[Implant] = ()) -> tuple[str, ...]:
@@ -252,7 +252,7 @@ class PackChecks:
             gtin, serial = getattr(body, "gtin", ""), getattr(body, "serial", "")
             if (gtin, serial) in implanted or is_device(state, gtin):
                 continue
-            row = UNITS.get(state, unit_key(gtin, serial))
+            row = UNITS.get(state, pack_key(gtin, serial))
             lot = LOTS.get(state, lot_key(gtin, row.lot)) if row else None
             if row is not None and lot is not None and lot.recalled and now <= row.expiry:
                 if is_undone(self._node, entry, gtin, serial):
@@ -260,7 +260,7 @@ class PackChecks:
                 found[f"{pack_name(state, own_place(self._desk), gtin) or gtin}, {row.lot}"] = None
         return tuple(found)
 
-    def _dispensed_text(self, row: UnitRow, who: bytes) -> HandedPack | None:
+    def _dispensed_text(self, row: PackRow, who: bytes) -> HandedPack | None:
         """When a pack was handed out; to whom, for the place that did so and for the patient."""
         entry = self._desk.find(row.last) or self._desk.held_back.find(row.last)
         if entry is None:
@@ -294,7 +294,7 @@ def _advice(found: CheckedPack) -> Advice:
 
 def _with_recall(answered: Readable, own: Readable, code: PackCode) -> Readable:
     """A recall that this node holds may be newer than the county's answer, and counts."""
-    row = UNITS.get(answered, unit_key(code.gtin, code.serial))
+    row = UNITS.get(answered, pack_key(code.gtin, code.serial))
     name = row.lot if row else code.lot
     lot = LOTS.get(own, lot_key(code.gtin, name)) if name else None
     if lot is None or not lot.recalled:

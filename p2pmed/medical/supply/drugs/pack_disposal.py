@@ -15,7 +15,14 @@ import msgspec
 from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import OptionalUndoneEntryId
-from p2pmed.kinds.fields import Code, Gtin, Serial, check_gtin, check_optional_id, twice_fault
+from p2pmed.kinds.fields import (
+    CodeText,
+    Gtin,
+    Serial,
+    check_gtin,
+    check_optional_id,
+    duplicate_fault,
+)
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARE_ROLES
@@ -39,10 +46,10 @@ from p2pmed.medical.supply.drugs.rows import (
     UNITS,
     LotMark,
     Pack,
-    UnitRow,
-    UnitState,
+    PackRow,
+    PackState,
     last_moves,
-    unit_key,
+    pack_key,
 )
 from p2pmed.wire.codec import TimeMs, Wire
 
@@ -63,7 +70,7 @@ class ReturnPack(Wire):
 
     gtin: Gtin
     serial: Serial
-    reason: Code
+    reason: CodeText
     on_counter: bool
     """It never left the counter: it is on the shelf again."""
     part: OptionalUndoneEntryId = b""
@@ -78,12 +85,12 @@ class DestroyPacks(Wire):
     """``drug.destroy``: these packs no longer exist."""
 
     units: Annotated[tuple[Pack, ...], msgspec.Meta(min_length=1, max_length=UNITS_MAX)]
-    reason: Code
+    reason: CodeText
 
     @property
     def fault(self) -> str:
         """A pack that stands twice."""
-        return twice_fault("units", self.units)
+        return duplicate_fault("units", self.units)
 
 
 class LooseCount(Wire):
@@ -104,19 +111,19 @@ class CountShelf(Wire):
     found: Some
     """Packs that had been missing."""
     loose: Annotated[tuple[LooseCount, ...], msgspec.Meta(max_length=UNITS_MAX)]
-    reason: Code
+    reason: CodeText
     """What explains it."""
 
     @property
     def fault(self) -> str:
         """A pack that is both missing and found, or stands twice."""
-        return twice_fault("missing", (*self.missing, *self.found)) or twice_fault(
+        return duplicate_fault("missing", (*self.missing, *self.found)) or duplicate_fault(
             "loose", [each.unit for each in self.loose]
         )
 
 
-def _row(view: Readable, pack: Pack) -> UnitRow | None:
-    return UNITS.get(view, unit_key(pack.gtin, pack.serial))
+def _row(view: Readable, pack: Pack) -> PackRow | None:
+    return UNITS.get(view, pack_key(pack.gtin, pack.serial))
 
 
 # --- back from a patient -------------------------------------------------------------------
@@ -130,9 +137,9 @@ def _check_return(act: Act[ReturnPack], view: View) -> Checked:
     row = _row(view, Pack(gtin=act.body.gtin, serial=act.body.serial))
     if row is None:
         return Rejection.UNIT_UNKNOWN
-    key, part = unit_key(act.body.gtin, act.body.serial), act.body.part
+    key, part = pack_key(act.body.gtin, act.body.serial), act.body.part
     given = PARTS.get(view, key, b"\x00", part) if part else None
-    if (given is None) if part else row.state is not UnitState.DISPENSED:
+    if (given is None) if part else row.state is not PackState.DISPENSED:
         return DrugRefusal.UNIT_NOT_DISPENSED
     own = shares_shelf(act, view, row.holder)
     return Rejection.UNIT_NOT_HELD if (act.body.on_counter or part) and not own else None
@@ -160,11 +167,11 @@ def _return(act: Act[ReturnPack], view: View) -> None:
             continue
         if act.body.on_counter:
             STOCK.put(view, LotMark(lot=row.lot), holder, key)
-        state = UnitState.HELD if act.body.on_counter else UnitState.RETURNED
+        state = PackState.HELD if act.body.on_counter else PackState.RETURNED
         move(view, key, row, act.entry.id, state=state, holder=holder)
 
 
-def _put_back(act: Act[ReturnPack], view: View, key: bytes, row: UnitRow) -> None:
+def _put_back(act: Act[ReturnPack], view: View, key: bytes, row: PackRow) -> None:
     """A part that never left the counter is in its pack again; else it is gone, and explained."""
     part = PARTS.get(view, key, b"\x00", act.body.part)
     opened = OPENED.get(view, key)
@@ -176,9 +183,9 @@ def _put_back(act: Act[ReturnPack], view: View, key: bytes, row: UnitRow) -> Non
         opened, given=opened.given - part.quantity, missing=opened.missing + again
     )
     OPENED.put(view, opened, key)
-    if opened.left and row.state is UnitState.DISPENSED:
+    if opened.left and row.state is PackState.DISPENSED:
         STOCK.put(view, LotMark(lot=row.lot), row.holder, key)
-        move(view, key, row, act.entry.id, state=UnitState.HELD)
+        move(view, key, row, act.entry.id, state=PackState.HELD)
     else:
         move(view, key, row, act.entry.id)
 
@@ -197,18 +204,18 @@ def _check_destroy(act: Act[DestroyPacks], view: View) -> Checked:
         row = _row(view, pack)
         if row is None:
             return Rejection.UNIT_UNKNOWN
-        if row.state is UnitState.DISPENSED:
+        if row.state is PackState.DISPENSED:
             return Rejection.UNIT_DISPENSED
-        if row.state is UnitState.DESTROYED:
+        if row.state is PackState.DESTROYED:
             return DrugRefusal.PACK_GONE
         if not shares_shelf(act, view, row.holder):
             return Rejection.UNIT_NOT_HELD
-        if row.state is UnitState.IN_TRANSIT:
+        if row.state is PackState.IN_TRANSIT:
             return Rejection.UNIT_IN_TRANSIT
     return None
 
 
-def _leave(act: Act[Any], view: View, packs: tuple[Pack, ...], state: UnitState) -> None:
+def _leave(act: Act[Any], view: View, packs: tuple[Pack, ...], state: PackState) -> None:
     take_out(view, packs, alone=True)
     for key, row in rows_of(view, packs):
         STOCK.delete(view, row.holder, key)
@@ -229,7 +236,7 @@ def _destroy(act: Act[DestroyPacks], view: View) -> None:
     """Refused `unit_unknown`, `unit_dispensed`, `pack_gone`, `unit_in_transit`, and `unit_not_held`
     unless all packs are at the author's place.
     """
-    _leave(act, view, act.body.units, UnitState.DESTROYED)
+    _leave(act, view, act.body.units, PackState.DESTROYED)
 
 
 # --- counted -------------------------------------------------------------------------------
@@ -251,7 +258,7 @@ def _check_count(act: Act[CountShelf], view: View) -> Checked:
         if not shares_shelf(act, view, row.holder):
             return Rejection.UNIT_NOT_HELD
     for each in body.loose:
-        opened = OPENED.get(view, unit_key(each.unit.gtin, each.unit.serial))
+        opened = OPENED.get(view, pack_key(each.unit.gtin, each.unit.serial))
         if opened is None or each.left > opened.size - opened.given:
             return DrugRefusal.UNITS_OVER
     return None
@@ -273,21 +280,21 @@ def _count(act: Act[CountShelf], view: View) -> None:
     """
     body = act.body
     still = [pack for pack in body.missing if (row := _row(view, pack)) and _is_here(row)]
-    _leave(act, view, tuple(still), UnitState.LOST)  # what was given meanwhile is not missing
+    _leave(act, view, tuple(still), PackState.LOST)  # what was given meanwhile is not missing
     for key, row in rows_of(view, body.found):
-        if row.state is UnitState.LOST:
+        if row.state is PackState.LOST:
             STOCK.put(view, LotMark(lot=row.lot), row.holder, key)
-            move(view, key, row, act.entry.id, state=UnitState.HELD)
+            move(view, key, row, act.entry.id, state=PackState.HELD)
     for each in body.loose:
-        key = unit_key(each.unit.gtin, each.unit.serial)
+        key = pack_key(each.unit.gtin, each.unit.serial)
         opened = OPENED.get(view, key)
         assert opened is not None  # the check has read it
         missing = opened.size - opened.given - each.left
         OPENED.put(view, msgspec.structs.replace(opened, missing=missing), key)
 
 
-def _is_here(row: UnitRow) -> bool:
-    return row.state is UnitState.HELD
+def _is_here(row: PackRow) -> bool:
+    return row.state is PackState.HELD
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_return, _destroy, _count)

@@ -12,7 +12,7 @@ from itertools import pairwise, takewhile
 from typing import Final
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import day_at
+from p2pmed.functions.typed_lookups import clinic_day_at
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.state import VerdictStatus
 from p2pmed.ledger.transaction import Entry
@@ -26,9 +26,9 @@ from p2pmed.medical.supply.drugs.rows import (
     SHIPMENTS,
     UNITS,
     Pack,
-    UnitRow,
-    UnitState,
-    unit_key,
+    PackRow,
+    PackState,
+    pack_key,
 )
 from p2pmed.medical.supply.drugs.views import shipments_since
 from p2pmed.medical.supply.stockbook import REFUNDED
@@ -63,18 +63,18 @@ class PackHistory:
         # Many packs share one delivery's entry.
         self._entry, self._body = cache(self._find), cache(self._read)
 
-    def last_stay(self, pack: Pack, row: UnitRow, size: int) -> Stay:
+    def last_stay(self, pack: Pack, row: PackRow, size: int) -> Stay:
         """Of a pack that this shelf has, or had last."""
         steps = pedigree(self._state, pack.gtin, pack.serial)
-        left = None if row.state is UnitState.HELD else self._day(self._end(steps))
-        return self._stay(pack, steps, size, left, is_given=row.state is UnitState.DISPENSED)
+        left = None if row.state is PackState.HELD else self._day(self._end(steps))
+        return self._stay(pack, steps, size, left, is_given=row.state is PackState.DISPENSED)
 
-    def shipped(self, since_ms: int) -> Iterator[tuple[Pack, UnitRow, bytes]]:
+    def shipped(self, since_ms: int) -> Iterator[tuple[Pack, PackRow, bytes]]:
         """The packs that left since a moment and were received, each with its shipment."""
         for shipment in shipments_since(self._desk, self._shelf, since_ms):
             units = getattr(self._body(shipment), "units", ())
             for pack in () if self._is_within_shelf(shipment) else units:
-                row = UNITS.get(self._state, unit_key(pack.gtin, pack.serial))
+                row = UNITS.get(self._state, pack_key(pack.gtin, pack.serial))
                 if row and row.last != shipment:
                     yield pack, row, shipment
 
@@ -87,7 +87,7 @@ class PackHistory:
     def _stay(
         self, pack: Pack, steps: Sequence[bytes], size: int, left: int | None, *, is_given: bool
     ) -> Stay:
-        own, key = self._since_arrival(steps), unit_key(pack.gtin, pack.serial)
+        own, key = self._since_arrival(steps), pack_key(pack.gtin, pack.serial)
         # Where packs are counted, one is used when its last part goes.
         rows = PARTS.scan(self._state, key, b"\x00") if size > 1 else ()
         parts = {step: row.quantity for step, row in rows}
@@ -113,7 +113,7 @@ class PackHistory:
         last_day: int | None,
     ) -> Iterator[tuple[int, int]]:
         """By how much each count here corrected an opened pack that ``came`` with so many units."""
-        if OPENED.get(self._state, unit_key(pack.gtin, pack.serial)) is None:
+        if OPENED.get(self._state, pack_key(pack.gtin, pack.serial)) is None:
             return
         sql = "SELECT key, units FROM pack_count WHERE gtin = ? AND serial = ?"
         found = self._desk.views.query(COUNTS, sql, (pack.gtin, pack.serial))
@@ -185,4 +185,4 @@ class PackHistory:
 
     def _day(self, step: bytes) -> int:
         entry = self._entry(step)
-        return day_at(self._desk.days, entry.envelope.wall) if entry else 0
+        return clinic_day_at(self._desk.days, entry.envelope.wall) if entry else 0

@@ -19,7 +19,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.colleague_notes import note_readers
 from p2pmed.medical.supply.drugs.pack_disposal import ReturnPack
 from p2pmed.medical.supply.drugs.queries import shelf_of
-from p2pmed.medical.supply.drugs.rows import STOCK, UNITS, Units, unit_key
+from p2pmed.medical.supply.drugs.rows import STOCK, UNITS, Units, pack_key
 from p2pmed.medical.supply.drugs.unlinkable_dispense import (
     READERS_MAX,
     HandOver,
@@ -145,7 +145,7 @@ def _transaction(
 
 def _booking(desk: NodeDesk, given: GivenPack) -> Entry | None:
     """The pack's last step in the logs, if that is this hand-over."""
-    row = UNITS.get(desk.written_state(), unit_key(given.gtin, given.serial))
+    row = UNITS.get(desk.written_state(), pack_key(given.gtin, given.serial))
     last = desk.find(row.last) if row else None
     return last if last and last.envelope.subject == given.name else None
 

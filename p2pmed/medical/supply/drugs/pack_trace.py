@@ -33,7 +33,7 @@ from p2pmed.medical.supply.drugs.queries import (
     unit_status,
 )
 from p2pmed.medical.supply.drugs.rivals import COPIES
-from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, Pack, UnitState, lot_key, unit_key
+from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, Pack, PackState, lot_key, pack_key
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, PartOver, sealed_patient
 from p2pmed.medical.supply.drugs.views import under_way
 from p2pmed.medical.supply.medicines import pack_name
@@ -102,7 +102,7 @@ def lots_on(desk: Desk, shelf: Sequence[bytes]) -> Iterator[ShelfLot]:
     state = _with_recalls(desk, has_packs=bool(lots))
     for (gtin, lot), serials in lots.items():
         expiry, recalled = lot_standing(state, gtin, lot)
-        row = UNITS.get(state, unit_key(gtin, serials[0]))
+        row = UNITS.get(state, pack_key(gtin, serials[0]))
         now, product = desk.now_ms(), product_of(state, gtin)
         statuses = [unit_status(state, gtin, serial, now) for serial in serials]
         here, full = [Pack(gtin, each) for each in serials], product.units if product else 0
@@ -133,8 +133,8 @@ def _with_recalls(desk: Desk, *, has_packs: bool) -> Readable:
 
 def _is_away(state: Readable, pack: Pack) -> bool:
     """Whether a pack has left the shelf of its owner, and nobody has received it."""
-    row = UNITS.get(state, unit_key(pack.gtin, pack.serial))
-    return row is not None and row.state is UnitState.IN_TRANSIT
+    row = UNITS.get(state, pack_key(pack.gtin, pack.serial))
+    return row is not None and row.state is PackState.IN_TRANSIT
 
 
 def coming(desk: Desk, shelf: Sequence[bytes]) -> Iterator[Coming]:

@@ -27,7 +27,7 @@ from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import OptionalEntryId
 from p2pmed.kinds.fields import (
     DAY_MS,
-    Code,
+    CodeText,
     Day,
     FieldFault,
     Gtin,
@@ -38,8 +38,8 @@ from p2pmed.kinds.fields import (
 )
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Refusal, always_urgent
-from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS, Role, roles
-from p2pmed.kinds.traits import EffectOnReads, Trait
+from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES, Role, role_texts
+from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.medical.supply.drugs import rivals
@@ -55,17 +55,17 @@ from p2pmed.medical.supply.drugs.rows import (
     LotMark,
     LotRow,
     Pack,
+    PackRow,
+    PackState,
     PedigreeRow,
-    UnitRow,
-    UnitState,
     last_moves,
     lot_key,
-    unit_key,
+    pack_key,
 )
 from p2pmed.medical.supply.products import is_maker
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
@@ -115,7 +115,7 @@ class Recall(Wire):
 
     gtin: Gtin
     lot: Lot
-    reason: Code
+    reason: CodeText
 
     def __post_init__(self) -> None:
         check_gtin(self.gtin)
@@ -133,11 +133,14 @@ def _check_commission(act: Act[Commission], view: View, *, any_maker: bool = Fal
     if (
         lot is not None
         and lot.maker
-        and (lot.expiry != body.expiry or not (any_maker or acts_as(view, body.maker, lot.maker)))
+        and (
+            lot.expiry != body.expiry
+            or not (any_maker or acts_as_device(view, body.maker, lot.maker))
+        )
     ):
         return Rejection.REFERENCE_MISMATCH
     for serial in body.serials:
-        known = UNITS.get(view, unit_key(body.gtin, serial))
+        known = UNITS.get(view, pack_key(body.gtin, serial))
         if known is not None:
             return Refusal(reason=Rejection.UNIT_EXISTS, other=known.commission)
     return None
@@ -166,13 +169,13 @@ def base_commission(act: Act[Commission], view: View) -> None:
     if not lot.maker:
         lot = msgspec.structs.replace(lot, maker=body.maker, expiry=body.expiry)
         LOTS.put(view, lot, named)
-    row = UnitRow(
+    row = PackRow(
         lot=body.lot,
         expiry=body.expiry,
         maker=body.maker,
         by_maker=holder == body.maker,
         commission=entry_id,
-        state=UnitState.HELD,
+        state=PackState.HELD,
         holder=holder,
         last=entry_id,
         events=1,
@@ -181,7 +184,7 @@ def base_commission(act: Act[Commission], view: View) -> None:
     unit, mark = codec.encode(row), codec.encode(LotMark(lot=body.lot))
     step = codec.encode(PedigreeRow(id=entry_id))
     for serial in body.serials:
-        key = unit_key(body.gtin, serial)
+        key = pack_key(body.gtin, serial)
         view.put(UNITS.key(key), unit)
         view.put(STOCK.key(holder, key), mark)
         view.put(LOT_UNITS.key(named, b"\x00", serial.encode("ascii")), mark)
@@ -190,7 +193,7 @@ def base_commission(act: Act[Commission], view: View) -> None:
 
 def _known_packs(body: Commission, state: Readable) -> dict[str, bytes]:
     """By serial, the commission of those packs that the ledger has already."""
-    rows = ((serial, UNITS.get(state, unit_key(body.gtin, serial))) for serial in body.serials)
+    rows = ((serial, UNITS.get(state, pack_key(body.gtin, serial))) for serial in body.serials)
     return {serial: row.commission for serial, row in rows if row}
 
 
@@ -207,7 +210,7 @@ def _check_commission_7(act: Act[Commission], view: View) -> Checked:
     if not set(known.values()).isdisjoint(entry.envelope.refs):
         return fault  # its own ledger has refused it too
     for serial, first in known.items():
-        key = unit_key(body.gtin, serial) + b"\x00"
+        key = pack_key(body.gtin, serial) + b"\x00"
         for other in (first, *dict(rivals.COPIES.scan(view, key))):
             record_discrepancy(view, fault.reason.value, other, entry.id, act.context.time_ms)
         copy = rivals.Copy(body.gtin, serial, body.lot, entry.author, None)
@@ -231,17 +234,17 @@ def check_pack(act: Act[Any], view: View) -> Checked:
     body = act.body
     if not act.entry.envelope.subject:
         return Rejection.PATIENT_UNKNOWN
-    row = UNITS.get(view, unit_key(body.gtin, body.serial))
+    row = UNITS.get(view, pack_key(body.gtin, body.serial))
     if row is None:
         return Rejection.UNIT_UNKNOWN
-    if row.state is UnitState.DISPENSED:
+    if row.state is PackState.DISPENSED:
         return Refusal(reason=Rejection.UNIT_DISPENSED, other=row.last)
-    if row.state in (UnitState.RETURNED, UnitState.DESTROYED):
+    if row.state in (PackState.RETURNED, PackState.DESTROYED):
         return Refusal(reason=DrugRefusal.PACK_GONE, other=row.last)
     if not shares_shelf(act, view, row.holder):
         # The pack was in somebody's hand all the same: a copy, a theft, or a forgotten receipt.
         return Refusal(reason=Rejection.UNIT_NOT_HELD, other=row.last)
-    if row.state is UnitState.IN_TRANSIT:
+    if row.state is PackState.IN_TRANSIT:
         return Rejection.UNIT_IN_TRANSIT
     return None
 
@@ -251,7 +254,7 @@ def _check_dispense(act: Act[Dispense], view: View) -> Checked:
     if fault is not None:
         return fault
     body, now = act.body, act.context.time_ms
-    row = UNITS.get(view, unit_key(body.gtin, body.serial))
+    row = UNITS.get(view, pack_key(body.gtin, body.serial))
     assert row is not None  # the check has read it
     if now >= (row.expiry + 1) * DAY_MS:
         return Rejection.LOT_EXPIRED
@@ -265,16 +268,16 @@ def apply_dispense(act: Act[Any], view: View) -> None:
     take_out(view, packs, alone=True)
     for key, row in rows_of(view, packs):
         STOCK.delete(view, row.holder, key)
-        move(view, key, row, act.entry.id, state=UnitState.DISPENSED)
+        move(view, key, row, act.entry.id, state=PackState.DISPENSED)
 
 
 def _check_recall(act: Act[Recall], view: View) -> Checked:
     row = LOTS.get(view, lot_key(act.body.gtin, act.body.lot))
     if _seconds(act, row):
         return None
-    if row is None or not OVERSEERS.isdisjoint(act.member.roles):
+    if row is None or not OVERSEER_ROLES.isdisjoint(act.member.roles):
         return Rejection.LOT_ALREADY_RECALLED if row is not None and row.recalled else None
-    if row.maker and not acts_as(view, act.entry.author, row.maker):
+    if row.maker and not acts_as_device(view, act.entry.author, row.maker):
         return Rejection.NOT_THE_PARTY
     return Rejection.LOT_ALREADY_RECALLED if row.recalled else None
 
@@ -292,10 +295,10 @@ def _seconds(act: Act[Recall], row: LotRow | None) -> bool:
     _check_recall,
     alarm="recall",
     urgent=always_urgent,
-    roles=OVERSEERS | roles(Role.MANUFACTURER),
+    roles=OVERSEER_ROLES | role_texts(Role.MANUFACTURER),
     since=2,
     title="recall of a lot",
-    traits=(Trait.PROVINCE_WIDE,),
+    traits=(TransactionTrait.PROVINCE_WIDE,),
 )
 def base_recall(act: Act[Recall], view: View) -> None:
     """Refused `not_the_party` when a manufacturer recalls another's lot, `lot_already_recalled`. A
@@ -308,9 +311,9 @@ def base_recall(act: Act[Recall], view: View) -> None:
         maker=maker,
         expiry=row.expiry if row else 0,
         recall=act.entry.id,
-        recalled_by=maker if maker and acts_as(view, author, maker) else author,
+        recalled_by=maker if maker and acts_as_device(view, author, maker) else author,
         # Where two recall a lot that nobody knows, it is stopped whichever of them makes it.
-        official=not OVERSEERS.isdisjoint(act.member.roles) or _seconds(act, row),
+        official=not OVERSEER_ROLES.isdisjoint(act.member.roles) or _seconds(act, row),
     )
     LOTS.put(view, recalled, named)
 
@@ -340,7 +343,7 @@ DISPENSE: Final = Kind(
     "`unit_in_transit`, `lot_expired` after the expiry day by block time, `lot_recalled`.",
     title="hand-over of a pack",
     concerns=INVOLVED,
-    traits=(SealedFor.ADMITTED, EffectOnReads.ADDS, Trait.TOLD_IF_REFUSED),
+    traits=(SealedFor.ADMITTED, EffectOnReads.ADDS, TransactionTrait.TOLD_IF_REFUSED),
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (

@@ -32,14 +32,14 @@ from p2pmed.medical.supply.drugs.answers import CheckedPack, ShelfLot, TakenIn
 from p2pmed.medical.supply.drugs.argument_types import find_shipment
 from p2pmed.medical.supply.drugs.box_service import box_or_pack
 from p2pmed.medical.supply.drugs.questions import read_code
-from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
+from p2pmed.medical.supply.drugs.rows import UNITS, pack_key
 from p2pmed.medical.supply.medicines import Against, Medicine, bodies_of, pack_answer, units_in_pack
 from p2pmed.medical.supply.medicines.formulary import name_in, row_for, unlisted
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.stockbook import name_item, own_size
 from p2pmed.medical.supply.stockbook.pages import delivery_shown
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 
@@ -200,8 +200,8 @@ async def _take_in(site: Site, request: web.Request, typed: Form) -> PackButtonR
             "that pack contains a different medicine",
             hint="receive it separately, with its own lot",
         )
-    known_pack = UNITS.get(site.node.state(), unit_key(code.gtin, code.serial))
-    is_held = known_pack and acts_as(site.node.state(), site.node.key, known_pack.holder)
+    known_pack = UNITS.get(site.node.state(), pack_key(code.gtin, code.serial))
+    is_held = known_pack and acts_as_device(site.node.state(), site.node.key, known_pack.holder)
     if national_pack(code.serial) and is_held:
         raise Conflict("this pack has already been scanned", hint="continue with the next pack")
     is_new_name, units = _is_new_name(site.node, code.gtin, typed), count_or_all(typed["full"])

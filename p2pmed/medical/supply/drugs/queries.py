@@ -32,10 +32,10 @@ from p2pmed.medical.supply.drugs.rows import (
     STOCK,
     UNITS,
     Pack,
-    UnitRow,
-    UnitState,
+    PackRow,
+    PackState,
     lot_key,
-    unit_key,
+    pack_key,
 )
 from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.shops import is_shop
@@ -75,10 +75,10 @@ class UnitStatus(StrEnum):
 
 
 _ENDED: Final = {
-    UnitState.DISPENSED: UnitStatus.DISPENSED,
-    UnitState.RETURNED: UnitStatus.RETURNED,
-    UnitState.LOST: UnitStatus.LOST,
-    UnitState.DESTROYED: UnitStatus.DESTROYED,
+    PackState.DISPENSED: UnitStatus.DISPENSED,
+    PackState.RETURNED: UnitStatus.RETURNED,
+    PackState.LOST: UnitStatus.LOST,
+    PackState.DESTROYED: UnitStatus.DESTROYED,
 }
 _BARRED: Final[dict[str, UnitStatus]] = {
     Rejection.LOT_RECALLED.value: UnitStatus.RECALLED,
@@ -129,24 +129,24 @@ class LotReach(Value, kw_only=True):
 
 def pedigree(view: Readable, gtin: str, serial: str) -> tuple[bytes, ...]:
     """The transactions of a pack's life, in order; empty if it is unknown here."""
-    rows = PEDIGREE.scan(view, unit_key(gtin, serial), b"\x00")
+    rows = PEDIGREE.scan(view, pack_key(gtin, serial), b"\x00")
     return tuple(row.id for _, row in rows)
 
 
 def unit_status(view: Readable, gtin: str, serial: str, time_ms: int) -> UnitStatus:
     """A pack's standing at ``time_ms``; what is done outweighs what is due."""
-    row = UNITS.get(view, unit_key(gtin, serial))
+    row = UNITS.get(view, pack_key(gtin, serial))
     return UnitStatus.UNKNOWN_HERE if row is None else _status(view, gtin, serial, row, time_ms)
 
 
-def _status(view: Readable, gtin: str, serial: str, row: UnitRow, time_ms: int) -> UnitStatus:
+def _status(view: Readable, gtin: str, serial: str, row: PackRow, time_ms: int) -> UnitStatus:
     if row.state in _ENDED:
         return _ENDED[row.state]
     barred = {bar.reason.value for bar in bars(view, gtin, serial, row, time_ms)}
     for reason, status in _BARRED.items():
         if reason in barred:
             return status
-    return UnitStatus.IN_TRANSIT if row.state is UnitState.IN_TRANSIT else UnitStatus.HELD
+    return UnitStatus.IN_TRANSIT if row.state is PackState.IN_TRANSIT else UnitStatus.HELD
 
 
 def stock(view: Readable, holder: bytes) -> tuple[tuple[Pack, str], ...]:
@@ -159,7 +159,7 @@ def stock(view: Readable, holder: bytes) -> tuple[tuple[Pack, str], ...]:
 
 def left_in(view: Readable, pack: Pack) -> int:
     """How much is in a pack: tablets, doses. 0 if nobody has said what it holds."""
-    opened = OPENED.get(view, unit_key(pack.gtin, pack.serial))
+    opened = OPENED.get(view, pack_key(pack.gtin, pack.serial))
     if opened is not None:
         return opened.left
     product = product_of(view, pack.gtin)
@@ -177,34 +177,34 @@ def shelf_of(view: Readable, device: bytes) -> tuple[bytes, ...]:
 
 def holders_of_lot(view: Readable, gtin: str, lot: str) -> tuple[LotReach, ...]:
     """Every owner that holds a pack of a lot or held it last: whom a recall must reach."""
-    found: dict[bytes, dict[UnitState, list[tuple[str, bytes]]]] = defaultdict(
+    found: dict[bytes, dict[PackState, list[tuple[str, bytes]]]] = defaultdict(
         lambda: defaultdict(list)
     )
     for rest, _ in LOT_UNITS.scan(view, lot_key(gtin, lot), b"\x00"):
         serial = rest.decode("ascii")
-        row = UNITS.get(view, unit_key(gtin, serial))
+        row = UNITS.get(view, pack_key(gtin, serial))
         assert row is not None  # written together
         states = found[row.holder]
-        given = [part for part, _ in PARTS.scan(view, unit_key(gtin, serial), b"\x00")]
-        states[UnitState.DISPENSED] += [(serial, part) for part in given]
-        if row.state is not UnitState.DISPENSED or not given:
+        given = [part for part, _ in PARTS.scan(view, pack_key(gtin, serial), b"\x00")]
+        states[PackState.DISPENSED] += [(serial, part) for part in given]
+        if row.state is not PackState.DISPENSED or not given:
             states[row.state].append((serial, row.last))
     for _, copy in COPIES.scan(view, gtin.encode("ascii")):
         if copy.lot == lot and copy.left != 0:
-            insort(found[copy.holder][UnitState.HELD], (copy.serial, b""))
+            insort(found[copy.holder][PackState.HELD], (copy.serial, b""))
     for serial, name, rival in dispensed_of(view, gtin, lot):
         if rival.refused:
-            insort(found[rival.holder][UnitState.DISPENSED], (serial, name))
+            insort(found[rival.holder][PackState.DISPENSED], (serial, name))
     return tuple(
         LotReach(
             holder=holder,
-            held=tuple(serial for serial, _ in states[UnitState.HELD]),
-            in_transit=tuple(serial for serial, _ in states[UnitState.IN_TRANSIT]),
-            dispensed=tuple(states[UnitState.DISPENSED]),
+            held=tuple(serial for serial, _ in states[PackState.HELD]),
+            in_transit=tuple(serial for serial, _ in states[PackState.IN_TRANSIT]),
+            dispensed=tuple(states[PackState.DISPENSED]),
             gone=tuple(serial for state in GONE for serial, _ in states[state]),
             reached=sum(
                 call.reached
-                for _, dispensed in states[UnitState.DISPENSED]
+                for _, dispensed in states[PackState.DISPENSED]
                 if (call := CALLS.get(view, dispensed)) is not None
             ),
         )
@@ -231,7 +231,7 @@ def verify_unit(
     """Check that a pack's four printed codes match its registration, and that it may be used at
     ``time_ms``. ``expiry`` is in days since 1970.
     """
-    row = UNITS.get(view, unit_key(gtin, serial))
+    row = UNITS.get(view, pack_key(gtin, serial))
     if row is None:
         known = next(iter(LOTS.scan(view, gtin.encode("ascii"))), None) is not None
         reason = VerifyReason.NO_MATCH_SERIAL if known else VerifyReason.GTIN_NOT_FOUND

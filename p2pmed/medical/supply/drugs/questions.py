@@ -32,12 +32,12 @@ from p2pmed.medical.supply.drugs.rows import (
     PEDIGREE,
     SHIPMENTS,
     UNITS,
-    UnitRow,
-    UnitState,
+    PackRow,
+    PackState,
     lot_key,
-    unit_key,
+    pack_key,
 )
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -72,7 +72,7 @@ def read_code(
     text = gtin.strip()
     scanned = len(re.sub(r"[ -]", "", text)) > GTIN_DIGITS or text.startswith("(")
     found = pack_readings(text) if scanned else (PackCode(gtin=whole_gtin(text)),)
-    typed = {"serial": typed_code(serial), "lot": typed_code(lot)}
+    typed = {"serial": typed_lot_or_serial(serial), "lot": typed_lot_or_serial(lot)}
     typed = {name: value for name, value in typed.items() if value}
     code = replace(_one(desk.state(), found, typed), **typed)
     if expiry:
@@ -105,12 +105,12 @@ def traced_thing(desk: Desk, gtin: str, serial: str = "", lot: str = "") -> Thin
 
 def pack_thing(desk: Desk, code: PackCode) -> Thing:
     """Its holder hears of all that happens to it, but a sender not of its arrival."""
-    key = unit_key(code.gtin, code.serial)
+    key = pack_key(code.gtin, code.serial)
     with desk.asking.reading(None):
         row = UNITS.get(desk.state(), key)
         shipment = SHIPMENTS.get(desk.state(), row.last) if row else None
     place = (row and desk.describe(row.holder).place) or ""
-    if row and row.state is UnitState.IN_TRANSIT and place == own_place(desk):
+    if row and row.state is PackState.IN_TRANSIT and place == own_place(desk):
         place = (shipment and desk.describe(shipment.to).place) or ""
     return Thing(
         topic="pack",
@@ -136,7 +136,7 @@ def _one(state: Readable, found: Sequence[PackCode], typed: dict[str, str]) -> P
 
 
 def _is_unit(state: Readable, code: PackCode) -> bool:
-    row = UNITS.get(state, unit_key(code.gtin, code.serial))
+    row = UNITS.get(state, pack_key(code.gtin, code.serial))
     return row is not None and code.lot in ("", row.lot)
 
 
@@ -170,11 +170,11 @@ def packs_apart(serials: Sequence[str]) -> tuple[str, ...]:
     return tuple(serials)
 
 
-def ask_which_pack(state: Readable, code: PackCode, *, compared: bool = False) -> UnitRow | None:
+def ask_which_pack(state: Readable, code: PackCode, *, compared: bool = False) -> PackRow | None:
     """The pack, or ``None`` if nothing is known of one like it. Raises ``NotFound`` that names
     the packs that could be meant; ``compared``: somebody has looked at the print.
     """
-    row = UNITS.get(state, unit_key(code.gtin, code.serial))
+    row = UNITS.get(state, pack_key(code.gtin, code.serial))
     like = () if row is not None or compared else units_like(state, code.gtin, code.serial)
     if like:
         raise NotFound(
@@ -189,7 +189,7 @@ def ask_which_pack(state: Readable, code: PackCode, *, compared: bool = False) -
     return row
 
 
-def ask_which_lot(state: Readable, code: PackCode, row: UnitRow, *, compared: bool) -> None:
+def ask_which_lot(state: Readable, code: PackCode, row: PackRow, *, compared: bool) -> None:
     """Raises ``Conflict`` if the pack shows another lot than the ledger has, or its lot was
     perhaps recalled in another spelling; ``compared``: somebody typed the lot as the pack shows it.
     """

@@ -13,7 +13,7 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.answers import Written
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import STOCK
+from p2pmed.functions.roles import STOCK_ROLES
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.display.stored_summary import describe_person
@@ -33,14 +33,14 @@ from p2pmed.medical.supply.drugs.argument_types import LotNumber, ScannedOrNamed
 from p2pmed.medical.supply.drugs.pack_trace import patient_of, shown_patient
 from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
 from p2pmed.medical.supply.drugs.questions import read_code
-from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
+from p2pmed.medical.supply.drugs.rows import UNITS, pack_key
 from p2pmed.medical.supply.drugs.sales import is_sale
 from p2pmed.medical.supply.drugs.unbooked_packs import late_hand_overs
 from p2pmed.medical.supply.drugs.unlinkable_dispense import seal_patient, sealed_patient
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.lots.recalls import code_on_label, is_a_name
 from p2pmed.medical.supply.stockbook import LotAccounts
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import say
 from p2pmed.wire.typed_codes import read_hex
 
@@ -73,7 +73,7 @@ class RecallCalls:
         self._desk = node.desk
         self._node = node
 
-    @act(STOCK, example=f"{PACK} L1", words=formatters.patients, reads_to="list")
+    @act(STOCK_ROLES, example=f"{PACK} L1", words=formatters.patients, reads_to="list")
     async def patients(self, gtin: ScannedOrNamed, lot: LotNumber = "") -> LotPatients:
         """List whom to call: anyone given the lot here, and our patients given it elsewhere.
 
@@ -106,11 +106,11 @@ class RecallCalls:
         """The code of a listed medicine, or else a GTIN; and the lot's number."""
         row = self._node.medicines.row_of(gtin) if lot else None
         if row and not (row.code.isdecimal() and len(row.code) == len(PACK)):
-            return row.code, typed_code(lot)
+            return row.code, typed_lot_or_serial(lot)
         if lot and Recalls(self._desk).is_named(gtin, lot):  # another facility's product
-            return gtin, typed_code(lot)
+            return gtin, typed_lot_or_serial(lot)
         if lot and is_a_name(gtin):
-            return code_on_label(self._desk, gtin), typed_code(lot)
+            return code_on_label(self._desk, gtin), typed_lot_or_serial(lot)
         code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
         return code.gtin, code.lot
 
@@ -226,7 +226,7 @@ class RecallCalls:
             for entry in dispensed_packs.entries_of(node, patient):
                 body = node.body(entry)
                 serial = getattr(body, "serial", "") if getattr(body, "gtin", "") == gtin else ""
-                unit = UNITS.get(node.state(), unit_key(gtin, serial)) if serial else None
+                unit = UNITS.get(node.state(), pack_key(gtin, serial)) if serial else None
                 if unit and unit.lot == lot and is_at(node.state(), entry.author, closed):
                     found.append((serial, entry.id, entry.envelope.wall, patient))
         return found
@@ -243,7 +243,7 @@ class RecallCalls:
         closed = CallOutcome.STOPPED if row.reached else CallOutcome.VISIT
         return said.rstrip(b"\0").decode("ascii") if said else closed.value
 
-    @act(STOCK, example=f"{PACK} L1 A0001 stopped", words=formatters.called, reads_to="list")
+    @act(STOCK_ROLES, example=f"{PACK} L1 A0001 stopped", words=formatters.called, reads_to="list")
     async def called(
         self,
         gtin: ScannedOrNamed,
@@ -272,7 +272,7 @@ class RecallCalls:
         """
         (code, lot), pack, digits = (
             self._lot_named(gtin, lot),
-            typed_code(serial),
+            typed_lot_or_serial(serial),
             read_hex(who),
         )
         for packed in self._pack_lots(code, lot) if pack else ():

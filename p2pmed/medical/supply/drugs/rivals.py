@@ -17,7 +17,7 @@ from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs.rows import lot_key
 from p2pmed.mesh.discrepancies import record_discrepancy
-from p2pmed.wire.codec import Bytes32, Count, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Text, TimeMs, Wire
 
 SINCE: Final = 7
 
@@ -29,7 +29,7 @@ class Copy(Wire):
     serial: Text
     lot: Text
     holder: Bytes32
-    left: Count | None
+    left: NonNegativeInt | None
     """``None`` while it is unopened."""
 
 

@@ -15,7 +15,7 @@ import msgspec
 from p2pmed.kinds.fields import Day, Gtin, Lot, Serial, check_gtin
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
-from p2pmed.wire.codec import Bytes32, Count, OptionalId, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, OptionalId, Wire
 
 Units = Annotated[int, msgspec.Meta(ge=1, le=1_000_000)]
 """Tablets, doses, millilitres: the smallest thing that is handed out."""
@@ -31,7 +31,7 @@ class Pack(Wire):
         check_gtin(self.gtin)
 
 
-class UnitState(IntEnum):
+class PackState(IntEnum):
     """Where a pack is in its life."""
 
     HELD = 0
@@ -43,11 +43,11 @@ class UnitState(IntEnum):
     DESTROYED = 5
 
 
-GONE: Final = (UnitState.RETURNED, UnitState.LOST, UnitState.DESTROYED)
+GONE: Final = (PackState.RETURNED, PackState.LOST, PackState.DESTROYED)
 """On no shelf, and with no patient."""
 
 
-class UnitRow(Wire):
+class PackRow(Wire):
     """One pack as this ledger knows it."""
 
     lot: Lot
@@ -56,12 +56,12 @@ class UnitRow(Wire):
     by_maker: bool
     """Whether the maker itself commissioned it."""
     commission: Bytes32
-    state: UnitState
+    state: PackState
     holder: Bytes32
     """The owner; while in transit still the sender."""
     last: Bytes32
     """The transaction that last moved it."""
-    events: Count
+    events: NonNegativeInt
     """Rows of its pedigree."""
 
 
@@ -103,8 +103,8 @@ class OpenedRow(Wire):
     """A pack of which some was given; given, missing and left are its size at any time."""
 
     size: Units
-    given: Count
-    missing: Count
+    given: NonNegativeInt
+    missing: NonNegativeInt
     """Counted as gone, and explained."""
 
     @property
@@ -125,7 +125,7 @@ class LotMark(Wire):
     lot: Lot
 
 
-UNITS: Final = Table("unit", UnitRow, b"un")
+UNITS: Final = Table("unit", PackRow, b"un")
 """Key: GTIN (14) + serial."""
 LOTS: Final = Table("lot", LotRow, b"lt")
 """Key: GTIN (14) + lot."""
@@ -145,7 +145,7 @@ PARTS: Final = Table("pack_part", PartRow, b"pp")
 """Key: GTIN (14) + serial + 00 + the transaction (32)."""
 
 
-def unit_key(gtin: str, serial: str) -> bytes:
+def pack_key(gtin: str, serial: str) -> bytes:
     """A pack's name in keys: GTIN has a fixed length."""
     return (gtin + serial).encode("ascii")
 
@@ -158,6 +158,6 @@ def lot_key(gtin: str, lot: str) -> bytes:
 def last_moves(state: Readable, units: Iterable[Pack]) -> Iterator[bytes]:
     """The transactions that last moved these packs, as far as they are known."""
     for unit in units:
-        row = UNITS.get(state, unit_key(unit.gtin, unit.serial))
+        row = UNITS.get(state, pack_key(unit.gtin, unit.serial))
         if row is not None:
             yield row.last

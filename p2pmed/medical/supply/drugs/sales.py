@@ -11,7 +11,7 @@ from p2pmed.medical.supply.drugs import dispensed_packs
 from p2pmed.medical.supply.drugs.codes import PackCode
 from p2pmed.medical.supply.drugs.pack_disposal import ReturnPack
 from p2pmed.medical.supply.drugs.pack_trace import patient_of
-from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
+from p2pmed.medical.supply.drugs.rows import UNITS, pack_key
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, is_for_customer
 from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 def lot_of_pack(desk: Desk, code: PackCode) -> str:
     """The lot that the ledger has for a scanned pack; empty if it does not know the pack."""
-    row = UNITS.get(desk.state(), unit_key(code.gtin, code.serial)) if code.serial else None
+    row = UNITS.get(desk.state(), pack_key(code.gtin, code.serial)) if code.serial else None
     return row.lot if row else ""
 
 

@@ -18,7 +18,7 @@ from p2pmed.functions.as_of import OWN
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ANYBODY, COUNTER, PRESCRIBER, STOCK
+from p2pmed.functions.roles import ALL_STAFF, COUNTER, PRESCRIBER, STOCK_ROLES
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.countries import national_pack
@@ -91,7 +91,7 @@ from p2pmed.medical.supply.drugs.questions import (
     traced_thing,
 )
 from p2pmed.medical.supply.drugs.recall_calls import RecallCalls
-from p2pmed.medical.supply.drugs.rows import OPENED, SHIPMENTS, UNITS, Pack, unit_key
+from p2pmed.medical.supply.drugs.rows import OPENED, SHIPMENTS, UNITS, Pack, pack_key
 from p2pmed.medical.supply.drugs.shelves import Shelves
 from p2pmed.medical.supply.drugs.transfers import Transfer
 from p2pmed.medical.supply.drugs.unbooked_packs import (
@@ -119,7 +119,7 @@ from p2pmed.medical.supply.stockbook import (
     read_some_notes,
     without_opened,
 )
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualification_fault
 from p2pmed.sentences import say
@@ -225,7 +225,7 @@ class Drugs:
         return self.stock().lots
 
     @act(
-        STOCK,
+        STOCK_ROLES,
         example=f"{PACK} L1 2027-03-31 --count 50 --prefix A",
         words=formatters.written,
         refusal=formatters.written,
@@ -287,7 +287,10 @@ class Drugs:
         )
 
     @act(
-        STOCK, example=f"{PACK} L1 2027-03-31", words=formatters.written, refusal=formatters.written
+        STOCK_ROLES,
+        example=f"{PACK} L1 2027-03-31",
+        words=formatters.written,
+        refusal=formatters.written,
     )
     async def redate(self, gtin: Scanned, lot: LotNumber, expiry: Expiry) -> RedatedLot:
         """Correct a lot's expiry date.
@@ -310,7 +313,7 @@ class Drugs:
         )
 
     @act(
-        STOCK,
+        STOCK_ROLES,
         example=f'"Mu clinic" {PACK} A0001',
         words=formatters.written,
         refusal=formatters.written,
@@ -333,7 +336,7 @@ class Drugs:
         """Whether packs go to an adopted village, where no hold follows them, or come back."""
         state, now = self._desk.state(), self._desk.now_ms()
         if all(each.device != to for each in self._desk.adopted().values()):
-            rows = (UNITS.get(state, unit_key(each.gtin, each.serial)) for each in units)
+            rows = (UNITS.get(state, pack_key(each.gtin, each.serial)) for each in units)
             return to == self._desk.key and all(e and not member(state, e.holder) for e in rows)
         held = UnitStatus.SET_ASIDE, UnitStatus.SPOILT, UnitStatus.UNRELEASED
         for each in units:
@@ -346,7 +349,7 @@ class Drugs:
         if inside:
             return inside
         code = read_code(self._desk, gtin)
-        packs = (*filter(None, [code.serial]), *map(typed_code, serials))
+        packs = (*filter(None, [code.serial]), *map(typed_lot_or_serial, serials))
         if not packs:
             raise Invalid.of("serials", "at least one pack is needed")
         for serial in packs:
@@ -356,7 +359,7 @@ class Drugs:
     def _at_fault(self, receipt: Receipt, packs: Sequence[Pack]) -> tuple[PackAtFault, ...]:
         return packs_at_fault(self._desk, receipt.verdict.code, packs)
 
-    @act(STOCK, example="77c0", words=formatters.written, refusal=formatters.written)
+    @act(STOCK_ROLES, example="77c0", words=formatters.written, refusal=formatters.written)
     async def receive(
         self,
         shipment: Shipment,
@@ -367,7 +370,7 @@ class Drugs:
         row = SHIPMENTS.get(self._desk.state(), shipment)
         if row is None:
             raise NotFound("no such shipment is known here", hint=SEE_STOCK)
-        come = _come(row.units, tuple(map(typed_code, missing)))
+        come = _come(row.units, tuple(map(typed_lot_or_serial, missing)))
         partial = PartialReceive(shipment=shipment, units=come) if come != row.units else None
         receipt = await self._desk.submit(partial or Receive(shipment=shipment))
         left = len(row.units) - len(come)
@@ -375,7 +378,7 @@ class Drugs:
         return ReceivedPacks(receipt=receipt, packs=len(come), missing=left, addressee=addressee)
 
     @act(
-        STOCK,
+        STOCK_ROLES,
         example=f"{PACK} L1 contamination",
         words=formatters.written,
         refusal=formatters.written,
@@ -400,7 +403,7 @@ class Drugs:
             like=lots_meant(self._desk, code.gtin, code.lot),
         )
 
-    @act(ANYBODY, words=formatters.stocked)
+    @act(ALL_STAFF, words=formatters.stocked)
     def stock(
         self,
         *,
@@ -429,7 +432,7 @@ class Drugs:
         )
 
     @act(
-        ANYBODY,
+        ALL_STAFF,
         example=f"{PACK} A0001",
         words=formatters.traced,
         alone=True,
@@ -449,7 +452,7 @@ class Drugs:
             found = self._traced(gtin, serial, lot, backwards=backwards)
         is_missing_steps = False
         if isinstance(found, PackTrace) and as_of.source == OWN.source:
-            row = UNITS.get(self._desk.state(), unit_key(found.gtin, found.serial))
+            row = UNITS.get(self._desk.state(), pack_key(found.gtin, found.serial))
             is_missing_steps = bool(dispensed_elsewhere(self._desk, found.gtin, found.serial, row))
             is_missing_steps |= bool(dispensed_by_lost_device(self._desk, found.gtin, found.serial))
         return replace(
@@ -472,7 +475,7 @@ class Drugs:
         if not code.serial:
             hint = "enter the pack's serial number, or a lot number for a whole lot (--lot)"
             raise Invalid.of("serial", "which pack?", hint=hint)
-        row = UNITS.get(state, unit_key(code.gtin, code.serial))
+        row = UNITS.get(state, pack_key(code.gtin, code.serial))
         expiry, recalled = lot_standing(state, code.gtin, row.lot if row else "")
         history = pedigree(state, code.gtin, code.serial)
         steps = [traced(self._desk, step, self._desk.held_back.find(step)) for step in history]
@@ -696,7 +699,7 @@ class Drugs:
         The ledger goes by UTC, and after a leap keeps its time until somebody confirms the date. It
         knows no recall under another name.
         """
-        row = UNITS.get(self._desk.state(), unit_key(code.gtin, code.serial))
+        row = UNITS.get(self._desk.state(), pack_key(code.gtin, code.serial))
         why = ""
         if row is not None and Recalls(self._desk).of(code.gtin, row.lot):
             why = say("pack {0} is of lot {1}, which was recalled", code.serial, row.lot)
@@ -722,7 +725,7 @@ class Drugs:
 
         Raises ``Invalid`` or ``Conflict`` if its size is not known.
         """
-        opened = OPENED.get(self._desk.state(), unit_key(code.gtin, code.serial))
+        opened = OPENED.get(self._desk.state(), pack_key(code.gtin, code.serial))
         published = product.units if product else 0
         if not quantity:
             return None
@@ -809,7 +812,7 @@ def _serials(scanned: str, typed: tuple[str, ...], count: int, prefix: str) -> t
 def _numbered(serials: tuple[str, ...], count: int, prefix: str) -> tuple[str, ...]:
     if bool(serials) == bool(count):
         raise Invalid.of("serials", "enter the serial numbers, or how many packs to number")
-    return packs_apart(list(map(typed_code, serials))) or tuple(
+    return packs_apart(list(map(typed_lot_or_serial, serials))) or tuple(
         f"{prefix}{number:04d}" for number in range(1, count + 1)
     )
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, device_text, local_iso_time, verdict_lines
+from p2pmed.functions.columns import column_lines, device_text, local_iso_time, verdict_lines
 from p2pmed.medical.supply.products import singular
 from p2pmed.medical.supply.stale_figures import behind_lines
 from p2pmed.sentences import join_sentences, say, say_amount, say_as, say_check, say_count, say_stop
@@ -61,7 +61,7 @@ def ending(answer: Mapping[str, Any]) -> list[str]:
         for row in answer.get("loose", ())
     )
     rows.sort(key=lambda row: row[0])
-    return columns(rows, empty=say("nothing here expires before {0}", answer["until"]))
+    return column_lines(rows, empty=say("nothing here expires before {0}", answer["until"]))
 
 
 def order_list(answer: Mapping[str, Any]) -> list[str]:
@@ -95,7 +95,7 @@ def order_list(answer: Mapping[str, Any]) -> list[str]:
                 order + urgent,
             )
         )
-    lines = columns(rows, empty=say("no stock has ever been recorded here"))
+    lines = column_lines(rows, empty=say("no stock has ever been recorded here"))
     lines += (
         say_check("CAREFUL: handed out, but not deducted from the stock. Count: {0}", row["name"])
         for row in answer["products"]
@@ -128,7 +128,7 @@ def picks(answer: Mapping[str, Any]) -> list[str]:
     missing = (
         [say("{0} missing", _units(answer["short"], answer["unit"]))] if answer["short"] else []
     )
-    return [*columns(rows, empty=say("none of it may be given")), *missing]
+    return [*column_lines(rows, empty=say("none of it may be given")), *missing]
 
 
 def handed_over(answer: Mapping[str, Any]) -> list[str]:
@@ -152,4 +152,4 @@ def handed_over(answer: Mapping[str, Any]) -> list[str]:
         if open_
         else []
     )
-    return [*columns(rows, empty=""), *left]
+    return [*column_lines(rows, empty=""), *left]

@@ -9,7 +9,7 @@ from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.argument_types import ReasonCode, When
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ANYBODY, STOCK
+from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.kinds.fields import check_body
@@ -35,7 +35,7 @@ from p2pmed.medical.supply.drugs.pack_disposal import (
 from p2pmed.medical.supply.drugs.pack_trace import lots_on
 from p2pmed.medical.supply.drugs.queries import left_in, shelf_of, stock
 from p2pmed.medical.supply.drugs.questions import ask_which_pack, full_size, pack_thing, read_code
-from p2pmed.medical.supply.drugs.rows import OPENED, UNITS, Pack, UnitState, unit_key
+from p2pmed.medical.supply.drugs.rows import OPENED, UNITS, Pack, PackState, pack_key
 from p2pmed.medical.supply.drugs.shelf_answers import (
     CountedShelf,
     Ending,
@@ -48,7 +48,7 @@ from p2pmed.medical.supply.drugs.stock_lists import handed_over, picks
 from p2pmed.medical.supply.medicines import units_in_pack
 from p2pmed.medical.supply.stale_figures import is_behind
 from p2pmed.medical.supply.stockbook import Orders, PackLoss, expiring_here, without_opened
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -79,14 +79,14 @@ class Shelves:
         held = []
         for device in shelf_of(state, self._desk.key):
             for pack, its_lot in stock(state, device):
-                row = UNITS.get(state, unit_key(pack.gtin, pack.serial))
-                there = row is not None and row.state is UnitState.HELD
+                row = UNITS.get(state, pack_key(pack.gtin, pack.serial))
+                there = row is not None and row.state is PackState.HELD
                 if there and gtin in ("", pack.gtin) and lot in ("", its_lot):
                     held.append(pack)
         return held
 
     @act(
-        STOCK,
+        STOCK_ROLES,
         example=f"{PACK} L1 48 --missing A0007 A0009 --reason broken",
         words=words.counted_shelf,
     )
@@ -107,7 +107,7 @@ class Shelves:
         """
         code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
         book = self._on_shelf(code.gtin, code.lot)
-        gone, back = map(typed_code, missing), tuple(map(typed_code, found))
+        gone, back = map(typed_lot_or_serial, missing), tuple(map(typed_lot_or_serial, found))
         away = tuple(Pack(gtin=code.gtin, serial=serial) for serial in gone)
         if strange := [pack.serial for pack in away if pack not in book]:
             raise NotFound(
@@ -133,7 +133,11 @@ class Shelves:
         new = tuple(Pack(gtin=code.gtin, serial=serial) for serial in back)
         return await self._counted(packs, book, away, new, reason, at)
 
-    @act(STOCK, example="'(01)09506000134352(21)A0001' --reason broken", words=words.counted_shelf)
+    @act(
+        STOCK_ROLES,
+        example="'(01)09506000134352(21)A0001' --reason broken",
+        words=words.counted_shelf,
+    )
     async def stocktake(
         self,
         scans: Annotated[
@@ -153,7 +157,7 @@ class Shelves:
         if boxes:
             raise Invalid("a box was scanned: open it, and scan what is inside")
         state, book = self._desk.state(), self._on_shelf()
-        rows = {pack: UNITS.get(state, unit_key(pack.gtin, pack.serial)) for pack in packs}
+        rows = {pack: UNITS.get(state, pack_key(pack.gtin, pack.serial)) for pack in packs}
         if unknown := [pack.serial for pack, row in rows.items() if row is None]:
             raise NotFound(
                 say("pack {0} was never received into stock", repr(unknown[0])),
@@ -163,7 +167,7 @@ class Shelves:
         expected = [pack for gtin, lot in lots for pack in self._on_shelf(gtin, lot)]
         missing = tuple(pack for pack in expected if pack not in rows)
         lost = [
-            pack for pack, row in rows.items() if row is not None and row.state is UnitState.LOST
+            pack for pack, row in rows.items() if row is not None and row.state is PackState.LOST
         ]
         elsewhere = [pack.serial for pack in rows if pack not in book and pack not in lost]
         if elsewhere:
@@ -210,7 +214,7 @@ class Shelves:
             receipt=receipt, counted=counted, book=len(book), missing=gone, again=back
         )
 
-    @act(STOCK, name="left", example=f"{PACK} A0001 77 spilled", words=words.counted_shelf)
+    @act(STOCK_ROLES, name="left", example=f"{PACK} A0001 77 spilled", words=words.counted_shelf)
     async def count_opened(
         self,
         gtin: Scanned,
@@ -226,7 +230,7 @@ class Shelves:
         code = read_code(self._desk, gtin, serial=serial, needed=("serial",))
         ask_which_pack(self._desk.state(), code)
         pack = Pack(gtin=code.gtin, serial=code.serial)
-        state, key = self._desk.state(), unit_key(code.gtin, code.serial)
+        state, key = self._desk.state(), pack_key(code.gtin, code.serial)
         book, loose = left_in(state, pack), LooseCount(unit=pack, left=left)
         body: CountShelf | PackContents = CountShelf(
             at=self._desk.now_ms(), counted=1, missing=(), found=(), loose=(loose,), reason=reason
@@ -241,7 +245,7 @@ class Shelves:
             await loss.book()
         return CountedShelf(receipt=receipt, counted=left, book=book, missing=(), again=())
 
-    @act(STOCK, name="return", example=f"{PACK} A0001 not-needed", words=words.moved_packs)
+    @act(STOCK_ROLES, name="return", example=f"{PACK} A0001 not-needed", words=words.moved_packs)
     async def take_back(
         self,
         gtin: Scanned,
@@ -267,7 +271,7 @@ class Shelves:
             written.append(await self._desk.submit(body))
         return MovedPacks(receipt=written[0], packs=1, do=BACK if on_counter else DESTROY)
 
-    @act(STOCK, example=f"{PACK} expired A0001 A0002", words=words.moved_packs)
+    @act(STOCK_ROLES, example=f"{PACK} expired A0001 A0002", words=words.moved_packs)
     async def destroy(
         self,
         gtin: Scanned,
@@ -279,7 +283,7 @@ class Shelves:
     ) -> MovedPacks:
         """Record that packs were destroyed."""
         code = read_code(self._desk, gtin)
-        named = [*filter(None, [code.serial]), *map(typed_code, serials)]
+        named = [*filter(None, [code.serial]), *map(typed_lot_or_serial, serials)]
         if not named:
             raise Invalid.of("serials", "which packs?")
         units = tuple(Pack(gtin=code.gtin, serial=serial) for serial in named)
@@ -307,10 +311,10 @@ class Shelves:
             return None
         await desk.asking.ask(thing)
         with desk.asking.reading(thing):
-            row = UNITS.get(desk.state(), unit_key(code.gtin, code.serial))
+            row = UNITS.get(desk.state(), pack_key(code.gtin, code.serial))
             return thing if row and desk.describe(row.holder).place == own_place(desk) else None
 
-    @act(ANYBODY, words=words.ending)
+    @act(ALL_STAFF, words=words.ending)
     def expiring(
         self,
         *,
@@ -327,13 +331,13 @@ class Shelves:
             loose=expiring_here(self._desk, until),
         )
 
-    @act(ANYBODY, words=words.order_list)
+    @act(ALL_STAFF, words=words.order_list)
     def order(self) -> OrderList:
         """Suggest what to order, based on use in the last six full months."""
         lines = sorted(self._orders().whole(), key=lambda line: (not line.now, -line.order))
         return OrderList(tuple(lines), behind=bool(lines) and is_behind(self._desk))
 
-    @act(ANYBODY, example=f"{PACK} 30 --days 30", words=words.picks)
+    @act(ALL_STAFF, example=f"{PACK} 30 --days 30", words=words.picks)
     def pick(
         self,
         gtin: Scanned,
@@ -346,7 +350,7 @@ class Shelves:
         """Suggest packs to give: the first to expire, unless it expires during the treatment."""
         return picks(self._desk, read_code(self._desk, gtin).gtin, quantity, days)
 
-    @act(ANYBODY, example="77c0", words=words.handed_over)
+    @act(ALL_STAFF, example="77c0", words=words.handed_over)
     def handover(self, shipment: Shipment) -> HandedOver:
         """Show a shipment's sender and receiver, and the packs that are still missing."""
         return handed_over(self._desk, shipment)

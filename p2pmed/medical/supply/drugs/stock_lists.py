@@ -23,9 +23,9 @@ from p2pmed.medical.supply.drugs.rows import (
     UNITS,
     OpenedRow,
     Pack,
-    UnitRow,
-    UnitState,
-    unit_key,
+    PackRow,
+    PackState,
+    pack_key,
 )
 from p2pmed.medical.supply.drugs.shelf_answers import HandedOver, Picked, Picks, Signature
 from p2pmed.medical.supply.drugs.views import GTIN_DIGITS, packs_of, packs_since, under_way
@@ -39,7 +39,7 @@ from p2pmed.values import Moment, Value, replace
 
 class _Pack(Value, kw_only=True):
     pack: Pack
-    row: UnitRow
+    row: PackRow
 
 
 def _size(state: Readable, gtin: str) -> int:
@@ -50,7 +50,7 @@ def _size(state: Readable, gtin: str) -> int:
 
 def _left(state: Readable, pack: Pack, size: int) -> int:
     """How much is in a pack of ``size``; an opened one can be empty."""
-    opened = OPENED.get(state, unit_key(pack.gtin, pack.serial))
+    opened = OPENED.get(state, pack_key(pack.gtin, pack.serial))
     return opened.left if opened is not None else size
 
 
@@ -83,7 +83,7 @@ def _shelf_at(desk: Desk, place: str) -> tuple[bytes, ...]:
     return shelf_of(desk.state(), desk.key)
 
 
-def _is_barred(desk: Desk, state: Readable, pack: Pack, row: UnitRow) -> bool:
+def _is_barred(desk: Desk, state: Readable, pack: Pack, row: PackRow) -> bool:
     """Whether a pack may not be given today; expiry goes by the clinic's calendar."""
     return any(bars(state, pack.gtin, pack.serial, row, desk.days.this_day() * DAY_MS))
 
@@ -111,7 +111,7 @@ def packs_at(
 def _holding(
     desk: Desk, state: Readable, pack: Pack, copy: Copy | None, *, is_coming: bool
 ) -> Iterator[PackHolding]:
-    row, size = UNITS.get(state, unit_key(pack.gtin, pack.serial)), _size(state, pack.gtin)
+    row, size = UNITS.get(state, pack_key(pack.gtin, pack.serial)), _size(state, pack.gtin)
     left = _left(state, pack, size)
     if row is None:  # it was shipped in another ledger
         yield PackHolding(
@@ -120,7 +120,7 @@ def _holding(
         return
     if copy and not is_coming:
         row, left = replace(row, lot=copy.lot), size if copy.left is None else copy.left
-    elif not is_coming and row.state is not UnitState.HELD:
+    elif not is_coming and row.state is not PackState.HELD:
         return
     yield PackHolding(
         gtin=pack.gtin,
@@ -128,7 +128,7 @@ def _holding(
         expiry=row.expiry,
         is_barred=_is_barred(desk, state, pack, row),
         is_coming=is_coming,
-        opened=OPENED.get(state, unit_key(pack.gtin, pack.serial)),
+        opened=OPENED.get(state, pack_key(pack.gtin, pack.serial)),
         serial=pack.serial,
         lot=row.lot,
         last=row.last,
@@ -172,10 +172,10 @@ def pack_stays(
     def size_of(pack: Pack) -> int:
         if not sizes or pack.gtin not in sizes:
             return _size(state, pack.gtin)
-        opened = OPENED.get(state, unit_key(pack.gtin, pack.serial))
+        opened = OPENED.get(state, pack_key(pack.gtin, pack.serial))
         return opened.size if opened else sizes[pack.gtin]
 
-    def ended(pack: Pack, row: UnitRow, stay: Stay) -> PackStay:
+    def ended(pack: Pack, row: PackRow, stay: Stay) -> PackStay:
         size, product = size_of(pack), product_of(state, pack.gtin)
         name = pack_name(state, facility_of(place) or own_place(desk), pack.gtin)
         return PackStay(
@@ -194,13 +194,13 @@ def pack_stays(
     for pack, row, shipment in history.shipped(since_ms):
         yield ended(pack, row, history.stay_until(pack, shipment, size_of(pack)))
     for pack, row in packs_since(desk, shelf, since_ms):
-        size, is_held = size_of(pack), row.state is UnitState.HELD
+        size, is_held = size_of(pack), row.state is PackState.HELD
         yield replace(
             ended(pack, row, history.last_stay(pack, row, size)),
             holds=min(size, _left(state, pack, size)) if is_held else 0,
             is_barred=is_held and _is_barred(desk, state, pack, row),
-            is_discarded=row.state in (UnitState.DESTROYED, UnitState.RETURNED),
-            is_sent=row.state is UnitState.IN_TRANSIT,
+            is_discarded=row.state in (PackState.DESTROYED, PackState.RETURNED),
+            is_sent=row.state is PackState.IN_TRANSIT,
         )
 
 

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import Role, roles
+from p2pmed.kinds.roles import Role, role_texts
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs import custody
 from p2pmed.medical.supply.drugs.contents import contents_of
@@ -20,10 +20,10 @@ from p2pmed.medical.supply.drugs.rows import (
     LOTS,
     UNITS,
     Pack,
-    UnitRow,
-    UnitState,
+    PackRow,
+    PackState,
     lot_key,
-    unit_key,
+    pack_key,
 )
 from p2pmed.medical.supply.products import DescribeProducts, product_of
 from p2pmed.mesh.membership import member
@@ -65,13 +65,13 @@ def shipped_again(entry: bytes, body: Transfer, here: Readable, office: Desk) ->
 def _has_left(office: Desk, pack: Pack) -> bool:
     """Whether that home has shipped the pack already, which it forgets when it is restored."""
     row = _row(office.state(), pack)
-    if row is None or (row.state, row.holder) == (UnitState.HELD, office.key):
+    if row is None or (row.state, row.holder) == (PackState.HELD, office.key):
         return False
     return (first := office.find(row.commission)) is not None and first.author == office.key
 
 
-def _row(state: Readable, pack: Pack) -> UnitRow | None:
-    return UNITS.get(state, unit_key(pack.gtin, pack.serial))
+def _row(state: Readable, pack: Pack) -> PackRow | None:
+    return UNITS.get(state, pack_key(pack.gtin, pack.serial))
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (
@@ -81,7 +81,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         body=Transfer,
         check=_check,
         apply=lambda act, view: custody.hand_to(act.body.to, view, act.body.units, act.entry.id),
-        roles=roles(Role.COUNTY),
+        roles=role_texts(Role.COUNTY),
         since=7,
         rules="As version 1, but the addressee need not be a member, and holds the packs at once. "
         "The author may send to itself what no member holds.",

@@ -13,7 +13,7 @@ from p2pmed.functions.views import Row, View
 from p2pmed.ledger.state import VerdictStatus
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.supply.drugs.queries import shelf_of
-from p2pmed.medical.supply.drugs.rows import UNITS, UnitRow, UnitState, unit_key
+from p2pmed.medical.supply.drugs.rows import UNITS, PackRow, PackState, pack_key
 from p2pmed.mesh.machines.villages import COUNTY_ROLES
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.outcomes import entries_after_end
@@ -44,7 +44,7 @@ HANDOVERS: Final = View(
 )
 
 
-def dispensed_elsewhere(desk: Desk, gtin: str, serial: str, row: UnitRow | None) -> list[Entry]:
+def dispensed_elsewhere(desk: Desk, gtin: str, serial: str, row: PackRow | None) -> list[Entry]:
     """Find records that another facility dispensed a drug pack still counted as in stock.
 
     Dispensings of parts of the pack count too.
@@ -52,7 +52,7 @@ def dispensed_elsewhere(desk: Desk, gtin: str, serial: str, row: UnitRow | None)
     This ledger stores them, but has not applied them.
     """
     state = desk.state()
-    if row is None or row.state is not UnitState.HELD or row.holder in shelf_of(state, desk.key):
+    if row is None or row.state is not PackState.HELD or row.holder in shelf_of(state, desk.key):
         return []
     if (me := member(state, desk.key)) is None or not COUNTY_ROLES.isdisjoint(me.roles):
         return []
@@ -104,13 +104,13 @@ def late_hand_overs(desk: NodeDesk, shelf: Sequence[bytes]) -> Iterator[LateHand
         for entry in _not_counted(desk, device):
             body = desk.body(entry)
             gtin, serial = getattr(body, "gtin", ""), getattr(body, "serial", "")
-            row = UNITS.get(state, unit_key(gtin, serial)) if gtin and serial else None
+            row = UNITS.get(state, pack_key(gtin, serial)) if gtin and serial else None
             if row is None or row.holder not in shelf:
                 continue
             # One that is decided elsewhere has not taken its pack from this ledger's stock either.
             if desk.receipt(entry.id).verdict.status is not VerdictStatus.APPLIED:
                 last = desk.find(row.last)
-                is_open = entry.kind == "drug.dispense" and row.state is UnitState.HELD
+                is_open = entry.kind == "drug.dispense" and row.state is PackState.HELD
                 is_open &= last is None or last.envelope.hlc < entry.envelope.hlc
                 yield LateHandOver(
                     entry=entry, gtin=gtin, serial=serial, lot=row.lot, is_open=is_open

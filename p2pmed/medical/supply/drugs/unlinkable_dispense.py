@@ -22,10 +22,10 @@ from p2pmed.engine import Entropy
 from p2pmed.identity import sealing
 from p2pmed.kinds.fields import Gtin, Serial, check_gtin
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
 from p2pmed.medical.record.keys.keyring import WrappedKeys
-from p2pmed.medical.record.named_things import NameUse, names_for
+from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
 from p2pmed.medical.record.sealed_body import (
     OpenedBody,
     SealBinding,
@@ -34,7 +34,7 @@ from p2pmed.medical.record.sealed_body import (
     seal_body,
 )
 from p2pmed.medical.supply.drugs.barred_packs import bars
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, Units, last_moves, unit_key
+from p2pmed.medical.supply.drugs.rows import UNITS, Pack, Units, last_moves, pack_key
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import digest
 
@@ -81,7 +81,7 @@ def before_hand_over(body: HandOver | PartOver, state: Readable) -> Iterator[byt
     not named: it is known whose that is.
     """
     yield from last_moves(state, (Pack(gtin=body.gtin, serial=body.serial),))
-    row = UNITS.get(state, unit_key(body.gtin, body.serial))
+    row = UNITS.get(state, pack_key(body.gtin, body.serial))
     if row is not None:
         for bar in bars(state, body.gtin, body.serial, row, 0):
             yield bar.cause
@@ -89,7 +89,7 @@ def before_hand_over(body: HandOver | PartOver, state: Readable) -> Iterator[byt
 
 def names_of_packs(key: CategoryKey, patient: bytes, first: int) -> list[bytes]:
     """The next ``NAMES_AT_ONCE`` names (16 bytes) for packs of a patient, from the ``first``."""
-    return names_for(NameUse.PACK, key, patient, first)
+    return next_unlinkable_names(NameUse.PACK, key, patient, first)
 
 
 def customer_token(random: bytes) -> bytes:
@@ -140,7 +140,7 @@ def _key_of_note(key: CategoryKey, name: bytes, key_id: bytes) -> CategoryKey:
 
 def seal_patient(patient: bytes, reader: bytes, *, network: bytes, name: bytes) -> WrappedKeys:
     """The patient's pseudonym for the holder of the X25519 key ``reader``."""
-    return Envelope(DOMAIN, (network, name)).wrap_for([reader], patient)[0]
+    return ReaderEnvelope(DOMAIN, (network, name)).wrap_for([reader], patient)[0]
 
 
 def sealed_patient(
@@ -151,4 +151,4 @@ def sealed_patient(
     name: bytes,
 ) -> bytes | None:
     """What ``seal_patient`` wrapped, for whoever has one of the X25519 ``secrets``."""
-    return Envelope(DOMAIN, (network, name)).one_for(reader_keys, secrets)
+    return ReaderEnvelope(DOMAIN, (network, name)).one_for(reader_keys, secrets)

@@ -16,9 +16,9 @@ from p2pmed.medical.supply.drugs.rows import (
     UNITS,
     LotRow,
     Pack,
+    PackRow,
+    PackState,
     ShipmentRow,
-    UnitRow,
-    UnitState,
 )
 
 GTIN_DIGITS: Final = 14
@@ -32,10 +32,10 @@ def _pack(key: bytes) -> Pack:
     return Pack(gtin=key[:GTIN_DIGITS].decode("ascii"), serial=key[GTIN_DIGITS:].decode("ascii"))
 
 
-def _pack_rows(desk: Desk, key: bytes, row: UnitRow) -> Iterator[Row]:
+def _pack_rows(desk: Desk, key: bytes, row: PackRow) -> Iterator[Row]:
     pack, last = _pack(key), desk.find(row.last)
-    is_there = row.state in (UnitState.HELD, UnitState.IN_TRANSIT)
-    moved_ms = NOW if last is None or row.state is UnitState.IN_TRANSIT else last.envelope.wall
+    is_there = row.state in (PackState.HELD, PackState.IN_TRANSIT)
+    moved_ms = NOW if last is None or row.state is PackState.IN_TRANSIT else last.envelope.wall
     yield "pack", row.holder, pack.gtin, pack.serial, NOW if is_there else moved_ms
     if row.events > 1:
         yield "pack_moved", moved_ms, None
@@ -90,14 +90,14 @@ RECALLED: Final = View(
 
 def _packs(
     desk: Desk, sql: str, shelf: Collection[bytes], *values: Any
-) -> list[tuple[Pack, UnitRow]]:
+) -> list[tuple[Pack, PackRow]]:
     """The packs whose keys ``sql`` selects for any device of a shelf (``?1``), in key order."""
     found = {key for device in shelf for (key,) in desk.views.query(PACKS, sql, (device, *values))}
     state = desk.state()
     return [(_pack(key), row) for key in sorted(found) if (row := UNITS.get(state, key))]
 
 
-def packs_since(desk: Desk, shelf: Collection[bytes], since_ms: int) -> list[tuple[Pack, UnitRow]]:
+def packs_since(desk: Desk, shelf: Collection[bytes], since_ms: int) -> list[tuple[Pack, PackRow]]:
     """The packs that a shelf has or had since a moment, and one older one of each product."""
     sql = """SELECT key FROM pack WHERE holder = ?1 AND until_ms >= ?2 UNION ALL
         SELECT min(key) FROM pack WHERE holder = ?1 AND +until_ms < ?2 GROUP BY gtin"""
@@ -110,13 +110,13 @@ def shipments_since(desk: Desk, shelf: Collection[bytes], since_ms: int) -> list
     return sorted(key for each in shelf for (key,) in desk.views.query(SENT, sql, (each, since_ms)))
 
 
-def packs_of(desk: Desk, shelf: Collection[bytes], gtin: str) -> list[tuple[Pack, UnitRow]]:
+def packs_of(desk: Desk, shelf: Collection[bytes], gtin: str) -> list[tuple[Pack, PackRow]]:
     """The packs of a product that a shelf may still have."""
     sql = "SELECT key FROM pack WHERE holder = ? AND gtin = ? AND until_ms = ?"
     return _packs(desk, sql, shelf, gtin, NOW)
 
 
-def packs_numbered(desk: Desk, shelf: Collection[bytes], serial: str) -> list[tuple[Pack, UnitRow]]:
+def packs_numbered(desk: Desk, shelf: Collection[bytes], serial: str) -> list[tuple[Pack, PackRow]]:
     """The packs with a serial number that a shelf has, or had last."""
     return _packs(desk, "SELECT key FROM pack WHERE +holder = ? AND serial = ?", shelf, serial)
 
@@ -127,7 +127,7 @@ _PASSING: Final = """SELECT key FROM pack WHERE holder = ?1 AND until_ms >= ?2
 
 def packs_passing(
     desk: Desk, shelf: Collection[bytes], since_ms: int
-) -> list[tuple[Pack, UnitRow]]:
+) -> list[tuple[Pack, PackRow]]:
     """The packs that may have been on a shelf, or on their way to it, since a moment."""
     return _packs(desk, _PASSING, shelf, since_ms)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.columns import column_lines, verdict_lines
 from p2pmed.sentences import join_sentences, say, say_code, say_stop
 
 
@@ -30,7 +30,7 @@ def shown(answer: Mapping[str, Any]) -> list[str]:
     return [
         *_device_lines(answer["device"]),
         "",
-        *columns(rows, empty=say("nothing has been recorded about this device")),
+        *column_lines(rows, empty=say("nothing has been recorded about this device")),
     ]
 
 
@@ -55,7 +55,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
         (answer["litres"], say("litres of refrigerator space that work today")),
     ]
     sums = [say("{0} {1}", number, what) for number, what in result if number]
-    return [*columns(rows, empty=say("no devices are registered here")), *sums]
+    return [*column_lines(rows, empty=say("no devices are registered here")), *sums]
 
 
 def _device_lines(device: Mapping[str, Any]) -> list[str]:

@@ -13,12 +13,12 @@ import msgspec
 from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declarations import Family, well_formed
 from p2pmed.kinds.entry_ids import EntryId
-from p2pmed.kinds.fields import SET_82, Code, Day, Serial, gtin_check_digit
+from p2pmed.kinds.fields import SET_82, CodeText, Day, Serial, gtin_check_digit
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, always_urgent
-from p2pmed.kinds.roles import OVERSEERS, Role, roles
-from p2pmed.kinds.tables import Newest, Table, put_newest
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.roles import OVERSEER_ROLES, Role, role_texts
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.products import is_maker
 from p2pmed.medical.supply.stockbook import KEEPERS
@@ -77,7 +77,7 @@ class DeviceRegister(Wire):
     udi: Udi
     lot: Annotated[str, msgspec.Meta(pattern=_ANY)]
     name: Annotated[Line, msgspec.Meta(min_length=2)]
-    type: Code
+    type: CodeText
     """``defibrillator``: by which check intervals are published."""
     day: Day
     made: Day
@@ -269,7 +269,7 @@ def due_day(lifecycle: EquipmentLifecycle, months: int) -> int | None:
 # --- the rules --------------------------------------------------------------------------------
 
 
-class DeviceRow(Newest):
+class DeviceRow(NewestWinsRow):
     """What a device is, by whoever registered it last."""
 
     device: DeviceRegister
@@ -443,7 +443,7 @@ def _release(act: Act[DeviceRelease], view: View) -> None:
 def _check_recall(act: Act[DeviceRecall], view: View) -> Checked:
     if act.body.fault:
         return Rejection.MALFORMED
-    oversees = not OVERSEERS.isdisjoint(act.member.roles)
+    oversees = not OVERSEER_ROLES.isdisjoint(act.member.roles)
     if oversees or is_maker(view, act.entry.author, act.body.gtin):
         return None
     return Rejection.NOT_THE_PARTY
@@ -456,8 +456,8 @@ def _check_recall(act: Act[DeviceRecall], view: View) -> Checked:
     everywhere=True,
     alarm="recall",
     urgent=always_urgent,
-    roles=OVERSEERS | roles(Role.MANUFACTURER),
-    traits=(Trait.PROVINCE_WIDE,),
+    roles=OVERSEER_ROLES | role_texts(Role.MANUFACTURER),
+    traits=(TransactionTrait.PROVINCE_WIDE,),
 )
 def _recall(act: Act[DeviceRecall], view: View) -> None:
     """Of one lot, or of all with that GTIN. Refused `not_the_party` where a manufacturer recalls

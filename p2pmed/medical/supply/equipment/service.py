@@ -10,10 +10,10 @@ from p2pmed.functions.argument_types import Day
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ANYBODY, STOCK
+from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.typed_lookups import day_text, validated_body
 from p2pmed.identity.credentials import place_covers
-from p2pmed.kinds.roles import SUPERVISORS
+from p2pmed.kinds.roles import SUPERVISOR_ROLES
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.supply.drugs import pack_readings
 from p2pmed.medical.supply.equipment import formatters
@@ -47,7 +47,7 @@ from p2pmed.medical.supply.equipment.rules import (
     recalls_of,
 )
 from p2pmed.medical.supply.stockbook import norm, own_place, write
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.questions import Lookup
 from p2pmed.sentences import say
@@ -131,7 +131,7 @@ class Equipment:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(ANYBODY, name="list", words=formatters.listed)
+    @act(ALL_STAFF, name="list", words=formatters.listed)
     def devices(
         self,
         place: Annotated[
@@ -144,7 +144,7 @@ class Equipment:
         """
         at = self._desk.facility(place) if place else own_place(self._desk)
         own = member(self._desk.state(), self._desk.key)
-        oversees = own is not None and not SUPERVISORS.isdisjoint(own.roles)
+        oversees = own is not None and not SUPERVISOR_ROLES.isdisjoint(own.roles)
         return devices_at(self._desk, at, below=bool(place) or oversees)
 
     def recalled_in_use(self) -> list[str]:
@@ -153,7 +153,7 @@ class Equipment:
         found = ((each.name, device_lifecycle(state, each.udi)) for each in recalled_devices(state))
         return [name for name, at in found if at.place == place and at.standing not in OUT_OF_USE]
 
-    @act(ANYBODY, example="HR7K2M", words=formatters.shown, good="usable", shows=_shown)
+    @act(ALL_STAFF, example="HR7K2M", words=formatters.shown, good="usable", shows=_shown)
     def show(self, device: DeviceTyped) -> Shown:
         """Show a device: whether it may be used, and all that happened to it."""
         with self._desk.asking.reading(_thing(self._desk, device)) as as_of:
@@ -161,7 +161,7 @@ class Equipment:
         return replace(found, record_incomplete=not as_of.is_current, as_of=as_of)
 
     @act(
-        STOCK,
+        STOCK_ROLES,
         example='"Vaccine refrigerator" refrigerator --litres 60',
         words=formatters.registered,
     )
@@ -193,7 +193,7 @@ class Equipment:
                 "scan", "the code can be read in more than one way", hint="type its serial instead"
             )
         read = readings[0] if readings else None
-        number = typed_code(serial) or (read.serial if read else "")
+        number = typed_lot_or_serial(serial) or (read.serial if read else "")
         if read and not number:
             raise Invalid.of(
                 "serial",
@@ -220,17 +220,17 @@ class Equipment:
         drawn = self._desk.entropy.token(8)
         return "".join(LETTERS[each % len(LETTERS)] for each in drawn)
 
-    @act(STOCK, example='HR7K2M "does not cool"', words=formatters.noted)
+    @act(STOCK_ROLES, example='HR7K2M "does not cool"', words=formatters.noted)
     async def fault(self, device: DeviceTyped, what: Note) -> Noted:
         """Report a faulty device: nobody uses it until it was released."""
         return await self._note(device, Event.FAULT, note=what)
 
-    @act(STOCK, example='HR7K2M "compressor ordered"', words=formatters.noted)
+    @act(STOCK_ROLES, example='HR7K2M "compressor ordered"', words=formatters.noted)
     async def repair(self, device: DeviceTyped, what: Note = "") -> Noted:
         """Record that a device is being repaired."""
         return await self._note(device, Event.REPAIR, note=what)
 
-    @act(STOCK, example='HR7K2M "new compressor" --checked', words=formatters.noted)
+    @act(STOCK_ROLES, example='HR7K2M "new compressor" --checked', words=formatters.noted)
     async def release(
         self,
         device: DeviceTyped,
@@ -258,12 +258,12 @@ class Equipment:
         )
         return await self._noted(device, body)
 
-    @act(STOCK, example="HR7K2M", words=formatters.noted)
+    @act(STOCK_ROLES, example="HR7K2M", words=formatters.noted)
     async def check(self, device: DeviceTyped, what: Note = "") -> Noted:
         """Record that a device passed its maintenance or safety check."""
         return await self._note(device, Event.CHECKED, note=what)
 
-    @act(STOCK, example="HR7K2M shan/north", words=formatters.noted)
+    @act(STOCK_ROLES, example="HR7K2M shan/north", words=formatters.noted)
     async def send(
         self, device: DeviceTyped, to: Annotated[str, Says(help="another facility", limit=256)]
     ) -> Noted:
@@ -279,17 +279,22 @@ class Equipment:
             raise NotFound.of("to", "no place {0} is known here", repr(to.strip()[:40]))
         return await self._note(device, Event.SENT, to=place)
 
-    @act(STOCK, example='HR7K2M "ward 2"', words=formatters.noted)
+    @act(STOCK_ROLES, example='HR7K2M "ward 2"', words=formatters.noted)
     async def take(self, device: DeviceTyped, ward: Ward = "") -> Noted:
         """Record that a device has arrived here, or has moved to another ward."""
         return await self._note(device, Event.TAKEN, ward=ward)
 
-    @act(STOCK, example='HR7K2M "beyond repair"', words=formatters.noted, does="Take out of use")
+    @act(
+        STOCK_ROLES,
+        example='HR7K2M "beyond repair"',
+        words=formatters.noted,
+        does="Take out of use",
+    )
     async def retire(self, device: DeviceTyped, why: Note) -> Noted:
         """Take a device out of use permanently."""
         return await self._note(device, Event.RETIRED, note=why)
 
-    @act(STOCK, example='09506000134352 "battery burns"')
+    @act(STOCK_ROLES, example='09506000134352 "battery burns"')
     async def recall(
         self,
         gtin: Annotated[str, Says(help="the number under its bar code", limit=20)],
@@ -301,7 +306,9 @@ class Equipment:
         code = gtin.strip().rjust(14, "0")
         return await write(
             self._desk,
-            validated_body(lambda: DeviceRecall(gtin=code, lot=typed_code(lot), reason=why)),
+            validated_body(
+                lambda: DeviceRecall(gtin=code, lot=typed_lot_or_serial(lot), reason=why)
+            ),
         )
 
     # --- how ------------------------------------------------------------------------------

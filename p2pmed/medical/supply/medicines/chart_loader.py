@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from p2pmed.aio.threads import in_thread_if_many
 from p2pmed.errors import InvalidArgument
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.secrecy import is_medicine
 from p2pmed.medical.patient.chart import EndReason, weighted_count
@@ -39,7 +39,10 @@ async def open_for_checks(
     If the caller passes ``opened``, that is returned instead.
     Beside a pack or a prescription, a reading that named the patient would tell whose it is.
     """
-    with node.reader.nameless(), partly():  # the check then says what it could not check
+    with (
+        node.reader.nameless(),
+        skipping_unreachable(),
+    ):  # the check then says what it could not check
         return opened or await node.charts._open(patient)
 
 

@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager
 from functools import cache
 from typing import TYPE_CHECKING, Any, Protocol
 
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.medical.record.access.returned_records import returned_entry
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.supply.medicines import fhir
@@ -78,7 +78,7 @@ async def _rest_of_infusion(
     order = order_in(dispense, row_of=medicines.row_of).order
     if order.product.unit in SWALLOWED and not order.added_to:
         return []
-    with node.reader.nameless(), partly():
+    with node.reader.nameless(), skipping_unreachable():
         opened = await node.charts._open(patient)
     own = {each.id for each in opened.items if each.patient == patient}
     given = [

@@ -19,7 +19,7 @@ from p2pmed.medical.fhir.display.parts import (
 )
 from p2pmed.medical.fhir.display.record_status import is_empty
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.patient.chart import ADMINISTERED, COURSE, ORDERED, STATED
 from p2pmed.medical.record.access import recall_contacts
@@ -102,7 +102,7 @@ def dispense_json(
     return _record_json(
         judged,
         resourceType="MedicationDispense",
-        meta=meta_of(secret_of("; ".join(said))),
+        meta=category_meta(secret_of("; ".join(said))),
         extension=[*order_extensions(checked, judged.order), *marks_json(judged.marks)],
         identifier=numbers or None,
         status="completed",
@@ -199,7 +199,7 @@ def warning_json(
     detail = (not_given or was_given)(judged.text, answered(judged, because))
     return fhir_json(
         resourceType="DetectedIssue",
-        meta=meta_of(secret_of(detail)),
+        meta=category_meta(secret_of(detail)),
         extension=[{"url": WARNED_OF, "valueCode": kind}] if not_given else None,
         status="final",
         code={"text": WARNED},

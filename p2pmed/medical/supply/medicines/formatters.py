@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.columns import column_lines, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit
 from p2pmed.medical.supply.medicines.rulebook.changes import change_lines
@@ -31,7 +31,10 @@ def found(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["medicines"]
     ]
-    return [*columns(rows, empty=say("no such medicine is on the list")), *behind_lines(answer)]
+    return [
+        *column_lines(rows, empty=say("no such medicine is on the list")),
+        *behind_lines(answer),
+    ]
 
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
@@ -51,7 +54,12 @@ def checked(answer: Mapping[str, Any]) -> list[str]:
         for e in answer.get("checks", ())
         if e["outcome"] != "found"
     ]
-    return [*_found(answer), "", *columns(rows, empty=""), *map(say, answer.get("caveats", ()))]
+    return [
+        *_found(answer),
+        "",
+        *column_lines(rows, empty=""),
+        *map(say, answer.get("caveats", ())),
+    ]
 
 
 def _found(answer: Mapping[str, Any]) -> list[str]:
@@ -95,7 +103,7 @@ def rules_loaded(answer: Mapping[str, Any]) -> list[str]:
 
 def starter(answer: Mapping[str, Any]) -> list[str]:
     """Part by part, what counts here."""
-    lines = columns([(row["part"], _status_text(row)) for row in answer["parts"]], empty="")
+    lines = column_lines([(row["part"], _status_text(row)) for row in answer["parts"]], empty="")
     return lines if answer["stocked"] else [*lines, say("no medicine is in stock")]
 
 

@@ -11,7 +11,7 @@ from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.functions.wide_parameters import OneOrMore
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.medical.supply.medicines import formulary
 from p2pmed.medical.supply.medicines.answers import MedicinesListed
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit
@@ -61,7 +61,7 @@ async def write_lists(
     """Raises ``Conflict`` for a row that would change what its stock and records mean."""
     known, tables, state = node.medicines.rows(), node.medicines.tables, node.state()
     me = member(state, node.key)
-    oversees = me is not None and not OVERSEERS.isdisjoint(me.roles)
+    oversees = me is not None and not OVERSEER_ROLES.isdisjoint(me.roles)
     official = set() if oversees else {row.code for row in rows_of(state, "")}
     rows = [row for body in reversed(bodies) for row in body.medicines]
     for row in rows:

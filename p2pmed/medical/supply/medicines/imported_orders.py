@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import Denied, NotFound
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.ledger.partly import partly
-from p2pmed.medical.clinic_time import local_time, today
+from p2pmed.ledger.partly import skipping_unreachable
+from p2pmed.medical.clinic_time import clinic_today, local_time
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.findings import warned_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
@@ -73,7 +73,12 @@ async def review_arrived(
     if not any(may_be_current(each, now_ms) for each in resources):
         return 0
     # The sender asked for no reading, and is not refused what is stored already.
-    with suppress(Denied, NotFound), node.sessions.unattended(), node.reader.nameless(), partly():
+    with (
+        suppress(Denied, NotFound),
+        node.sessions.unattended(),
+        node.reader.nameless(),
+        skipping_unreachable(),
+    ):
         opened = await node.charts._open(patient)
         review = _Review(node, opened, await node.charts._build(opened), records)
         written, warned = RecordBatch(node, patient), set[bytes]()
@@ -102,8 +107,8 @@ class _Review:
         self._stored = {each.id: each for each in opened.items}
         # The chart of somebody who has died still lists what she took.
         self._taken = {each.record for each in taken if not opened.died}
-        self._yesterday = str(today(node) - timedelta(1))
-        self._earliest = str(today(node) - timedelta(TAKEN_DAYS))
+        self._yesterday = str(clinic_today(node) - timedelta(1))
+        self._earliest = str(clinic_today(node) - timedelta(TAKEN_DAYS))
 
     async def findings(self, patient: bytes) -> AsyncIterator[tuple[_Arrival, CheckedMedicine]]:
         """Yield what has a new finding: once, as a supply's, else an order's or a statement's."""

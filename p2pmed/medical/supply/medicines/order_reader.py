@@ -80,7 +80,7 @@ from p2pmed.medical.supply.medicines.wishes import (
     unread_in,
     unread_of,
 )
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -154,7 +154,7 @@ def read_part(part: Part, row_of: RowOf, *, is_old: bool = False) -> ProductOrde
         entered=entered,
         text=typed,
         product=typed,
-        lot=typed_code(entered.lot),
+        lot=typed_lot_or_serial(entered.lot),
         answered=entered.answered,
         infusion=part.infusion,
     )

@@ -17,7 +17,7 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.patient.chart import Chart, fills_order, without_extra_doses
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.supply.medicines.chart_loader import has_restricted
 from p2pmed.medical.supply.medicines.checks import SafetyFinding
 from p2pmed.medical.supply.medicines.order_figures import slips
@@ -71,7 +71,7 @@ async def with_answers(
         return replace(one, whole=replace(one.whole, found=()), marks=one.ordered.answered)
     if not one.against or not (every := _keys(node.desk, patient)):
         return one
-    usual = [key for key in every if key.category not in SENSITIVE]
+    usual = [key for key in every if key.category not in RESTRICTED_CATEGORIES]
     ordered = "; ".join((one.text, *one.regimen.schedule(), str(one.regimen.days)))
     passing = _of_this_supply(node, one, of_day)
     found, marks = list[SafetyFinding](), list[str]()

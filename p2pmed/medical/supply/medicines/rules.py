@@ -13,19 +13,19 @@ import msgspec
 
 from p2pmed.kinds.concerns import AWAITED
 from p2pmed.kinds.declarations import Family
-from p2pmed.kinds.fields import Code, Gtin, Lot, twice_fault
+from p2pmed.kinds.fields import CodeText, Gtin, Lot, duplicate_fault
 from p2pmed.kinds.published_tables import WITHDRAWN, PublishedTable, oversees
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, always_urgent
-from p2pmed.kinds.roles import OVERSEERS, STAFF
-from p2pmed.kinds.tables import Newest, Table, put_newest
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.roles import OVERSEER_ROLES, STAFF
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.countries.adoption import ADOPTED, Adopted, AdoptedRow
 from p2pmed.medical.countries.adoption import adopted as adopted
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit
 from p2pmed.medical.supply.products import product_of
-from p2pmed.mesh.colleagues import places_of
+from p2pmed.mesh.colleagues import facility_places
 from p2pmed.wire.codec import Wire
 
 ROWS_MAX: Final = 200
@@ -42,20 +42,20 @@ Line = Annotated[str, msgspec.Meta(max_length=160)]
 class Translation(Wire):
     """A medicine's name in one language."""
 
-    language: Code
+    language: CodeText
     name: Name
 
 
 class Medicine(Wire, kw_only=True):
     """One row of the list."""
 
-    code: Code
+    code: CodeText
     """Also its code in the stock book."""
     name: Name
     """What records and prescriptions call it."""
     unit: Unit
     """What is counted."""
-    ingredients: Annotated[tuple[Code, ...], msgspec.Meta(max_length=8)] = ()
+    ingredients: Annotated[tuple[CodeText, ...], msgspec.Meta(max_length=8)] = ()
     """Codes of substances, as in ``medicine.facts``."""
     strength: Short = ""
     """``250 mg`` or ``125 mg/5 ml``."""
@@ -76,15 +76,15 @@ class MedicineList(Wire):
     @property
     def fault(self) -> str:
         """A code that stands twice."""
-        return twice_fault("medicines", [each.code for each in self.medicines])
+        return duplicate_fault("medicines", [each.code for each in self.medicines])
 
 
 class MedicineRecall(Wire):
     """``medicine.recall``: a lot of loose goods must not be given, or may be again."""
 
-    medicine: Code
+    medicine: CodeText
     lot: Lot
-    reason: Code
+    reason: CodeText
     lifted: bool
 
 
@@ -96,14 +96,14 @@ class StarterAdopt(Wire):
     @property
     def fault(self) -> str:
         """A part that stands twice."""
-        return twice_fault("parts", [each.part for each in self.parts])
+        return duplicate_fault("parts", [each.part for each in self.parts])
 
 
-class _ListRow(Newest):
+class _ListRow(NewestWinsRow):
     medicine: Medicine
 
 
-class _RecallRow(Newest):
+class _RecallRow(NewestWinsRow):
     lifted: bool
 
 
@@ -117,7 +117,7 @@ _LIST: Final = PublishedTable("medicine", _ListRow, b"ml", _is_own)
 """Key: place 00 code; the place is empty for an overseer's."""
 RECALLS: Final = Table("medicine_recall", _RecallRow, b"mq")
 """Key: place 00 code 00 lot; the place as above."""
-_transaction: Final = Family(ordered=False, roles=OVERSEERS | STAFF, since=6)
+_transaction: Final = Family(ordered=False, roles=OVERSEER_ROLES | STAFF, since=6)
 
 
 def taken_back(state: Readable, place: str) -> Iterator[Medicine]:
@@ -131,7 +131,7 @@ def taken_back(state: Readable, place: str) -> Iterator[Medicine]:
 def rows_of(state: Readable, place: str) -> Iterator[Medicine]:
     """The rows that a place has written; of the empty place, those of overseers."""
     places = reversed(
-        places_of(state, place)
+        facility_places(state, place)
     )  # the clinic's row replaces one that a laptop brought
     rows = (row.medicine for at in places for _, row in _LIST.scan(state, f"{at}\0".encode()))
     return iter({each.code: each for each in rows}.values())
@@ -147,7 +147,9 @@ def pack_name(state: Readable, place: str, gtin: str) -> str:
 
 def written_row(state: Readable, place: str, code: str) -> Medicine | None:
     """The row that an overseer, or else this place, has written under a code."""
-    rows = (_LIST.get(state, f"{by}\0{code}".encode()) for by in ("", *places_of(state, place)))
+    rows = (
+        _LIST.get(state, f"{by}\0{code}".encode()) for by in ("", *facility_places(state, place))
+    )
     return next((row.medicine for row in rows if row), None)
 
 
@@ -185,19 +187,19 @@ def loose_recalls(state: Readable, place: str) -> Iterator[tuple[str, str, bytes
 
 
 def _recalls_by(state: Readable, place: str) -> Iterator[tuple[bytes, _RecallRow]]:
-    for each in places_of(state, place):
+    for each in facility_places(state, place):
         yield from RECALLS.scan(state, f"{each}\0".encode())
 
 
 def _scope(act: Act[Any]) -> str:
-    return "" if not OVERSEERS.isdisjoint(act.member.roles) else act.member.place
+    return "" if not OVERSEER_ROLES.isdisjoint(act.member.roles) else act.member.place
 
 
 def _check(act: Act[Any], view: View) -> Checked:
     if act.entry.envelope.subject or act.body.fault:
         return Rejection.MALFORMED
     # Without a place, a clinic's rows would stand where those of overseers do.
-    is_placed = act.member.place or not OVERSEERS.isdisjoint(act.member.roles)
+    is_placed = act.member.place or not OVERSEER_ROLES.isdisjoint(act.member.roles)
     return None if is_placed else Rejection.NOT_THE_PARTY
 
 
@@ -218,7 +220,7 @@ def _list(act: Act[MedicineList], view: View) -> None:
     urgent=always_urgent,
     concerns=AWAITED,
     title="recall of a medicine",
-    traits=(Trait.PROVINCE_WIDE,),
+    traits=(TransactionTrait.PROVINCE_WIDE,),
 )
 def _recall(act: Act[MedicineRecall], view: View) -> None:
     """It names no patient. An overseer's holds everywhere, that of others at their own place; each
@@ -229,7 +231,7 @@ def _recall(act: Act[MedicineRecall], view: View) -> None:
     put_newest(RECALLS, view, row, f"{_scope(act)}\0{body.medicine}\0{body.lot}".encode())
 
 
-@_transaction("starter.adopt", StarterAdopt, _check, traits=(Trait.UPKEEP,))
+@_transaction("starter.adopt", StarterAdopt, _check, traits=(TransactionTrait.UPKEEP,))
 def _adopt(act: Act[StarterAdopt], view: View) -> None:
     """Refused if a part stands twice in it; it speaks of the author's place."""
     for each in act.body.parts:

@@ -17,15 +17,15 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 from p2pmed.aio.write_locks import hold_resource
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Card, Patient, ReasonCode, Record, When
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, COUNTER, PRESCRIBER, STOCK
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, COUNTER, PRESCRIBER, STOCK_ROLES
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.persons import Countersignature, Signer
-from p2pmed.medical.clinic_time import doubts_of_today, local_time, today
+from p2pmed.medical.clinic_time import clinic_today, doubts_of_today, local_time
 from p2pmed.medical.countries import countries, country_at
 from p2pmed.medical.countries.adoption import choice_of
 from p2pmed.medical.fhir.category import Category
@@ -35,7 +35,7 @@ from p2pmed.medical.record.access import visitor_records
 from p2pmed.medical.record.access.medicine_names import with_card
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.access.record_batch import RecordBatch
-from p2pmed.medical.record.origins import NO_ORIGIN, Origin
+from p2pmed.medical.record.origins import NO_ORIGIN, EntryOrigin
 from p2pmed.medical.supply.drugs import OrderLine
 from p2pmed.medical.supply.medicines import (
     dispense_reversal,
@@ -210,7 +210,7 @@ class Medicines:
         """The whole list of medicines by code, including withdrawn ones."""
         return formulary.medicines_at(self._node.state(), self._place)
 
-    @act(ANYBODY, name="list", example="amox", words=formatters.found)
+    @act(ALL_STAFF, name="list", example="amox", words=formatters.found)
     def find(
         self,
         text: Annotated[str, Says(help="part of a name, in any language", limit=80)] = "",
@@ -272,7 +272,7 @@ class Medicines:
         """Suggested orders for stock that has no serial numbers."""
         return Orders(self._node.desk, self.rows(), self.loose).medicines()
 
-    @act(STOCK, example='"Quinine 300 mg tablet"', words=formatters.listed)
+    @act(STOCK_ROLES, example='"Quinine 300 mg tablet"', words=formatters.listed)
     async def add(
         self,
         name: Annotated[
@@ -317,7 +317,7 @@ class Medicines:
         return replace(await write_lists(self._node, bodies, is_table=True), left_out=left_out)
 
     @act(
-        STOCK,
+        STOCK_ROLES,
         example="zinc-20-mg-tablet L1 contamination",
         words=verdict_lines,
         does="Recall the lot",
@@ -501,7 +501,7 @@ class Medicines:
         source: MovementEnd | None = None,
         opened: OpenedChart | None = None,
         returned: Shelved | None = None,
-        origin_of: Callable[[ProductOrder], Origin] = lambda _: NO_ORIGIN,
+        origin_of: Callable[[ProductOrder], EntryOrigin] = lambda _: NO_ORIGIN,
     ) -> Giving:
         """Add each medicine that passes the safety checks, and its stock movement, to the batch
         ``written``; the caller submits it.
@@ -510,7 +510,7 @@ class Medicines:
         """
         day, source = date.fromisoformat(at[:10]), source or self.loose.store
         extra = (*written.resources, *extra)
-        happened = happened or day < today(self._node)
+        happened = happened or day < clinic_today(self._node)
         await self.loose.refresh()
         judged = await self.judge(
             patient,
@@ -549,7 +549,7 @@ class Medicines:
             with written.following(origin_of(each.ordered)):
                 written.offer(raw)
             if each.row is not None and number:
-                when = {"source": source, "day": (day - EPOCH).days, "patient": patient}
+                when = {"source": source, "day": (day - DAY_ZERO).days, "patient": patient}
                 when["moment"] = self.loose.moment_of(each.row.code, at, returned)
                 written.local += self.loose.rows(number, each.row.code, each.lots, **when)  # type: ignore[arg-type]
             elif each.row is not None or each.unread_line:
@@ -580,7 +580,7 @@ class Medicines:
         products = [each for each in products_in(orders, self.row_of) if each.text]
         if not products:
             return ()
-        day = day or today(self._node)
+        day = day or clinic_today(self._node)
         await read_ahead(self._node.desk)
         opened = await without_courses(self._node, patient, products, opened)
         known, found = (
@@ -588,7 +588,7 @@ class Medicines:
             list[CheckedMedicine](),
         )
         await hold_resource()  # the shelf, only now: reading the record may have waited
-        is_of_today = day == today(self._node)
+        is_of_today = day == clinic_today(self._node)
         for ordered, read in zip(products, with_infusions(products), strict=True):
             rest = self._running(known[0], ordered.added_to)
             one, order = self._planned(running_with(read, rest))
@@ -661,7 +661,7 @@ class Medicines:
                 found = (*found, *requests)
         row = None if order.is_vaccine else self.row_of(order.medicine)
         order = replace(order, substances=row.ingredients, product=row.code) if row else order
-        day = day or today(self._node)
+        day = day or clinic_today(self._node)
         known = await known_about(self._node, patient, day, extra, opened)
         for each in beside:
             known = also_taking(known, *self._planned(each))
@@ -702,7 +702,7 @@ class Medicines:
 
     def _of_clock(self, day: date) -> list[SafetyFinding]:
         """Ages, weeks and expiry rest on the day, so a doubt of today's date is a question."""
-        doubts = doubts_of_today(self._node) if day == today(self._node) else ()
+        doubts = doubts_of_today(self._node) if day == clinic_today(self._node) else ()
         return [SafetyFinding(level=FindingLevel.ASK, text=text) for text in doubts]
 
     def _checked(
@@ -845,7 +845,7 @@ class Medicines:
             self._node, patient, record, dispense, reason=reason
         )
 
-    @act(STOCK, does="Save")
+    @act(STOCK_ROLES, does="Save")
     async def book(self) -> GivenBooked:
         """Deduct today's dispensed medicines from the stock now, instead of at night."""
         return GivenBooked(await upkeep.book_all(self._node))
@@ -860,7 +860,7 @@ class Medicines:
 
     # --- the clinical rules -----------------------------------------------------------------
 
-    @act(ANYBODY, example="warfarin", words=formatters.rules)
+    @act(ALL_STAFF, example="warfarin", words=formatters.rules)
     def rules(
         self,
         text: Annotated[str, Says(help="a substance, a test or a rule's id", limit=80)] = "",
@@ -871,7 +871,7 @@ class Medicines:
         """List the clinical rules that apply here, each with its source and who confirmed it."""
         return self.rulebook.find(text, kind, unconfirmed=unconfirmed)
 
-    @act(ANYBODY, name="save-rules", example="rules.xlsx", does="Save")
+    @act(ALL_STAFF, name="save-rules", example="rules.xlsx", does="Save")
     async def save_rules(
         self,
         file: Annotated[
@@ -924,7 +924,7 @@ class Medicines:
 
     # --- the starter set --------------------------------------------------------------------
 
-    @act(ANYBODY, words=formatters.starter)
+    @act(ALL_STAFF, words=formatters.starter)
     def starter(self) -> StarterSet:
         """Show which of the default clinical tables are in use, unconfirmed or missing."""
         lines = starter_set.starter_status(self._node)
@@ -951,7 +951,7 @@ class Medicines:
             )
         return await self._node.desk.submit(StarterAdopt(parts=(choice_of(code),)))
 
-    @act(STOCK, does="Use the starter set", reads_to="decide")
+    @act(STOCK_ROLES, does="Use the starter set", reads_to="decide")
     async def adopt(self) -> Receipt:
         """Load the starter set: medicines, illnesses, vaccinations and refrigerator limits.
 

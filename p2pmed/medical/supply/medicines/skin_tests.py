@@ -20,7 +20,7 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.typed.fields import (
-    TERMINOLOGY,
+    HL7_CODE_SYSTEMS,
     Coding,
     codeable_concept,
     fhir_json,
@@ -139,7 +139,7 @@ async def stop_if_newly_positive(
 def unconfirmed(allergy: bytes) -> bytes:
     """Mark the allergy of a test that may have been another substance's."""
     status = codeable_concept(
-        Coding("unconfirmed", f"{TERMINOLOGY}allergyintolerance-verification")
+        Coding("unconfirmed", f"{HL7_CODE_SYSTEMS}allergyintolerance-verification")
     )
     return encode_json({**parse_json(allergy, "record"), "verificationStatus": status})
 
@@ -163,7 +163,7 @@ def _allergy(
     return fhir_json(
         resourceType="AllergyIntolerance",
         clinicalStatus=codeable_concept(
-            Coding("active", f"{TERMINOLOGY}allergyintolerance-clinical")
+            Coding("active", f"{HL7_CODE_SYSTEMS}allergyintolerance-clinical")
         ),
         category=["medication"],
         criticality="high",  # so its relatives are stopped too, and not only asked about
@@ -181,7 +181,7 @@ def _negative(
     return fhir_json(
         resourceType="Observation",
         status="final",
-        category=[codeable_concept(Coding("exam", f"{TERMINOLOGY}observation-category"))],
+        category=[codeable_concept(Coding("exam", f"{HL7_CODE_SYSTEMS}observation-category"))],
         code={**codeable_concept(Coding(NEGATIVE_SKIN_TEST, SKIN_TEST)), "text": ordered.product},
         subject=patient_reference(patient),
         encounter=encounter,

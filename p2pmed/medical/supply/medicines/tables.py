@@ -14,12 +14,12 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.kinds.declarations import transaction
-from p2pmed.kinds.fields import Code
+from p2pmed.kinds.fields import CodeText
 from p2pmed.kinds.published_tables import PublishedTable
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.kinds.tables import Newest, put_newest
+from p2pmed.kinds.roles import OVERSEER_ROLES
+from p2pmed.kinds.tables import NewestWinsRow, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Wire
 
@@ -47,14 +47,14 @@ class FindingLevel(IntEnum):
 class Related(Wire):
     """Who reacted to that, may react to this."""
 
-    to: Code
+    to: CodeText
     level: FindingLevel
 
 
 class Together(Wire):
     """What it does with another medicine, or with one of a group."""
 
-    other: Code
+    other: CodeText
     level: FindingLevel
     effect: Line
     instead: Line
@@ -93,10 +93,10 @@ class Kidneys(Wire):
 class Substance(Wire):
     """One substance, or a group of them."""
 
-    code: Code
+    code: CodeText
     names: Annotated[tuple[Word, ...], msgspec.Meta(min_length=1, max_length=40)]
     """How people and other programs write it: words in any language, codes."""
-    groups: Annotated[tuple[Code, ...], msgspec.Meta(max_length=10)]
+    groups: Annotated[tuple[CodeText, ...], msgspec.Meta(max_length=10)]
     related: Annotated[tuple[Related, ...], msgspec.Meta(max_length=20)]
     together: Annotated[tuple[Together, ...], msgspec.Meta(max_length=60)]
     doses: Annotated[tuple[Dose, ...], msgspec.Meta(max_length=20)]
@@ -115,7 +115,7 @@ class MedicineFacts(Wire):
     ]
 
 
-class _Row(Newest):
+class _Row(NewestWinsRow):
     substance: Substance
 
 
@@ -139,7 +139,7 @@ def _check(act: Act[MedicineFacts], view: View) -> Rejection | None:
     return None if sound else Rejection.MALFORMED
 
 
-@transaction("medicine.facts", MedicineFacts, _check, ordered=False, roles=OVERSEERS, since=5)
+@transaction("medicine.facts", MedicineFacts, _check, ordered=False, roles=OVERSEER_ROLES, since=5)
 def _facts(act: Act[MedicineFacts], view: View) -> None:
     """Refused if a substance stands twice in it; it names no patient."""
     entry = act.entry

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.desk import Desk
 from p2pmed.ledger.author_log import logs_beside
-from p2pmed.ledger.partly import partly
+from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.medical.record.access.shared_rows import send_rows
 from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.drugs import full_months, lots_on, shelf_of
@@ -134,7 +134,7 @@ async def note_undeducted(node: MedicinesContext, days: tuple[int, int] | None =
         return
     today = node.desk.days.this_day()
     first, last = days or (full_months(today)[0], today)
-    with suppress(P2pmedError), partly():
+    with suppress(P2pmedError), skipping_unreachable():
         given, is_complete = await node.hooks.undeducted(first, last)
         codes = {name: node.medicines.code_of(name) for name in {name for _, name in given}}
         times = Counter((day, codes[name]) for day, name in given)

@@ -13,7 +13,7 @@ from typing import Final
 from msgspec import structs
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import day_at, own_place
+from p2pmed.functions.typed_lookups import clinic_day_at, own_place
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.state import VerdictStatus
 from p2pmed.ledger.transaction import Entry
@@ -57,13 +57,13 @@ def price_at(
 
     It comes with the first moment from ``at_ms`` on at which it holds.
     """
-    place, day = own_place(desk), day_at(desk.days, at_ms)
+    place, day = own_place(desk), clinic_day_at(desk.days, at_ms)
     rows = in_force(published(desk.state(), gtin, codes), place, day)
     if not rows:
         return None
 
     def begins(row: PublishedPrice) -> int:
-        is_of_that_day = row.price.since == day == day_at(desk.days, row.hlc >> 16)
+        is_of_that_day = row.price.since == day == clinic_day_at(desk.days, row.hlc >> 16)
         return max(at_ms, row.hlc >> 16) if is_of_that_day else at_ms
 
     if begins(rows[0]) > at_ms:
@@ -89,7 +89,7 @@ def mistakes_before(
     today = desk.days.this_day()
 
     def is_retyped(row: PublishedPrice) -> bool:
-        is_recent = day_at(desk.days, row.hlc >> 16) >= today - RETYPED_DAYS
+        is_recent = clinic_day_at(desk.days, row.hlc >> 16) >= today - RETYPED_DAYS
         return is_recent and _is_same(row.price, right)
 
     rows = [*dropwhile(is_retyped, _all_set(desk, gtin, codes))]

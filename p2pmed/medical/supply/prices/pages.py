@@ -7,7 +7,7 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.app.web.pages.rights import is_of_here, may_write, members_with
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.catalogue import ConceptRow
 from p2pmed.medical.pages.form_page import Fields
@@ -65,7 +65,7 @@ def add_prices(site: Site) -> None:
             "tests": _tests(site, site.language(request)),
             "sets": sets and site.may("price.set"),
             "pack_size": lambda code: own_size(desk, code) or loaded.get(code, 0),
-            "money": money,
+            "money": money_text,
             "setters": None if sets else _setters(site),
         }
 

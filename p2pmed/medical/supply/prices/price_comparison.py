@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from fractions import Fraction
 from typing import Final
 
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 
 PRICES_MIN: Final = 5
 """So many prices must be known."""
@@ -48,5 +48,5 @@ def line_price(of_one: int | Fraction, quantity: int | Fraction) -> int:
 
 def price_text(of_one: int | Fraction, currency: str) -> str:
     """Word a unit's exact price; one that is no whole amount is given for several units."""
-    text = money(of_one.numerator, currency)
+    text = money_text(of_one.numerator, currency)
     return text if of_one.denominator == 1 else f"{text} / {of_one.denominator}"

@@ -17,7 +17,7 @@ from p2pmed.kinds.declarations import Family, transaction, well_formed
 from p2pmed.kinds.entry_ids import EntryId, UndoneEntryId
 from p2pmed.kinds.fields import (
     Amount,
-    Code,
+    CodeText,
     Currency,
     Day,
     Gtin,
@@ -28,11 +28,11 @@ from p2pmed.kinds.fields import (
 from p2pmed.kinds.published_tables import WITHDRAWN, PublishedTable
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS, Role, roles
-from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES, Role, role_texts
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
@@ -79,7 +79,7 @@ class PriceList(Wire):
 class LoosePrice(Wire):
     """What so many units of a listed medicine may cost at a place, for some time."""
 
-    code: Code
+    code: CodeText
     per: Annotated[int, msgspec.Meta(ge=1, le=PER_MAX)]
     """How many tablets or other units the amount is for."""
     place: Text
@@ -122,7 +122,7 @@ class PriceMistake(Wire):
     """Its place is where the correction holds, and its first day the day of the correction."""
 
 
-class MistakeRow(Newest):
+class MistakeRow(NewestWinsRow):
     """A mistake, with the time and the id of its transaction."""
 
     mistake: PriceMistake
@@ -151,11 +151,11 @@ class PaidRow(Wire):
     time: TimeMs
 
 
-class _ListedRow(Newest):
+class _ListedRow(NewestWinsRow):
     price: ListPrice
 
 
-class _LooseRow(Newest):
+class _LooseRow(NewestWinsRow):
     price: LoosePrice
 
 
@@ -299,7 +299,7 @@ def paid_for(view: Readable, gtin: str) -> Iterator[PaidRow]:
     "price.list",
     PriceList,
     well_formed,
-    roles=OVERSEERS,
+    roles=OVERSEER_ROLES,
     by_colleagues=True,
     title="change of a price",
 )
@@ -316,7 +316,7 @@ def _list(act: Act[PriceList], view: View) -> None:
     LoosePrices,
     well_formed,
     everywhere=True,
-    roles=OVERSEERS,
+    roles=OVERSEER_ROLES,
     by_colleagues=True,
     since=10,
     traits=(EffectOnReads.ADDS,),
@@ -335,7 +335,7 @@ def _loose(act: Act[LoosePrices], view: View) -> None:
     "price.mistake",
     PriceMistake,
     everywhere=True,
-    roles=OVERSEERS,
+    roles=OVERSEER_ROLES,
     by_colleagues=True,
     since=12,
     title="correction of a price",
@@ -350,7 +350,7 @@ def _mistake(act: Act[PriceMistake], view: View) -> None:
 
 def _check_paid(act: Act[PaidPrice], view: View) -> Checked:
     known = paid_at(view, act.body.gtin, act.body.link)
-    is_anothers = known and not acts_as(view, act.entry.author, known.by)
+    is_anothers = known and not acts_as_device(view, act.entry.author, known.by)
     return Rejection.NOT_THE_PARTY if is_anothers else None
 
 
@@ -363,7 +363,7 @@ def _before_paid(body: PaidPrice, state: Readable) -> tuple[bytes, ...]:
     PaidPrice,
     _check_paid,
     follows=_before_paid,
-    roles=CARE_ROLES | OVERSEERS | roles(Role.MANUFACTURER),
+    roles=CARE_ROLES | OVERSEER_ROLES | role_texts(Role.MANUFACTURER),
     concerns=INVOLVED,
 )
 def _paid(act: Act[PaidPrice], view: View) -> None:

@@ -9,11 +9,17 @@ from typing import Annotated, Any, Final, TypeAlias
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.as_of import OWN, AsOf
-from p2pmed.functions.columns import columns, device_text, local_iso_time, money, verdict_lines
+from p2pmed.functions.columns import (
+    column_lines,
+    device_text,
+    local_iso_time,
+    money_text,
+    verdict_lines,
+)
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import in_transactions, write_table
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, STOCK
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.sheet_tables import LIST_CHARS_MAX
 from p2pmed.functions.table_files import IgnoredContent, left_out_lines
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
@@ -200,7 +206,7 @@ def _price_of(per: int, price: LoosePrice) -> str:
     amount = price.of_one * per
     if per == 1 or amount.denominator != 1:
         return price_text(price.of_one, price.currency)
-    return f"{money(amount.numerator, price.currency)} / {per}"
+    return f"{money_text(amount.numerator, price.currency)} / {per}"
 
 
 def _mistake_lines(mistakes: Sequence[PriceMistake], per: int) -> tuple[str, ...]:
@@ -220,7 +226,7 @@ def _mistake_lines(mistakes: Sequence[PriceMistake], per: int) -> tuple[str, ...
 def compared_lines(answer: Mapping[str, Any]) -> list[str]:
     """A price beside the listed and the usual one."""
     currency, amount = answer["currency"], answer["amount"]
-    name, price = answer["name"] or answer["gtin"], money(amount, currency)
+    name, price = answer["name"] or answer["gtin"], money_text(amount, currency)
     unit, per = answer.get("unit"), answer.get("per", 1)
     lines = [say("{0}: {1} a pack", name, price)]
     lines = (
@@ -236,16 +242,18 @@ def compared_lines(answer: Mapping[str, Any]) -> list[str]:
         else lines
     )
     if answer["part"] is not None:
-        lines.append(say("for the amount you asked about: {0}", money(answer["part"], currency)))
+        lines.append(
+            say("for the amount you asked about: {0}", money_text(answer["part"], currency))
+        )
     listed = answer["listed"]
     if listed is None:
         lines.append(say("no list price is published for it here"))
     elif amount > listed:
         lines.append(
-            say("ABOVE THE LIST PRICE: the most it may cost is {0}", money(listed, currency))
+            say("ABOVE THE LIST PRICE: the most it may cost is {0}", money_text(listed, currency))
         )
     else:
-        lines.append(say("within the list price of {0}", money(listed, currency)))
+        lines.append(say("within the list price of {0}", money_text(listed, currency)))
     if answer["times"]:
         lines.append(
             say("UNUSUAL: {0} times the usual price. Ask why before you pay", answer["times"])
@@ -260,13 +268,13 @@ def chain_lines(answer: Mapping[str, Any]) -> list[str]:
             local_iso_time(row["at"]) if row["at"] else "?",
             say(row["what"]),
             say("by {0}", device_text(row["by"])),
-            money(row["amount"], row["currency"])
+            money_text(row["amount"], row["currency"])
             if row["amount"] is not None
             else say("price unknown"),
         )
         for row in answer["links"]
     ]
-    return columns(rows, empty=say("this pack is unknown here"))
+    return column_lines(rows, empty=say("this pack is unknown here"))
 
 
 def _key(price: ListPrice | LoosePrice) -> tuple[str, str, int]:
@@ -397,7 +405,7 @@ class Prices:
         to_do = _mistake_lines(mistakes, per) if receipts[-1].verdict.applied else ()
         return PriceSet(receipt=receipts[-1], to_do=to_do)
 
-    @act(ANYBODY, example=f"{PACK} 250.00 --quantity 21", words=compared_lines, good="good")
+    @act(ALL_STAFF, example=f"{PACK} 250.00 --quantity 21", words=compared_lines, good="good")
     def check(
         self,
         gtin: Named,
@@ -435,7 +443,7 @@ class Prices:
             good=times is None and (may is None or requested <= may),
         )
 
-    @act(STOCK, example=f"{PACK} A0001 250.00")
+    @act(STOCK_ROLES, example=f"{PACK} A0001 250.00")
     async def paid(
         self,
         gtin: Gtin,
@@ -465,7 +473,7 @@ class Prices:
         )
         return Written(receipt=await self._desk.submit(body))
 
-    @act(ANYBODY, example=f"{PACK} A0001", words=chain_lines, shows=prices_shown)
+    @act(ALL_STAFF, example=f"{PACK} A0001", words=chain_lines, shows=prices_shown)
     def chain(
         self,
         gtin: Gtin,

@@ -13,7 +13,7 @@ from typing import Final
 from p2pmed.errors import Denied, Invalid
 from p2pmed.functions.columns import DECIMALS
 from p2pmed.functions.desk import Days, Desk
-from p2pmed.functions.importing.cells import Cells, read_each
+from p2pmed.functions.importing.cells import RowCells, read_each
 from p2pmed.functions.importing.column_mapping import TITLE, MappedSheet, Row
 from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
 from p2pmed.functions.table_files import IgnoredContent
@@ -198,11 +198,11 @@ def named_in(listed: MedicineIndex, text: str, where: str) -> Medicine | None:
     return named[0] if named else None
 
 
-def _product_column(line: Cells) -> str:
+def _product_column(line: RowCells) -> str:
     return "name" if line["name"] and not line["gtin"] else "gtin"
 
 
-def _is_name(line: Cells) -> bool:
+def _is_name(line: RowCells) -> bool:
     return _product_column(line) == "name" or bool(_WORD.search(line["gtin"]))
 
 
@@ -220,7 +220,11 @@ def read_prices(
 
 
 def _read_price(
-    days: Days, places: Collection[str], listed: MedicineIndex, fine: Collection[int], line: Cells
+    days: Days,
+    places: Collection[str],
+    listed: MedicineIndex,
+    fine: Collection[int],
+    line: RowCells,
 ) -> ListPrice | LoosePrice:
     """Without a first day it holds from today. A place is spelled as in ``places``.
 
@@ -243,7 +247,7 @@ def _read_price(
     return price
 
 
-def _medicine_of(listed: MedicineIndex, line: Cells) -> Medicine | None:
+def _medicine_of(listed: MedicineIndex, line: RowCells) -> Medicine | None:
     """``None`` if the line is about a pack's GTIN."""
     column = _product_column(line)
     row = named_in(listed, line[column], line.where)
@@ -261,12 +265,12 @@ def _medicine_of(listed: MedicineIndex, line: Cells) -> Medicine | None:
     return row
 
 
-def _period(days: Days, line: Cells) -> tuple[int, int]:
+def _period(days: Days, line: RowCells) -> tuple[int, int]:
     since = calendar_day(days, line["from"], "from") if line["from"] else days.this_day()
     return since, calendar_day(days, line["until"], "until") + 1 if line["until"] else 0
 
 
-def _exactly(line: Cells, fine: Collection[int]) -> tuple[int, int]:
+def _exactly(line: RowCells, fine: Collection[int]) -> tuple[int, int]:
     """A whole amount, and for how many units it is: 0.035 for one is 7 fen for two."""
     per, decimals = line.count("per_units"), DECIMALS.get(line.currency, 2)
     if per is not None and not 0 < per <= PACK_MAX:

@@ -9,10 +9,10 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.errors import DecodeError, Invalid
-from p2pmed.kinds.fields import Code, Gtin, gtin_check_digit
+from p2pmed.kinds.fields import CodeText, Gtin, gtin_check_digit
 from p2pmed.kinds.published_tables import PublishedTable, oversees
 from p2pmed.kinds.registry import Member
-from p2pmed.kinds.tables import Newest
+from p2pmed.kinds.tables import NewestWinsRow
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.products.stability import Band, bands_fault
 from p2pmed.mesh.membership import member
@@ -45,7 +45,7 @@ class Product(Wire):
     """In a pack; 0 if nobody has said."""
     maker: Text
     """The place of the manufacturer to which the GTIN belongs; empty: not known."""
-    keeping: Annotated[tuple[Code, ...], msgspec.Meta(max_length=8)]
+    keeping: Annotated[tuple[CodeText, ...], msgspec.Meta(max_length=8)]
     """``cold``, ``freeze-sensitive`` and so on; empty: on any shelf."""
     stability: Annotated[tuple[Band, ...], msgspec.Meta(max_length=8)] = ()
     """For how long it may be warmer than it is kept; empty: its maker has not said."""
@@ -60,7 +60,7 @@ class Product(Wire):
         return bands_fault(self.stability)
 
 
-class Said(Newest):
+class Said(NewestWinsRow):
     """The last word of one manufacturer, or of the authorities."""
 
     place: Text
@@ -112,7 +112,7 @@ def _age(said: Said) -> tuple[int, bytes]:
 class _Products(PublishedTable[ProductRow]):
     """What each place has said is taken back by itself, under the GTIN and that place."""
 
-    def parts_of(self, key: bytes, row: ProductRow) -> dict[bytes, Newest]:
+    def parts_of(self, key: bytes, row: ProductRow) -> dict[bytes, NewestWinsRow]:
         return {key + each.place.encode(): each for each in row.said}
 
     def joined(self, parts: list[Said]) -> ProductRow:

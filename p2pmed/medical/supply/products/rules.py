@@ -14,7 +14,7 @@ import msgspec
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import OVERSEERS, Role, roles
+from p2pmed.kinds.roles import OVERSEER_ROLES, Role, role_texts
 from p2pmed.ledger.state import View
 from p2pmed.medical.supply.products.rows import PRODUCTS, Product, ProductRow, Said
 from p2pmed.mesh.discrepancies import record_discrepancy
@@ -53,7 +53,7 @@ def _check(act: Act[DescribeProducts], view: View) -> Checked:
 
 
 def _oversees(act: Act[DescribeProducts]) -> bool:
-    return not OVERSEERS.isdisjoint(act.member.roles)
+    return not OVERSEER_ROLES.isdisjoint(act.member.roles)
 
 
 @transaction(
@@ -62,7 +62,7 @@ def _oversees(act: Act[DescribeProducts]) -> bool:
     _check,
     everywhere=True,
     contradicts=True,
-    roles=OVERSEERS | roles(Role.MANUFACTURER),
+    roles=OVERSEER_ROLES | role_texts(Role.MANUFACTURER),
     refusals=ProductRefusal,
     since=5,
     title="description of a product",

@@ -8,14 +8,14 @@ from typing import Annotated, Any, Final
 
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.answers import Written
-from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.columns import column_lines, verdict_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import in_transactions, write_table
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.functions.sheet_tables import LIST_CHARS_MAX
 from p2pmed.functions.table_files import IgnoredContent, left_out_lines
-from p2pmed.kinds.roles import OVERSEERS, Role
+from p2pmed.kinds.roles import OVERSEER_ROLES, Role
 from p2pmed.medical.supply.products.rows import Product, makers_of, products, singular
 from p2pmed.medical.supply.products.rules import PRODUCTS_MAX, DescribeProducts
 from p2pmed.medical.supply.products.stability import band_text
@@ -92,7 +92,7 @@ def _listed(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["products"]
     ]
-    return columns(rows, empty=say("no such product was published"))
+    return column_lines(rows, empty=say("no such product was published"))
 
 
 class Products:
@@ -121,7 +121,7 @@ class Products:
         """
         me = member(self._desk.state(), self._desk.key)
         makes = me is not None and Role.MANUFACTURER.value in me.roles
-        if me is not None and OVERSEERS.isdisjoint(me.roles) and not makes:
+        if me is not None and OVERSEER_ROLES.isdisjoint(me.roles) and not makes:
             raise Invalid(
                 "only an authority or the manufacturer can say which product a bar code belongs to"
             )
@@ -147,7 +147,7 @@ class Products:
                     ),
                 )
 
-    @act(ANYBODY, name="list", example="amoxicillin", words=_listed)
+    @act(ALL_STAFF, name="list", example="amoxicillin", words=_listed)
     def find(
         self, text: Annotated[str, Says(help="part of a name or of a GTIN", limit=80)] = ""
     ) -> Catalogue:

@@ -11,7 +11,7 @@ import re
 from typing import Final
 
 from p2pmed.errors import Invalid, InvalidTransaction
-from p2pmed.functions.importing.cells import Cells
+from p2pmed.functions.importing.cells import RowCells
 from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.functions.typed_numbers import whole_number
@@ -57,7 +57,7 @@ def read_products(text: str, maker: str = "") -> tuple[tuple[Product, ...], Igno
     return SHEET.read(text, lambda line: _product(line.where, line, maker))
 
 
-def _product(where: str, cells: Cells, maker: str) -> Product:
+def _product(where: str, cells: RowCells, maker: str) -> Product:
     if not (units := whole_number(cells["units"], where)):
         raise Invalid(say("{0}: units must be a whole number: how many are in a pack?", where))
     product = Product(

@@ -14,7 +14,7 @@ from p2pmed.medical.supply.stockbook.current_shelf import shelves_now
 from p2pmed.medical.supply.stockbook.lot_allocation import moves_of
 from p2pmed.medical.supply.stockbook.queries import LotOnShelf
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
-from p2pmed.medical.supply.stockbook.rules import Counted, EndKind, MovementEnd, StockCount
+from p2pmed.medical.supply.stockbook.rules import Counted, MovementEnd, MovementEndKind, StockCount
 from p2pmed.sentences import say
 from p2pmed.values import Value
 
@@ -107,7 +107,7 @@ class PackLoss:
             item=lot.item,
             lot=lot.lot,
             quantity=found,
-            source=MovementEnd(lot.end.place, EndKind.LOSS),
+            source=MovementEnd(lot.end.place, MovementEndKind.LOSS),
             target=lot.end,
             reason=MovementReason.COUNT,
         )

@@ -8,7 +8,7 @@ from typing import TypeAlias
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import day_at, day_text
+from p2pmed.functions.typed_lookups import clinic_day_at, day_text
 from p2pmed.medical.supply.coldchain import Stay, holds_of
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.shops import facility_of, store_place
@@ -18,10 +18,10 @@ from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, warm_p
 from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
 from p2pmed.medical.supply.stockbook.movement_effects import passed
 from p2pmed.medical.supply.stockbook.queries import expiry_of, history, shelves
-from p2pmed.medical.supply.stockbook.rules import SHELVES, EndKind, MovementEnd
+from p2pmed.medical.supply.stockbook.rules import SHELF_ENDS, MovementEnd, MovementEndKind
 from p2pmed.medical.supply.stockbook.stock_lookup import Goods as Typed
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import error_text, say, say_check
 
 Goods: TypeAlias = tuple[str, str]
@@ -37,7 +37,7 @@ def kept_cold(desk: Desk, since_ms: int, until_ms: int, *, shipped: bool = False
     An item without a GTIN has no published way to be kept, and is left out.
     """
     state, place, days = desk.state(), store_place(desk), desk.days
-    first, last = day_at(days, since_ms), day_at(days, until_ms)
+    first, last = clinic_day_at(days, since_ms), clinic_day_at(days, until_ms)
     lay = _on_the_way if shipped else _lay
     for (code, lot), (came, left) in sorted(lay(desk, place, first, last).items()):
         since, until = max(since_ms, days.begins_ms(came)), min(until_ms, days.begins_ms(left + 1))
@@ -47,7 +47,7 @@ def kept_cold(desk: Desk, since_ms: int, until_ms: int, *, shipped: bool = False
 
 def _on_the_way(desk: Desk, place: str, first: int, last: int) -> dict[Goods, Between]:
     """Items and lots that had been sent here by the last day, and not come before the first."""
-    state, way = desk.state(), MovementEnd(place=place, kind=EndKind.WAY)
+    state, way = desk.state(), MovementEnd(place=place, kind=MovementEndKind.WAY)
     awaited = {(each.item, each.lot) for each in shelves(state, place) if each.end == way}
     for _, row in history(state, place, first):
         awaited |= {(e.item, e.lot) for e in row.moves if e.source == way and not row.undone}
@@ -64,11 +64,11 @@ def _lay(desk: Desk, place: str, first: int, last: int) -> dict[Goods, Between]:
     before, after, days = Counter[Goods](), Counter[Goods](), dict[Goods, list[int]]()
     state = desk.state()
     for each in shelves(state, place):
-        before[each.item, each.lot] += each.quantity if each.end.kind in SHELVES else 0
+        before[each.item, each.lot] += each.quantity if each.end.kind in SHELF_ENDS else 0
     for _, row in history(state, place, first):
         for move in () if row.undone else row.moves:
             goods, (came, went) = (move.item, move.lot), passed(move, place)
-            if came and not went and move.source.kind is EndKind.LOSS:
+            if came and not went and move.source.kind is MovementEndKind.LOSS:
                 continue  # what was found later had been there
             change = move.quantity * (came - went)
             before[goods] -= change
@@ -126,8 +126,8 @@ def _last_day(desk: Desk, code: str, lot: str) -> int:
 def lots_to_give(desk: Desk, code: str, typed: str = "") -> list[str]:
     """The lot that was typed, or else the store's usable lots in the order in which they go."""
     if typed:
-        return [typed_code(typed)]
-    store = MovementEnd(place=store_place(desk), kind=EndKind.STORE)
+        return [typed_lot_or_serial(typed)]
+    store = MovementEnd(place=store_place(desk), kind=MovementEndKind.STORE)
     left = [name for name, each in lots_at(desk, store, code).items() if each.is_left]
     lots = _in_order(desk, code, left or lots_on(desk, store, code), store.place)
     return [each for each in lots if not unfit(desk, code, each)] or lots[:1]

@@ -10,10 +10,10 @@ from typing import Any, Final
 from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.tables import Newest, Table
+from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.stockbook.rules import (
@@ -33,7 +33,7 @@ from p2pmed.medical.supply.stockbook.rules import (
     line_id,
     take_back,
 )
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 
 
 class StockSettle(Wire):
@@ -42,7 +42,7 @@ class StockSettle(Wire):
     count: EntryId
     day: Day
     at: MovementEnd
-    item: Code
+    item: CodeText
     lot: AnyLot
     moves: Moves
 
@@ -62,10 +62,10 @@ class LotCount(Wire):
     id: Bytes32
     day: Day
     moment: Hlc
-    quantity: Count
+    quantity: NonNegativeInt
 
 
-class _Settled(Newest):
+class _Settled(NewestWinsRow):
     """The settlement that holds."""
 
 

@@ -28,9 +28,9 @@ from p2pmed.medical.supply.stockbook.rules import (
     COUNTS,
     MOVED,
     Counted,
-    EndKind,
     Hlc,
     MovementEnd,
+    MovementEndKind,
     StockCount,
     StockMovement,
     TimedCount,
@@ -89,8 +89,8 @@ def timed(
     loose = {e: e.quantity - (in_packs or {}).get((e.item, e.lot), 0) for e in count.counted}
     counted = tuple(Counted(e.item, e.lot, max(0, units)) for e, units in loose.items())
     ends = (
-        MovementEnd(count.at.place, EndKind.LOSS, IN_PACKS),
-        MovementEnd(count.at.place, EndKind.LOSS),
+        MovementEnd(count.at.place, MovementEndKind.LOSS, IN_PACKS),
+        MovementEnd(count.at.place, MovementEndKind.LOSS),
     )
     marks = [
         StockMovement(e.item, e.lot, -n, *ends, IN_PACKS, b"", 0, "")
@@ -202,7 +202,7 @@ def _settlement(state: Readable, goods: LotAt, count: LotCount, change: int) -> 
     """What a count has called used, as of gloves, is corrected as use and not as a loss."""
     (shelf, item, lot), entry = goods, MOVED.get(state, count.id)
     is_use = entry and any(each.reason == MovementReason.USED for each in entry.moves)
-    other = MovementEnd(shelf.place, EndKind.PATIENT if is_use else EndKind.LOSS)
+    other = MovementEnd(shelf.place, MovementEndKind.PATIENT if is_use else MovementEndKind.LOSS)
     source, target = (other, shelf) if change > 0 else (shelf, other)
     moves = moves_of(
         state,

@@ -18,7 +18,7 @@ from typing import Final, Self, TypeAlias
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.local import LocalTable
 from p2pmed.identity.credentials import place_covers
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.access.shared_rows import SHARED_ROWS
 from p2pmed.medical.record.named_things import PlaceKeys
@@ -39,12 +39,12 @@ from p2pmed.medical.supply.stockbook.rests import rest_excess
 from p2pmed.medical.supply.stockbook.rules import (
     COUNTS,
     MOVED,
-    SHELVES,
+    SHELF_ENDS,
     AnyLot,
     BookRow,
     CountRow,
-    EndKind,
     MovementEnd,
+    MovementEndKind,
     Quantity,
     StockMovement,
     goods_key,
@@ -85,7 +85,7 @@ class Dispensing(Wire):
     """Loose goods that a patient got, and that the stock book does not have yet."""
 
     day: Day
-    item: Code
+    item: CodeText
     source: MovementEnd
     parts: tuple[LotPart, ...]
     told: PlaceKeys
@@ -238,7 +238,7 @@ def _reversed(entry: BookRow) -> Iterator[WaitingMove]:
     for move in entry.moves:
         number = number_of(move)
         for end, quantity in ((move.source, -move.quantity), (move.target, move.quantity)):
-            if end.kind in SHELVES:
+            if end.kind in SHELF_ENDS:
                 goods = end, move.item, move.lot
                 yield WaitingMove(entry.day, goods, quantity, number, 0 if number else entry.hlc)
 
@@ -274,7 +274,7 @@ def lots_at(desk: Desk, shelf: MovementEnd, item: str) -> dict[str, LotOnShelf]:
 
 def amount_on(desk: Desk, shelf: MovementEnd, item: str, lot: str) -> int:
     """How much of one lot lies on a shelf now, loose or in boxes."""
-    if shelf.kind not in SHELVES:
+    if shelf.kind not in SHELF_ENDS:
         return balance(desk.state(), shelf, item, lot)
     found = lots_at(desk, shelf, item).get(lot)
     return found.quantity + found.boxed if found else 0
@@ -325,7 +325,7 @@ def _boxed(
     """A place's boxes, and those of the places below it that may have opened some."""
     places = dict.fromkeys((place, *(each.end.place for each in booked if each.quantity < 0)))
     return {
-        (MovementEnd(at, EndKind.STORE), *goods): boxes
+        (MovementEnd(at, MovementEndKind.STORE), *goods): boxes
         for at in filter(None, places)
         for goods, boxes in boxed_lots(desk, at, item).items()
     }

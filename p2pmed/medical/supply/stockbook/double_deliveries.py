@@ -18,7 +18,7 @@ from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.medical.supply.stockbook.quantities import stock_quantity_text
 from p2pmed.medical.supply.stockbook.queries import LotOnShelf, item_of
 from p2pmed.medical.supply.stockbook.reasons import SCANNED
-from p2pmed.medical.supply.stockbook.rules import EndKind, MovementEnd, StockMove
+from p2pmed.medical.supply.stockbook.rules import MovementEnd, MovementEndKind, StockMove
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Value
@@ -26,7 +26,7 @@ from p2pmed.wire.hashing import digest
 
 APART_DAYS: Final = 14
 """The same lot after a longer time is a further delivery."""
-_SENDERS: Final = (EndKind.OUTSIDE, EndKind.WAY)
+_SENDERS: Final = (MovementEndKind.OUTSIDE, MovementEndKind.WAY)
 ANSWERED: Final = b"two deliveries."
 
 
@@ -48,7 +48,7 @@ def entered_twice(desk: Desk, item: str = "") -> Iterator[EnteredTwice]:
         return
     for lot in shelves_now(desk, place, item=item):
         is_boxed = (lot.item, compared_lot(lot_number(lot.lot))) in boxed
-        if is_boxed and lot.end.kind is EndKind.STORE and (found := _doubt(desk, lot)):
+        if is_boxed and lot.end.kind is MovementEndKind.STORE and (found := _doubt(desk, lot)):
             yield found
 
 
@@ -114,7 +114,7 @@ async def answer_twice(desk: Desk, twice: EnteredTwice, *, is_one: bool) -> None
         lot=lot.lot,
         quantity=twice.units,
         source=lot.end,
-        target=MovementEnd(lot.end.place, EndKind.OUTSIDE),
+        target=MovementEnd(lot.end.place, MovementEndKind.OUTSIDE),
         reason=SCANNED,
     )
     await desk.submit(StockMove(day=twice.day, moves=moves, told=(), first=False))

@@ -10,7 +10,7 @@ from functools import cache, partial
 from itertools import chain
 from typing import Final, TypeAlias
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.desk import Desk
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.drugs import (
@@ -34,9 +34,9 @@ from p2pmed.medical.supply.stockbook.current_shelf import unbooked_moves
 from p2pmed.medical.supply.stockbook.movement_effects import CARRIED
 from p2pmed.medical.supply.stockbook.queries import expiry_of, item_of
 from p2pmed.medical.supply.stockbook.rests import rest_changes
-from p2pmed.medical.supply.stockbook.rules import SHELVES, EndKind, balances_at
+from p2pmed.medical.supply.stockbook.rules import SHELF_ENDS, MovementEndKind, balances_at
 from p2pmed.medical.supply.stockbook.views import first_days, joins_since, moves_since
-from p2pmed.mesh.colleagues import places_of
+from p2pmed.mesh.colleagues import facility_places
 from p2pmed.values import Value, replace
 
 Pending: TypeAlias = Iterable[tuple[int, str, str, int]]
@@ -109,8 +109,8 @@ def recent_need(
     """
     use, empty = need(changes, first, last)
     if undeducted is not None:
-        next_month = (EPOCH + timedelta(undeducted)).replace(day=28) + timedelta(4)
-        use = need(changes, max(first, (next_month.replace(day=1) - EPOCH).days), last)[0]
+        next_month = (DAY_ZERO + timedelta(undeducted)).replace(day=28) + timedelta(4)
+        use = need(changes, max(first, (next_month.replace(day=1) - DAY_ZERO).days), last)[0]
     return use, empty
 
 
@@ -298,7 +298,7 @@ def loose_changes(
     moves = [(day, item, lot, -many, "used") for day, item, lot, many in pending]
     moves += _unsettled(desk, place)
     joins = dict(_joined_empty(desk, place))
-    for each in places_of(state, place):
+    for each in facility_places(state, place):
         moves += _booked(desk, each, first)
         joins |= joins_since(desk, each, first)
     lots: dict[tuple[str, str], tuple[str, int, bool]] = {}
@@ -327,7 +327,7 @@ def _joined_empty(desk: Desk, place: str) -> Iterator[tuple[str, tuple[str, int]
     state = desk.state()
     rows = medicines_at(state, place)
     for old, new in ((e.code, rows[joined_to(e)]) for e in rows.values() if joined_to(e) in rows):
-        held = (e for e in balances_at(state, place) if e.item == old and e.end.kind in SHELVES)
+        held = (e for e in balances_at(state, place) if e.item == old and e.end.kind in SHELF_ENDS)
         if is_counted_in(item_of(state, old), new.unit) and not any(e.quantity for e in held):
             yield old, (stock_code(state, new), 1)
 
@@ -346,7 +346,7 @@ def _unsettled(desk: Desk, place: str) -> Iterator[tuple[int, str, str, int, str
         return
     waiting = [*unbooked_moves(desk)]
     for day, rest, quantity in rest_changes(desk, waiting):
-        if rest.target.kind is EndKind.WASTE:
+        if rest.target.kind is MovementEndKind.WASTE:
             yield day, *rest.goods[1:], -quantity, "discarded"
     for goods, excess in book_excess(desk, waiting).items():
         count = newest_count(desk.state(), *goods)

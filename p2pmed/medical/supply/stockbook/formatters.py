@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, device_text, verdict_lines
+from p2pmed.functions.columns import column_lines, device_text, verdict_lines
 from p2pmed.medical.supply.stale_figures import behind_lines
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY
 from p2pmed.sentences import join_sentences, say, say_as, say_check, say_code, say_stop
@@ -117,7 +117,7 @@ def stocked(answer: Mapping[str, Any]) -> list[str]:
         )
         for each in answer["low"]
     ]
-    lines = columns(rows, empty=say("the stock book is empty"))
+    lines = column_lines(rows, empty=say("the stock book is empty"))
     late = [
         say_check("CAREFUL: {0}", late_move(each["item"], each["lot"], each["amount"], each["day"]))
         for each in answer.get("not_counted", ())
@@ -164,4 +164,4 @@ def booked(answer: Mapping[str, Any]) -> list[str]:
         for each in answer["steps"]
     ]
     more = [say("and {0} older ones", answer["more"])] if answer["more"] else []
-    return [*columns(rows, empty=say("no stock has come in or gone out here")), *more]
+    return [*column_lines(rows, empty=say("no stock has come in or gone out here")), *more]

@@ -18,9 +18,9 @@ from p2pmed.medical.supply.shops import facility_of
 from p2pmed.medical.supply.stockbook.movement_effects import passed
 from p2pmed.medical.supply.stockbook.queries import item_of
 from p2pmed.medical.supply.stockbook.rules import (
-    SHELVES,
-    EndKind,
+    SHELF_ENDS,
     MovementEnd,
+    MovementEndKind,
     StockMove,
     StockMovement,
     deliveries_to,
@@ -67,7 +67,7 @@ async def cite_deliveries(desk: Desk, sent: StockMove) -> None:
     found = [
         name
         for move in sent.moves
-        if move.target.kind is EndKind.WAY
+        if move.target.kind is MovementEndKind.WAY
         for item in coded(desk.state(), move.item, move.lot)
         for name in _earlier_entries(desk, item, move.source.place, sent.day, frozenset())
     ]
@@ -91,7 +91,7 @@ def _earlier_entries(
 
 def _deliveries(desk: Desk, item: ColdItem, place: str, last: int) -> list[_Delivery]:
     """The deliveries of a lot to a place, up to a day, of which some may be left."""
-    way, lying, coming = MovementEnd(place=place, kind=EndKind.WAY), 0, 0
+    way, lying, coming = MovementEnd(place=place, kind=MovementEndKind.WAY), 0, 0
     sent, found = list[_Delivery](), list[_Delivery]()
     state, rows = desk.state(), entries_of_lot(desk, place, item.lot, None)
     by_day = sorted(rows, key=lambda each: (each[1].day, each[1].hlc))
@@ -106,7 +106,7 @@ def _deliveries(desk: Desk, item: ColdItem, place: str, last: int) -> list[_Deli
                     _Delivery(row.day, move.source.place, (name,)),
                 ]
             elif came and not went:
-                origin = move.source.place if move.source.kind in SHELVES else ""
+                origin = move.source.place if move.source.kind in SHELF_ENDS else ""
                 new = sent if move.source == way else [_Delivery(row.day, origin, ())]
                 new = [each._replace(entries=(*each.entries, name)) for each in new]
                 found = [*(found if lying > 0 else ()), *new]

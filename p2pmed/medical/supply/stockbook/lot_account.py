@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import day_at, day_text
+from p2pmed.functions.typed_lookups import clinic_day_at, day_text
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.supply.drugs import (
     LOT_UNITS,
@@ -15,11 +15,11 @@ from p2pmed.medical.supply.drugs import (
     PARTS,
     UNITS,
     LotAccount,
+    PackState,
     SoldOnDay,
-    UnitState,
     lot_key,
+    pack_key,
     pedigree,
-    unit_key,
 )
 from p2pmed.medical.supply.medicines.formulary import medicines_at
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
@@ -37,7 +37,12 @@ from p2pmed.medical.supply.stockbook.movement_effects import CARRIED, measured
 from p2pmed.medical.supply.stockbook.queries import item_of
 from p2pmed.medical.supply.stockbook.reasons import REFUNDED
 from p2pmed.medical.supply.stockbook.rests import rest_changes
-from p2pmed.medical.supply.stockbook.rules import SHELVES, EndKind, StockMovement, balances_at
+from p2pmed.medical.supply.stockbook.rules import (
+    SHELF_ENDS,
+    MovementEndKind,
+    StockMovement,
+    balances_at,
+)
 from p2pmed.medical.supply.stockbook.views import entries_of_lot, is_dose, number_of
 
 PACK: Final = "pack"
@@ -100,7 +105,7 @@ class LotAccounts:
     def _loose(self, code: str, lot: str, named: Counter[tuple[int, int]]) -> Iterator[_Part]:
         unit = self._unit(code)
         for each in shelves_now(self._desk, self._place, item=code):
-            if each.lot == lot and each.end.kind in SHELVES:
+            if each.lot == lot and each.end.kind in SHELF_ENDS:
                 yield _Part(unit, "here", each.quantity - each.unpacked)
         for day, is_told, whole, quantity in self._given(code, lot):
             is_prescribed = not is_told and named[day, whole] > 0
@@ -114,7 +119,7 @@ class LotAccounts:
 
     def _unbooked_waste(self, code: str, lot: str) -> int:
         changes = rest_changes(self._desk, [*unbooked_moves(self._desk, code)], code)
-        wasted = (each for each in changes if each.rest.target.kind is EndKind.WASTE)
+        wasted = (each for each in changes if each.rest.target.kind is MovementEndKind.WASTE)
         return sum(each.quantity for each in wasted if each.rest.goods[2] == lot)
 
     def _given(self, code: str, lot: str) -> Iterator[tuple[int, bool, int, int]]:
@@ -148,7 +153,7 @@ class LotAccounts:
 
     def _of_pack(self, gtin: str, serial: str, size: int) -> Iterator[tuple[str, int, int]]:
         """Without a ``size`` it counts as one, which goes where its last part goes."""
-        key = unit_key(gtin, serial)
+        key = pack_key(gtin, serial)
         row, opened = UNITS.get(self._state, key), OPENED.get(self._state, key)
         if row is None or not self._was_here(gtin, serial, row.holder):
             return
@@ -158,12 +163,12 @@ class LotAccounts:
         for entry, part in parts:
             yield self._dispensed_row(entry, part.quantity)
         left = opened.left if opened and size else full
-        if not self._is_here(row.holder) or row.state is UnitState.IN_TRANSIT:
+        if not self._is_here(row.holder) or row.state is PackState.IN_TRANSIT:
             yield "sent", left, 0
-        elif row.state is UnitState.DISPENSED:
+        elif row.state is PackState.DISPENSED:
             yield self._dispensed_row(row.last, left)
-        elif row.state is not UnitState.LOST:
-            yield "here" if row.state is UnitState.HELD else "discarded", left, 0
+        elif row.state is not PackState.LOST:
+            yield "here" if row.state is PackState.HELD else "discarded", left, 0
 
     def _is_here(self, device: bytes) -> bool:
         return store_of(self._state, device) == self._place
@@ -177,7 +182,7 @@ class LotAccounts:
         entry = self._desk.find(key) or self._desk.find_held_back(key)
         if entry is None or not self._is_here(entry.author):
             return "sent", quantity, 0
-        day = day_at(self._desk.days, entry.envelope.wall)
+        day = clinic_day_at(self._desk.days, entry.envelope.wall)
         return "to_patients" if self._is_named(entry) else "sold", quantity, day
 
     def _sold_beside(self, code: str, lot: str) -> Iterator[int]:

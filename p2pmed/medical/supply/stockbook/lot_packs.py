@@ -28,9 +28,9 @@ from p2pmed.medical.supply.stockbook.rules import (
     LOT_PACKS,
     LOT_PACKS_MAX,
     MOVES_MAX,
-    SHELVES,
-    EndKind,
+    SHELF_ENDS,
     MovementEnd,
+    MovementEndKind,
     PackedLot,
     StockItem,
     StockPacks,
@@ -38,7 +38,7 @@ from p2pmed.medical.supply.stockbook.rules import (
     lot_balance,
 )
 from p2pmed.medical.supply.stockbook.views import BOOK, NAMED
-from p2pmed.mesh.colleagues import places_of
+from p2pmed.mesh.colleagues import facility_places
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import join_sentences, say, say_as
 from p2pmed.values import replace
@@ -105,7 +105,9 @@ def with_senders_packs(
 
 def packs_on_shelves(desk: Desk) -> LotPacks:
     """The certain packs of each lot that lies here."""
-    lots = ((e.item, e.lot) for e in shelves_now(desk, store_place(desk)) if e.end.kind in SHELVES)
+    lots = (
+        (e.item, e.lot) for e in shelves_now(desk, store_place(desk)) if e.end.kind in SHELF_ENDS
+    )
     return {each: item.units[1:] for each in lots if (item := lot_item(desk, *each))}
 
 
@@ -134,7 +136,7 @@ def _with_several_sizes(desk: Desk, said: LotPacks) -> set[str]:
 
 
 def _is_left(desk: Desk, code: str, lot: str) -> bool:
-    store = MovementEnd(place=store_place(desk), kind=EndKind.STORE)
+    store = MovementEnd(place=store_place(desk), kind=MovementEndKind.STORE)
     booked = lot_balance(desk.state(), store, code, lot)
     return booked > 0 and booked > unbooked(desk, code)[store, code, lot]
 
@@ -170,7 +172,8 @@ def _scanned_sizes(desk: Desk, item: StockItem, lot: str, place: str) -> list[in
 
 def _stored(desk: Desk, code: str, pack: Unit, lot: str, place: str) -> list[int]:
     keys = (
-        f"{each}\0{code}\0{lot}".encode() for each in places_of(desk.state(), facility_of(place))
+        f"{each}\0{code}\0{lot}".encode()
+        for each in facility_places(desk.state(), facility_of(place))
     )
     row = next(filter(None, (LOT_PACKS.get(desk.state(), key) for key in keys)), None)
     return [each.size for each in row.packs if each.one == pack.one] if row else []

@@ -7,7 +7,7 @@ from typing import Final
 
 from aiohttp import web
 
-from p2pmed.functions.calendars import EPOCH, month_days, month_of
+from p2pmed.functions.calendars import DAY_ZERO, month_days, month_of
 from p2pmed.functions.importing.vocabulary import vocabulary
 from p2pmed.functions.typed_lookups import calendar_day, day_text
 from p2pmed.medical.pages.downloads import download
@@ -22,9 +22,9 @@ async def month_file(site: Site, request: web.Request) -> web.StreamResponse:
     """Each item's figures in the month of the day ``?month=``, or in this one so far."""
     desk, typed = site.node.desk, request.query.get("month", "")
     days, language = desk.days, site.file_language(request)
-    day = EPOCH + timedelta(calendar_day(days, typed, "date") if typed else days.this_day())
+    day = DAY_ZERO + timedelta(calendar_day(days, typed, "date") if typed else days.this_day())
     span = month_days(*month_of(day, days.calendar), days.calendar)
-    first, last = (span[0] - EPOCH).days, min((span[1] - EPOCH).days, days.this_day())
+    first, last = (span[0] - DAY_ZERO).days, min((span[1] - DAY_ZERO).days, days.this_day())
     await desk.catch_up()
     changes, names = medicine_changes(desk, site.node.medicines.loose.pending(), first, last)
     figures = (

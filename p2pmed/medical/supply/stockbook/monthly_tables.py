@@ -15,15 +15,15 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.answers import Written
 from p2pmed.functions.argument_types import Day
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.importing.cells import Cells, read_each
+from p2pmed.functions.importing.cells import RowCells, read_each
 from p2pmed.functions.importing.loads import begin, running_load
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.partly_saved import note_saved_so_far
-from p2pmed.functions.roles import STOCK
+from p2pmed.functions.roles import STOCK_ROLES
 from p2pmed.functions.sheet_tables import LIST_CHARS_MAX, Sheet
 from p2pmed.functions.table_files import IgnoredContent, left_out_lines
 from p2pmed.functions.typed_lookups import day_text, moment_ms, validated_body
@@ -54,8 +54,8 @@ from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import (
     QUANTITY_MAX,
     Counted,
-    EndKind,
     MovementEnd,
+    MovementEndKind,
     StockCount,
     StockItem,
     StockMove,
@@ -135,7 +135,7 @@ class _Lots:
         self, desk: Desk, lines: StockTableLines, *, is_count: bool, may_be_sent: bool
     ) -> None:
         self._desk, self.lines, self._is_count = desk, lines, is_count
-        self.store = MovementEnd(place=store_place(desk), kind=EndKind.STORE)
+        self.store = MovementEnd(place=store_place(desk), kind=MovementEndKind.STORE)
         self.day, self.may_be_sent = desk.days.this_day(), may_be_sent
         self.with_packs: bool | None = None
         self.amounts: dict[_Goods, int] = {}
@@ -149,7 +149,7 @@ class _Lots:
         self._coming = defaultdict[str, dict[str, int]](dict)
         self._shelf: dict[_Goods, LotOnShelf] = {}
         for each in shelves_now(desk, self.store.place):
-            if each.end.kind is EndKind.WAY and each.quantity > 0:
+            if each.end.kind is MovementEndKind.WAY and each.quantity > 0:
                 self._coming[each.item][each.lot] = each.quantity
             if each.end == self.store:
                 self.lying[each.item][each.lot] = each.quantity + each.boxed
@@ -170,7 +170,7 @@ class _Lots:
                     found[goods] = sum(units for units, _, _ in contents_on(packs, day))
         return found
 
-    def add(self, row: Cells) -> None:
+    def add(self, row: RowCells) -> None:
         """Raises ``Invalid``."""
         line = self.lines.read(row)
         goods = line.item.item, self._lot(line)
@@ -368,7 +368,10 @@ def _received(desk: Desk, lots: _Lots, goods: _Goods, note: str) -> Iterator[Sto
     """What is on its way here comes from there, with its gifts; only the rest is from outside."""
     coming = on_its_way(desk, *goods) if lots.may_be_sent else 0
     sent, place = min(coming, lots.amounts[goods]), lots.store.place
-    for kind, quantity in ((EndKind.WAY, sent), (EndKind.OUTSIDE, lots.amounts[goods] - sent)):
+    for kind, quantity in (
+        (MovementEndKind.WAY, sent),
+        (MovementEndKind.OUTSIDE, lots.amounts[goods] - sent),
+    ):
         if quantity:
             yield from moves_of(
                 desk.state(),
@@ -378,7 +381,7 @@ def _received(desk: Desk, lots: _Lots, goods: _Goods, note: str) -> Iterator[Sto
                 source=MovementEnd(place=place, kind=kind),
                 target=lots.store,
                 reason=MovementReason.RECEIVED,
-                gift=None if kind is EndKind.WAY else b"",
+                gift=None if kind is MovementEndKind.WAY else b"",
                 expiry=lots.dates.get(goods, 0),
                 evidence=note,
             )
@@ -398,7 +401,7 @@ def _when_counted(desk: Desk, text: str) -> tuple[int, int]:
             "an earlier time can be given only when every computer is updated",
             code="older-rules",
         )
-    return (date.fromisoformat(local_time(at)[:10]) - EPOCH).days, at << 16
+    return (date.fromisoformat(local_time(at)[:10]) - DAY_ZERO).days, at << 16
 
 
 def _missing(desk: Desk, lots: _Lots, day: int, moment: int) -> dict[_Goods, int]:
@@ -429,7 +432,7 @@ def _counts(
 ) -> list[StockCount]:
     """What is missing is taken from a lot's gifts by their shares."""
     loss, held = (
-        MovementEnd(place=lots.store.place, kind=EndKind.LOSS),
+        MovementEnd(place=lots.store.place, kind=MovementEndKind.LOSS),
         defaultdict[_Goods, Counter[bytes]](Counter),
     )
     for each in balances_at(desk.state(), loss.place):
@@ -540,7 +543,7 @@ class MonthlyTables:
         )
         return await self._desk.reading(table, read)
 
-    @act(STOCK, example="delivery.xlsx", words=delivered)
+    @act(STOCK_ROLES, example="delivery.xlsx", words=delivered)
     async def delivery(
         self,
         table: Annotated[
@@ -613,7 +616,7 @@ class MonthlyTables:
             warnings=apart,
         )
 
-    @act(STOCK, example="counted.xlsx", words=taken)
+    @act(STOCK_ROLES, example="counted.xlsx", words=taken)
     async def stocktake(
         self,
         table: Annotated[

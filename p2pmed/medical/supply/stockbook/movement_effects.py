@@ -14,16 +14,18 @@ from p2pmed.medical.supply.stockbook.reasons import (
     SCANNED,
     MovementReason,
 )
-from p2pmed.medical.supply.stockbook.rules import SHELVES, EndKind, StockMovement
+from p2pmed.medical.supply.stockbook.rules import SHELF_ENDS, MovementEndKind, StockMovement
 
 CARRIED: Final = "carried"
 """What was on the shelf already, in another book or under another code, and is now in this row."""
-_MEASURE: Final = {EndKind.PATIENT: "used", EndKind.WASTE: "discarded"}
+_MEASURE: Final = {MovementEndKind.PATIENT: "used", MovementEndKind.WASTE: "discarded"}
 
 
 def passed(move: StockMovement, place: str) -> tuple[bool, bool]:
     """Whether goods came to a shelf of a place, and whether they left one."""
-    came, went = (end.place == place and end.kind in SHELVES for end in (move.target, move.source))
+    came, went = (
+        end.place == place and end.kind in SHELF_ENDS for end in (move.target, move.source)
+    )
     return came, went
 
 
@@ -44,13 +46,13 @@ def _measure(move: StockMovement, *, has_come: bool) -> str:
         return CARRIED
     if move.reason == MovementReason.COUNT:
         return _MEASURE.get(other.kind, "adjusted")
-    if other.kind in (*_MEASURE, EndKind.LOSS):
+    if other.kind in (*_MEASURE, MovementEndKind.LOSS):
         return _MEASURE.get(other.kind, "lost")
     if has_come or move.reason == SCANNED:
         return "opening" if move.evidence == OPENING_STOCK else "received"
     return (
         "returned"
-        if (other.kind, move.reason) == (EndKind.OUTSIDE, MovementReason.RETURNED)
+        if (other.kind, move.reason) == (MovementEndKind.OUTSIDE, MovementReason.RETURNED)
         else "sent"
     )
 

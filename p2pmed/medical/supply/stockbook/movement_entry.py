@@ -23,9 +23,9 @@ from p2pmed.medical.supply.stockbook.quantities import stock_quantity_text
 from p2pmed.medical.supply.stockbook.queries import balance, expiry_of
 from p2pmed.medical.supply.stockbook.reasons import MovementReason, usual_reason
 from p2pmed.medical.supply.stockbook.rules import (
-    SHELVES,
-    EndKind,
+    SHELF_ENDS,
     MovementEnd,
+    MovementEndKind,
     StockItem,
     StockMove,
 )
@@ -76,7 +76,7 @@ def ask_if_too_many(desk: Desk, arguments: MovementArguments) -> None:
     """Raise ``Conflict`` before more leaves a shelf than it has: it may be a slip."""
     goods, shelf = arguments.goods, arguments.source
     is_fact = arguments.happened or arguments.day not in (None, desk.days.this_day())
-    if is_fact or arguments.patient or shelf.kind not in SHELVES or shelf == arguments.target:
+    if is_fact or arguments.patient or shelf.kind not in SHELF_ENDS or shelf == arguments.target:
         return
     lots = by_expiry(desk, goods, shelf, is_for_use=True)
     there = (
@@ -150,7 +150,7 @@ def checked_dates(
 
 def _expiry_doubts(desk: Desk, goods: Goods, day: int | None) -> Iterator[str]:
     """What to look at before goods are received on a day. The book keeps one date for a lot."""
-    state, store = desk.state(), MovementEnd(place=store_place(desk), kind=EndKind.STORE)
+    state, store = desk.state(), MovementEnd(place=store_place(desk), kind=MovementEndKind.STORE)
     known = expiry_of(state, goods.code, goods.lot)
     is_shared = goods.lot or balance(state, store, goods.code, "") > 0
     day = desk.days.this_day() if day is None else day
@@ -180,14 +180,17 @@ def date_doubts(known: int, typed: int, day: int, *, redates: bool) -> Iterator[
 
 def _stated_expiry(desk: Desk, arguments: MovementArguments, lot: str) -> int:
     """A shipment states its lot's date, since its receiver gets no other movement of this place."""
-    if arguments.goods.expiry or arguments.target.kind is not EndKind.WAY:
+    if arguments.goods.expiry or arguments.target.kind is not MovementEndKind.WAY:
         return arguments.goods.expiry
     return expiry_of(desk.state(), arguments.goods.code, lot)
 
 
 async def record(desk: Desk, arguments: MovementArguments) -> Moved:
     """Write it down. Raises ``Invalid`` or ``Conflict`` where something has to be said first."""
-    is_arrival = (arguments.source.kind, arguments.target.kind) == (EndKind.WAY, EndKind.STORE)
+    is_arrival = (arguments.source.kind, arguments.target.kind) == (
+        MovementEndKind.WAY,
+        MovementEndKind.STORE,
+    )
     if not (
         is_arrival
         and came_by_note(desk, arguments.goods.code, _lot(desk, arguments), arguments.quantity)
@@ -196,7 +199,7 @@ async def record(desk: Desk, arguments: MovementArguments) -> Moved:
             desk, arguments, await _write_and_cite(desk, _written(desk, arguments))
         )
     # Its note has brought it from outside, so the shipment ends there.
-    outside = MovementEnd(place=arguments.target.place, kind=EndKind.OUTSIDE)
+    outside = MovementEnd(place=arguments.target.place, kind=MovementEndKind.OUTSIDE)
     settled = _written(desk, replace(arguments, target=outside, reason=MovementReason.RECEIVED))
     moved = _movement_result(desk, arguments, await _write_and_cite(desk, settled))
     reported = say(
@@ -290,7 +293,7 @@ def _movement_result(desk: Desk, arguments: MovementArguments, receipt: Receipt)
     body = desk.body(entry) if (entry := desk.find(receipt.id)) else None
     lot = body.moves[0].lot if isinstance(body, StockMove) else goods.lot
     left = amount_on(desk, arguments.source, goods.code, lot)
-    shelf = arguments.source.kind in SHELVES
+    shelf = arguments.source.kind in SHELF_ENDS
     return Moved(
         receipt=receipt,
         item=goods.name,
@@ -312,14 +315,14 @@ def fit_lot(desk: Desk, arguments: MovementArguments) -> str:
 
 
 def _lot(desk: Desk, arguments: MovementArguments) -> str:
-    if arguments.source.kind in (EndKind.OUTSIDE, EndKind.LOSS):
+    if arguments.source.kind in (MovementEndKind.OUTSIDE, MovementEndKind.LOSS):
         return arguments.goods.lot
     return which_lot(desk, arguments.goods, arguments.source)
 
 
 def _warnings(desk: Desk, arguments: MovementArguments, lot: str, left: int) -> Iterator[str]:
     at = end_name(end_text(arguments.source, store_place(desk)))
-    if left < 0 and arguments.source.kind in SHELVES:
+    if left < 0 and arguments.source.kind in SHELF_ENDS:
         more = stock_quantity_text(arguments.goods.item, -left)
         yield say(
             "This is {0} more than the stock book shows at {1}. Your entry is saved; count the "
@@ -327,14 +330,14 @@ def _warnings(desk: Desk, arguments: MovementArguments, lot: str, left: int) -> 
             more,
             at,
         )
-    if left < 0 and arguments.source.kind is EndKind.WAY:
+    if left < 0 and arguments.source.kind is MovementEndKind.WAY:
         yield (
             "More arrived than the sender has recorded. The sender's entry may not have "
             "reached this computer yet."
         )
-    way = MovementEnd(place=store_place(desk), kind=EndKind.WAY)
+    way = MovementEnd(place=store_place(desk), kind=MovementEndKind.WAY)
     if (
-        arguments.source.kind is EndKind.OUTSIDE
+        arguments.source.kind is MovementEndKind.OUTSIDE
         and balance(desk.state(), way, arguments.goods.code) > 0
     ):
         yield (
@@ -347,6 +350,10 @@ def _warnings(desk: Desk, arguments: MovementArguments, lot: str, left: int) -> 
 
 def _unfit(desk: Desk, arguments: MovementArguments, lot: str) -> str:
     """Why goods should not go to where they are used; empty if they may."""
-    is_used = arguments.target.kind in (EndKind.PATIENT, EndKind.WARD, EndKind.TEAM)
+    is_used = arguments.target.kind in (
+        MovementEndKind.PATIENT,
+        MovementEndKind.WARD,
+        MovementEndKind.TEAM,
+    )
     is_used |= bool(arguments.target.name)  # no hold follows them to an adopted village
     return unfit(desk, arguments.goods.code, lot) if is_used else ""

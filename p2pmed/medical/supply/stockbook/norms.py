@@ -17,16 +17,16 @@ import msgspec
 from p2pmed.errors import Invalid
 from p2pmed.functions.json_tables import Fields, shipped_json
 from p2pmed.kinds.declarations import transaction
-from p2pmed.kinds.fields import Code, twice_fault
+from p2pmed.kinds.fields import CodeText, duplicate_fault
 from p2pmed.kinds.published_tables import PublishedTable
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.kinds.tables import Newest, put_newest
+from p2pmed.kinds.roles import OVERSEER_ROLES
+from p2pmed.kinds.tables import NewestWinsRow, put_newest
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.sentences import say
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 
 NORMS_MAX: Final = 200
 CLASSES: Final = "waste.class."
@@ -40,8 +40,8 @@ Line = Annotated[str, msgspec.Meta(max_length=160)]
 class Norm(Wire):
     """One line."""
 
-    name: Code
-    value: Count
+    name: CodeText
+    value: NonNegativeInt
     text: Line = ""
 
 
@@ -54,10 +54,10 @@ class StockNorms(Wire):
     @property
     def fault(self) -> str:
         """A name that stands twice."""
-        return twice_fault("norms", [each.name for each in self.norms])
+        return duplicate_fault("norms", [each.name for each in self.norms])
 
 
-class _Row(Newest):
+class _Row(NewestWinsRow):
     norm: Norm
 
 
@@ -123,7 +123,7 @@ def _norm(row: Any) -> Norm:
     name = Fields(row, Norm.__struct_fields__, "norms").text("name")
     given = Fields(row, Norm.__struct_fields__, name or "norms")
     try:
-        msgspec.convert(name, Code)
+        msgspec.convert(name, CodeText)
     except msgspec.ValidationError:
         raise Invalid(say("{0}: nothing is called {1}", name[:64], repr(name[:64]))) from None
     return msgspec.convert([name, given.number("value"), given.text("text")], Norm)
@@ -138,7 +138,7 @@ def _check(act: Act[StockNorms], view: View) -> Checked:
     StockNorms,
     _check,
     ordered=False,
-    roles=OVERSEERS,
+    roles=OVERSEER_ROLES,
     since=5,
     traits=(EffectOnReads.ADDS,),
 )

@@ -16,10 +16,10 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.importing.cells import Cells, read_each
+from p2pmed.functions.importing.cells import RowCells, read_each
 from p2pmed.functions.importing.loads import Load
 from p2pmed.functions.importing.published_loads import write_table, written_by
-from p2pmed.functions.roles import STOCK
+from p2pmed.functions.roles import STOCK_ROLES
 from p2pmed.functions.sheet_tables import LIST_CHARS_MAX
 from p2pmed.functions.table_files import IgnoredContent, left_out_lines
 from p2pmed.functions.typed_lookups import day_text, validated_body
@@ -33,7 +33,13 @@ from p2pmed.medical.supply.stockbook.own_packs import packs_before
 from p2pmed.medical.supply.stockbook.quantities import stock_quantity_text
 from p2pmed.medical.supply.stockbook.queries import expiry_of
 from p2pmed.medical.supply.stockbook.reasons import OPENING_STOCK, MovementReason, usual_reason
-from p2pmed.medical.supply.stockbook.rules import MOVED, EndKind, MovementEnd, StockMove, StockUndo
+from p2pmed.medical.supply.stockbook.rules import (
+    MOVED,
+    MovementEnd,
+    MovementEndKind,
+    StockMove,
+    StockUndo,
+)
 from p2pmed.medical.supply.stockbook.table_lines import StockTableLine, StockTableLines, stock_sheet
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
 from p2pmed.sentences import say, say_check
@@ -75,8 +81,8 @@ def _plan(desk: Desk, text: str, products: Decided) -> _Plan:
     table = SHEET.find(text)
     state, place, today = desk.state(), store_place(desk), desk.days.this_day()
     outside, store = (
-        MovementEnd(place=place, kind=EndKind.OUTSIDE),
-        MovementEnd(place=place, kind=EndKind.STORE),
+        MovementEnd(place=place, kind=MovementEndKind.OUTSIDE),
+        MovementEnd(place=place, kind=MovementEndKind.STORE),
     )
     lines = StockTableLines(desk, products, names_items=True)
     plan, seen = (
@@ -84,7 +90,7 @@ def _plan(desk: Desk, text: str, products: Decided) -> _Plan:
         defaultdict[tuple[str, str], set[int]](set),
     )
 
-    def add(row: Cells) -> None:
+    def add(row: RowCells) -> None:
         line = lines.read(row)
         item, number, quantity, expiry = line.item, line.number, line.quantity, line.expiry
         dates = seen[item.item, number]
@@ -212,7 +218,7 @@ class OpeningStock:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(STOCK, example="stock.xlsx", words=opened)
+    @act(STOCK_ROLES, example="stock.xlsx", words=opened)
     async def opening(
         self,
         table: Annotated[

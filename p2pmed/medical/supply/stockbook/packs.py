@@ -21,7 +21,7 @@ from p2pmed.medical.supply.stockbook.quantities import (
     stock_quantity_text,
 )
 from p2pmed.medical.supply.stockbook.queries import item_of, stock_items
-from p2pmed.medical.supply.stockbook.rules import EndKind, MovementEnd, StockItem, Unit
+from p2pmed.medical.supply.stockbook.rules import MovementEnd, MovementEndKind, StockItem, Unit
 from p2pmed.medical.supply.stockbook.stock_lookup import Goods
 from p2pmed.medical.supply.stockbook.unnumbered_goods import by_expiry
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
@@ -98,7 +98,7 @@ def in_lot_packs(desk: Desk, goods: Goods, quantity: str, at: MovementEnd) -> Go
     if goods.item is None:
         return goods
     names = by_expiry(desk, goods, at, is_for_use=True) or [goods.lot]
-    is_new = at.kind in (EndKind.OUTSIDE, EndKind.LOSS)
+    is_new = at.kind in (MovementEndKind.OUTSIDE, MovementEndKind.LOSS)
     try:
         lots = [e if is_new else which_lot(desk, replace(goods, lot=e), at) for e in names]
     except Invalid:  # the movement asks which lot, after its other faults

@@ -14,7 +14,7 @@ from aiohttp import web
 
 from p2pmed.app.web.pages.rights import may_write, place_named
 from p2pmed.errors import Conflict, Invalid, NotFound
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text, own_place
 from p2pmed.medical.pages.person import person_of
@@ -201,7 +201,7 @@ def _while_on_its_way(button: OperationButton) -> OperationButton:
 
 def _worth(site: Site, lines: list[StockLine]) -> tuple[str, int]:
     sums, unpriced = stock_value(site.node.desk, lines, site.node.medicines.rows().values())
-    return " + ".join(money(amount, currency) for currency, amount in sums.items()), unpriced
+    return " + ".join(money_text(amount, currency) for currency, amount in sums.items()), unpriced
 
 
 async def _with_colleagues_records(site: Site) -> None:

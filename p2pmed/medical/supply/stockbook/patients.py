@@ -7,11 +7,11 @@ from typing import Final
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.named_things import READERS_MAX, wrap_for_readers
 from p2pmed.medical.supply.shops import facility_of
-from p2pmed.medical.supply.stockbook.rules import EndKind, StockMove
+from p2pmed.medical.supply.stockbook.rules import MovementEndKind, StockMove
 from p2pmed.medical.supply.stockbook.views import moves_of_gift
 
 DOMAIN: Final = "stock"
@@ -41,14 +41,14 @@ def patient_of(desk: Desk, entry_id: bytes) -> bytes | None:
 
 def sealed_patient(desk: Desk, reader_keys: Iterable[WrappedKeys], author: bytes) -> bytes | None:
     """Inverse of ``seal_for_place``; ``None`` for whoever may not know."""
-    return Envelope(DOMAIN, (desk.network, author)).one_for(reader_keys, desk.secrets())
+    return ReaderEnvelope(DOMAIN, (desk.network, author)).one_for(reader_keys, desk.secrets())
 
 
 def had_before(desk: Desk, patient: bytes, gifts: Collection[bytes], place: str) -> bool:
     """Whether a patient got something of these gifts at a place before."""
     for entry_id, row in (each for gift in gifts for each in moves_of_gift(desk, place, gift)):
         given = any(
-            move.gift in gifts and move.target.kind is EndKind.PATIENT for move in row.moves
+            move.gift in gifts and move.target.kind is MovementEndKind.PATIENT for move in row.moves
         )
         if given and patient_of(desk, entry_id) == patient:
             return True

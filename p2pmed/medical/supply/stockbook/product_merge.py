@@ -17,7 +17,7 @@ from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
-from p2pmed.functions.roles import STOCK
+from p2pmed.functions.roles import STOCK_ROLES
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.medical.supply.medicines import JOINED as JOINED_TO
 from p2pmed.medical.supply.medicines import (
@@ -42,10 +42,10 @@ from p2pmed.medical.supply.stockbook.queries import expiry_of
 from p2pmed.medical.supply.stockbook.reasons import JOINED
 from p2pmed.medical.supply.stockbook.rules import (
     MOVES_MAX,
-    SHELVES,
-    EndKind,
+    SHELF_ENDS,
     Held,
     MovementEnd,
+    MovementEndKind,
     StockItem,
     StockMove,
     StockMovement,
@@ -88,7 +88,12 @@ class Joins:
     def __init__(self, node: StockbookContext) -> None:
         self._node, self._desk = node, node.desk
 
-    @act(STOCK, example='gentamicin-box "Gentamicin 40 mg/ml" --pack 10', words=joined, does="Save")
+    @act(
+        STOCK_ROLES,
+        example='gentamicin-box "Gentamicin 40 mg/ml" --pack 10',
+        words=joined,
+        does="Save",
+    )
     async def join(
         self,
         item: Annotated[str, Says(help="the item's name or code, or the scanned code", limit=512)],
@@ -216,7 +221,7 @@ def _on_shelves(desk: Desk, code: str) -> list[Held]:
     """Without what colleagues have handed out today, which they will book under this code."""
     waiting, found = +unbooked(desk, code), []
     for each in balances_at(desk.state(), store_place(desk)):
-        if each.item == code and each.end.kind in SHELVES:
+        if each.item == code and each.end.kind in SHELF_ENDS:
             gone = min(waiting[each.end, code, each.lot], max(0, each.quantity))
             waiting[each.end, code, each.lot] -= gone
             found.append(replace(each, quantity=each.quantity - gone))
@@ -232,7 +237,7 @@ def _movements(desk: Desk, held: Sequence[Held], code: str, size: int) -> Iterat
 
 def _pair(desk: Desk, held: Held, code: str, size: int) -> tuple[StockMovement, StockMovement]:
     """A balance below zero is carried over too: it is a delivery that is still to be entered."""
-    state, outside = desk.state(), MovementEnd(place=held.end.place, kind=EndKind.OUTSIDE)
+    state, outside = desk.state(), MovementEnd(place=held.end.place, kind=MovementEndKind.OUTSIDE)
     expiry, lot = expiry_of(state, held.item, held.lot), held.lot
     known = expiry_of(state, code, lot)
     if expiry and known not in (0, expiry):  # the book keeps one date for a lot

@@ -7,12 +7,12 @@ from typing import Annotated, Any, Final
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.answers import Written
-from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.columns import column_lines, verdict_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
 from p2pmed.functions.sheet_tables import Lines, Sheet, read_sheet
 from p2pmed.functions.table_files import IgnoredContent, left_out_lines
 from p2pmed.functions.typed_lookups import validated_body
@@ -119,7 +119,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
         (_called(str(e["name"])), e["value"], say_as("title", e["text"])) for e in answer["norms"]
     ]
     unsure = [] if answer["published"] else [say("start values: no authority has confirmed them")]
-    return [*columns(rows, empty=say("nothing")), *unsure]
+    return [*column_lines(rows, empty=say("nothing")), *unsure]
 
 
 async def write(desk: Desk, body: Wire) -> Receipt:
@@ -133,7 +133,7 @@ class StockNorms:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(ANYBODY, words=listed)
+    @act(ALL_STAFF, words=listed)
     def norms(self) -> Norms:
         """Show this facility's stock standards: tolerances, intervals and classes of waste."""
         found, published = norms_under(self._desk.state(), "")

@@ -15,12 +15,12 @@ from p2pmed.medical.supply.stockbook.rules import (
     LEVELS,
     LOTS,
     MOVED,
-    SHELVES,
+    SHELF_ENDS,
     BookRow,
     CountRow,
-    EndKind,
     Held,
     MovementEnd,
+    MovementEndKind,
     StockItem,
     StockMovement,
     balances_at,
@@ -102,7 +102,7 @@ def balance(state: Readable, end: MovementEnd, item: str, lot: str | None = None
 
 def refund_sign(move: StockMovement) -> int:
     """Of a refund's move: 1 if the goods come back, and -1 if a later day cancels that."""
-    return -1 if move.target.kind is EndKind.PATIENT else 1
+    return -1 if move.target.kind is MovementEndKind.PATIENT else 1
 
 
 def expiry_of(state: Readable, item: str, lot: str) -> int:
@@ -153,7 +153,7 @@ def shelves(
     """What lies at a place, and what is on its way there: each lot with its gifts."""
     found: dict[tuple[MovementEnd, str, str], list[Held]] = {}
     for each in balances_at(state, place, below=below, item=item):
-        if each.end.kind in (*SHELVES, EndKind.WAY):
+        if each.end.kind in (*SHELF_ENDS, MovementEndKind.WAY):
             found.setdefault((each.end, each.item, each.lot), []).append(each)
     late = {
         goods

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import Final
 
-from p2pmed.medical.supply.stockbook.rules import EndKind, MovementEnd
+from p2pmed.medical.supply.stockbook.rules import MovementEnd, MovementEndKind
 
 
 class MovementReason(StrEnum):
@@ -45,17 +45,17 @@ BROUGHT_ALONG: Final = "joined a clinic"
 OPENING_STOCK: Final = "opening stock"
 """The evidence of the movements with which a book begins."""
 _BY_TARGET = {
-    EndKind.WAY: MovementReason.SENT,
-    EndKind.OUTSIDE: MovementReason.SENT,
-    EndKind.TEAM: MovementReason.ISSUED,
-    EndKind.WARD: MovementReason.ISSUED,
-    EndKind.PATIENT: MovementReason.USED,
-    EndKind.LOSS: MovementReason.LOST,
+    MovementEndKind.WAY: MovementReason.SENT,
+    MovementEndKind.OUTSIDE: MovementReason.SENT,
+    MovementEndKind.TEAM: MovementReason.ISSUED,
+    MovementEndKind.WARD: MovementReason.ISSUED,
+    MovementEndKind.PATIENT: MovementReason.USED,
+    MovementEndKind.LOSS: MovementReason.LOST,
 }
 _BY_SOURCE = {
-    EndKind.WAY: MovementReason.RECEIVED,
-    EndKind.OUTSIDE: MovementReason.RECEIVED,
-    EndKind.LOSS: MovementReason.FOUND,
+    MovementEndKind.WAY: MovementReason.RECEIVED,
+    MovementEndKind.OUTSIDE: MovementReason.RECEIVED,
+    MovementEndKind.LOSS: MovementReason.FOUND,
 }
 
 
@@ -63,4 +63,8 @@ def usual_reason(source: MovementEnd, target: MovementEnd) -> MovementReason | N
     """What the ends say by themselves; ``None`` where somebody has to say it: why is it waste?"""
     if source.kind in _BY_SOURCE:
         return _BY_SOURCE[source.kind]
-    return MovementReason.RETURNED if target.kind is EndKind.STORE else _BY_TARGET.get(target.kind)
+    return (
+        MovementReason.RETURNED
+        if target.kind is MovementEndKind.STORE
+        else _BY_TARGET.get(target.kind)
+    )

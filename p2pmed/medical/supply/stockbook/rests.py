@@ -19,10 +19,10 @@ from p2pmed.medical.supply.stockbook.lot_allocation import moves_of
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import (
     MOVED,
-    SHELVES,
+    SHELF_ENDS,
     BookRow,
-    EndKind,
     MovementEnd,
+    MovementEndKind,
     StockMove,
     StockMovement,
     StockUndo,
@@ -91,7 +91,7 @@ def _entry(desk: Desk, rest: Rest, day: int, quantity: int, whole: int) -> Stock
         item=item,
         lot=lot,
         quantity=abs(quantity),
-        source=MovementEnd(shelf.place, EndKind.LOSS) if is_extra else shelf,
+        source=MovementEnd(shelf.place, MovementEndKind.LOSS) if is_extra else shelf,
         target=shelf if is_extra else rest.target,
         reason=EXTRA_DOSE if is_extra else rest.reason,
         evidence=f"rest {rest.name.hex()} of {whole}",
@@ -123,13 +123,15 @@ def _rest_of(move: StockMovement, name: bytes) -> tuple[Rest, int]:
 
 def wasted_rest(goods: LotAt, name: bytes) -> Rest:
     """The rest of a vial that has ended."""
-    return Rest(goods, name, MovementEnd(goods[0].place, EndKind.WASTE), MovementReason.OPENED)
+    return Rest(
+        goods, name, MovementEnd(goods[0].place, MovementEndKind.WASTE), MovementReason.OPENED
+    )
 
 
 def _due(desk: Desk, rest: Rest, entries: list[_Written], waiting: Sequence[WaitingMove]) -> int:
     """Whoever knew of more that had gone wrote the smaller whole."""
     left = min(each.whole for each in entries) - doses_from(desk, rest.goods, rest.name, waiting)
-    return left if rest.target.kind is EndKind.WASTE else max(0, left)
+    return left if rest.target.kind is MovementEndKind.WASTE else max(0, left)
 
 
 def _since_count(desk: Desk, goods: LotAt, entries: list[_Written]) -> list[_Written]:
@@ -159,7 +161,7 @@ def rest_excess(
         due = _due(desk, rest, entries, waiting)
         for end, sign in ((rest.goods[0], 1), (rest.target, -1)):
             goods = (end, *rest.goods[1:])
-            later = _since_count(desk, goods, entries) if end.kind in SHELVES else []
+            later = _since_count(desk, goods, entries) if end.kind in SHELF_ENDS else []
             change = (due if entries[0] in later else 0) - sum(each.quantity for each in later)
             if change:
                 yield goods, sign * change

@@ -2,8 +2,8 @@
 
 Rule: what has happened is never refused. A movement counts also if it makes a balance negative:
 then something was not written down yet, and somebody has to count. It is refused only where its
-author has nothing to do with the place: goods pass between places by ``EndKind.WAY``, so that each
-signs for its own shelves. Implements ``spec/stock.md``, clauses 1 to 7.
+author has nothing to do with the place: goods pass between places by ``MovementEndKind.WAY``, so
+that each signs for its own shelves. Implements ``spec/stock.md``, clauses 1 to 7.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import OptionalNamedEntryId, UndoneEntryId
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.kinds.published_tables import PublishedTable
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, Refusal
-from p2pmed.kinds.roles import STAFF, SUPERVISORS, Role, roles
-from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.roles import STAFF, SUPERVISOR_ROLES, Role, role_texts
+from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.named_things import PlaceKeys
@@ -32,7 +32,7 @@ from p2pmed.medical.supply import shops
 from p2pmed.medical.supply.shops import facility_of
 from p2pmed.medical.supply.stockbook.norms import KINDS as NORM_KINDS
 from p2pmed.values import Value
-from p2pmed.wire.codec import Bytes32, Count, OptionalId, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, OptionalId, Wire
 from p2pmed.wire.hashing import digest
 
 # --- what is written of stock: movements, counts, and what an item is counted in --------------
@@ -54,7 +54,7 @@ Hlc = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
 """When an entry was written, by its envelope's hybrid clock."""
 
 
-class EndKind(IntEnum):
+class MovementEndKind(IntEnum):
     """What an end of a movement is."""
 
     STORE = 0
@@ -71,7 +71,7 @@ class EndKind(IntEnum):
     """On its way to a place, which has not received it yet."""
 
 
-SHELVES: Final = (EndKind.STORE, EndKind.TEAM, EndKind.WARD)
+SHELF_ENDS: Final = (MovementEndKind.STORE, MovementEndKind.TEAM, MovementEndKind.WARD)
 """Where goods lie and can be counted."""
 
 
@@ -80,7 +80,7 @@ class MovementEnd(Wire):
 
     place: PlaceName
     """The facility that answers for it; of ``WAY``, the one that it goes to."""
-    kind: EndKind
+    kind: MovementEndKind
     name: Name = ""
     """Which ward or team; of ``OUTSIDE``, an adopted village's facility, or one without p2pmed."""
 
@@ -88,13 +88,13 @@ class MovementEnd(Wire):
 class StockMovement(Wire):
     """So much of one thing went from one end to another."""
 
-    item: Code
+    item: CodeText
     lot: AnyLot
     quantity: Quantity
     """In the smallest unit: doses, tablets, gloves."""
     source: MovementEnd
     target: MovementEnd
-    reason: Code
+    reason: CodeText
     gift: OptionalNamedEntryId
     """The pledge from which it comes; empty for what nobody gave."""
     expiry: Day
@@ -107,7 +107,7 @@ class StockMovement(Wire):
         """Both ends are one, or nobody has it in hand."""
         if self.source == self.target:
             return "target: it comes from there"
-        if self.source.kind is self.target.kind is EndKind.WAY:
+        if self.source.kind is self.target.kind is MovementEndKind.WAY:
             return "target: what is on its way is received first"
         return "gift: neither empty nor 32 bytes" if len(self.gift) not in (0, 32) else ""
 
@@ -135,7 +135,7 @@ class StockMove(Wire):
 class Counted(Wire):
     """So much lay there."""
 
-    item: Code
+    item: CodeText
     lot: AnyLot
     quantity: Annotated[int, msgspec.Meta(ge=0, le=QUANTITY_MAX)]
 
@@ -151,7 +151,7 @@ class StockCount(Wire):
     @property
     def fault(self) -> str:
         """Only shelves are counted."""
-        if self.at.kind not in SHELVES:
+        if self.at.kind not in SHELF_ENDS:
             return "at: nothing can be counted there"
         return _first_fault(self.moves)
 
@@ -167,16 +167,16 @@ class StockUndo(Wire):
     """``stock.undo``: a movement or count was a mistake; all of it goes back."""
 
     moved: UndoneEntryId
-    reason: Code
+    reason: CodeText
 
 
 class StockLineUndo(Wire):
     """``stock.strike``: what an entry says of one lot was a mistake; its other lots stay."""
 
     moved: UndoneEntryId
-    item: Code
+    item: CodeText
     lot: AnyLot
-    reason: Code
+    reason: CodeText
 
 
 class Unit(Wire):
@@ -191,11 +191,11 @@ class Unit(Wire):
 class StockItem(Wire):
     """``stock.item``: what a code means, and what it is counted in."""
 
-    item: Code
+    item: CodeText
     name: Word
     units: Annotated[tuple[Unit, ...], msgspec.Meta(min_length=1, max_length=5)]
     """The smallest one first."""
-    gtins: Annotated[tuple[Code, ...], msgspec.Meta(max_length=20)]
+    gtins: Annotated[tuple[CodeText, ...], msgspec.Meta(max_length=20)]
     """What scanners read on its packs."""
 
     @property
@@ -210,7 +210,7 @@ Packs = Annotated[tuple[Unit, ...], msgspec.Meta(min_length=1, max_length=LOT_PA
 class PackedLot(Wire):
     """The packs of one lot. Two of one name mean that it has both sizes."""
 
-    item: Code
+    item: CodeText
     lot: AnyLot
     packs: Packs
 
@@ -224,7 +224,7 @@ class StockPacks(Wire):
 class StockLevel(Wire):
     """``stock.level``: the author's place wants at least so much of an item in its store."""
 
-    item: Code
+    item: CodeText
     least: Annotated[int, msgspec.Meta(ge=0, le=QUANTITY_MAX)]
 
 
@@ -272,7 +272,7 @@ class _UndoneLine(Wire):
 
 
 class _Mark(Wire):
-    moves: Count
+    moves: NonNegativeInt
 
 
 class CountRow(Wire):
@@ -283,26 +283,26 @@ class CountRow(Wire):
     id: Bytes32
 
 
-class LotRow(Newest):
+class LotRow(NewestWinsRow):
     """What the newest writer who saw a lot said of its last day."""
 
     expiry: Day
 
 
-class ItemRow(Newest):
+class ItemRow(NewestWinsRow):
     """What a code means."""
 
     item: StockItem
 
 
-class _PacksRow(Newest):
+class _PacksRow(NewestWinsRow):
     packs: Packs
 
 
-class LevelRow(Newest):
+class LevelRow(NewestWinsRow):
     """How much a place wants to have."""
 
-    least: Count
+    least: NonNegativeInt
 
 
 def _is_own(author: Member, key: bytes) -> bool:
@@ -349,7 +349,7 @@ def read_goods(key: bytes) -> tuple[MovementEnd, str, str, bytes]:
     """Inverse of ``goods_key``."""
     place, rest = key.split(b"\0", 1)
     name, item, lot, gift = rest[1:].split(b"\0", 3)
-    end = MovementEnd(place=place.decode(), kind=EndKind(rest[0]), name=name.decode())
+    end = MovementEnd(place=place.decode(), kind=MovementEndKind(rest[0]), name=name.decode())
     return end, item.decode(), lot.decode(), gift
 
 
@@ -459,14 +459,14 @@ def _ends(move: StockMovement) -> tuple[MovementEnd, MovementEnd]:
 
 # --- the rules --------------------------------------------------------------------------------
 
-KEEPERS: Final[frozenset[str]] = STAFF | SUPERVISORS | roles(Role.MANUFACTURER)
+KEEPERS: Final[frozenset[str]] = STAFF | SUPERVISOR_ROLES | role_texts(Role.MANUFACTURER)
 """Who keeps stock."""
 _transaction: Final = Family(roles=KEEPERS, since=5, traits=(EffectOnReads.ADDS,))
 
 
 def answers_for(author: Member, place: str) -> bool:
     """Whether a device writes for a place: its own, or one that it supervises."""
-    supervises = not SUPERVISORS.isdisjoint(author.roles)
+    supervises = not SUPERVISOR_ROLES.isdisjoint(author.roles)
     return author.place == place or (supervises and place_covers(author.place, place))
 
 
@@ -479,7 +479,7 @@ def keeps(act: Act[Any], *ends: MovementEnd) -> bool:
 def keeps_all(act: Act[Any], moves: tuple[StockMovement, ...]) -> bool:
     """Whether all that is moved lies with the author, or is on its way."""
     return keeps(
-        act, *(end for move in moves for end in _ends(move) if end.kind is not EndKind.WAY)
+        act, *(end for move in moves for end in _ends(move) if end.kind is not MovementEndKind.WAY)
     )
 
 
@@ -519,7 +519,7 @@ def _check_moves(act: Act[Any], view: View) -> Checked:
 def topics_of(body: StockMove) -> list[bytes]:
     """Deliveries to a place are a topic, so a sender hears that its goods have come."""
     ends = (end for move in body.moves for end in (move.source, move.target))
-    return deliveries_to(end.place for end in ends if end.kind is EndKind.WAY)
+    return deliveries_to(end.place for end in ends if end.kind is MovementEndKind.WAY)
 
 
 def deliveries_to(places: Iterable[str]) -> list[bytes]:
@@ -530,7 +530,7 @@ def deliveries_to(places: Iterable[str]) -> list[bytes]:
 
 def _describing(body: StockMove, state: Readable) -> Iterator[bytes]:
     """The entries that give the expiry dates of a shipment's lots, and the sizes of their boxes."""
-    for move in (each for each in body.moves if each.target.kind is EndKind.WAY):
+    for move in (each for each in body.moves if each.target.kind is MovementEndKind.WAY):
         lot, sender = f"{move.item}\0{move.lot}", facility_of(move.source.place)
         rows = LOTS.get(state, lot.encode()), LOT_PACKS.get(state, f"{sender}\0{lot}".encode())
         yield from (row.id for row in rows if row)
@@ -538,7 +538,7 @@ def _describing(body: StockMove, state: Readable) -> Iterator[bytes]:
 
 def _addressee(body: StockMove) -> str:
     """Where what was sent is awaited."""
-    ways = (move.target.place for move in body.moves if move.target.kind is EndKind.WAY)
+    ways = (move.target.place for move in body.moves if move.target.kind is MovementEndKind.WAY)
     return facility_of(next(ways, ""))
 
 

@@ -12,7 +12,12 @@ from typing import Final
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.shops import facility_of, store_place
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
-from p2pmed.medical.supply.stockbook.rules import EndKind, MovementEnd, StockMovement, lot_balance
+from p2pmed.medical.supply.stockbook.rules import (
+    MovementEnd,
+    MovementEndKind,
+    StockMovement,
+    lot_balance,
+)
 from p2pmed.medical.supply.stockbook.views import entries_since, moves_of_lot
 
 NOTE_DAYS_MAX: Final = 31
@@ -24,7 +29,7 @@ def on_its_way(desk: Desk, item: str, lot: str) -> int:
     return max(
         0,
         lot_balance(
-            desk.state(), MovementEnd(place=store_place(desk), kind=EndKind.WAY), item, lot
+            desk.state(), MovementEnd(place=store_place(desk), kind=MovementEndKind.WAY), item, lot
         ),
     )
 
@@ -36,7 +41,9 @@ def fate_of(desk: Desk, place: str, item: str, lot: str) -> tuple[int, int] | No
     """
     if desk.asking.is_foreign(facility_of(place)):
         return None
-    way, lost = (MovementEnd(place=place, kind=kind) for kind in (EndKind.WAY, EndKind.LOSS))
+    way, lost = (
+        MovementEnd(place=place, kind=kind) for kind in (MovementEndKind.WAY, MovementEndKind.LOSS)
+    )
     moves = (each for row in moves_of_lot(desk, place, lot, item) for each in row.moves)
     missing = (e for e in moves if (e.item, e.lot, e.source, e.target) == (item, lot, way, lost))
     return max(0, lot_balance(desk.state(), way, item, lot)), sum(e.quantity for e in missing)
@@ -44,7 +51,7 @@ def fate_of(desk: Desk, place: str, item: str, lot: str) -> tuple[int, int] | No
 
 def was_sent(desk: Desk, item: str, lot: str) -> bool:
     """Whether a lot is on its way here, or has come so lately."""
-    came = _amounts(desk, item, lot, (EndKind.WAY, EndKind.STORE), has_note=None)
+    came = _amounts(desk, item, lot, (MovementEndKind.WAY, MovementEndKind.STORE), has_note=None)
     return bool(came or on_its_way(desk, item, lot))
 
 
@@ -52,16 +59,20 @@ def came_without_note(desk: Desk, item: str, lot: str, quantity: int) -> bool:
     """Whether a note's line is a shipment of which somebody has said that it has come."""
     if (coming := on_its_way(desk, item, lot)) >= quantity:
         return False
-    came = _amounts(desk, item, lot, (EndKind.WAY, EndKind.STORE), has_note=False)
+    came = _amounts(desk, item, lot, (MovementEndKind.WAY, MovementEndKind.STORE), has_note=False)
     return any(quantity in (each, each + coming) for each in (*came, sum(came)))
 
 
 def came_by_note(desk: Desk, item: str, lot: str, quantity: int) -> bool:
     """Whether a shipment's note was loaded before its sender's entry reached this place."""
-    noted = _amounts(desk, item, lot, (EndKind.OUTSIDE, EndKind.STORE), has_note=True)
+    noted = _amounts(
+        desk, item, lot, (MovementEndKind.OUTSIDE, MovementEndKind.STORE), has_note=True
+    )
     if quantity not in noted or on_its_way(desk, item, lot) < quantity:
         return False
-    settled = _amounts(desk, item, lot, (EndKind.WAY, EndKind.OUTSIDE), has_note=None)
+    settled = _amounts(
+        desk, item, lot, (MovementEndKind.WAY, MovementEndKind.OUTSIDE), has_note=None
+    )
     return noted.count(quantity) > settled.count(quantity)
 
 
@@ -77,12 +88,12 @@ def note_with(
         return None
     since = desk.days.this_day() - NOTE_DAYS_MAX
     for entry, row in reversed(entries_since(desk, store_place(desk), item, since)):
-        noted = Counter[tuple[str, EndKind]]()
+        noted = Counter[tuple[str, MovementEndKind]]()
         for move in row.moves:
             if move.evidence and number in ("", move.evidence) and _is_receipt(move, item):
                 noted[move.lot, move.source.kind] += move.quantity
         for (its_lot, source), many in noted.items():
-            if many == quantity and (its_lot == lot or (not lot and source is EndKind.WAY)):
+            if many == quantity and (its_lot == lot or (not lot and source is MovementEndKind.WAY)):
                 return entry, its_lot
     return None
 
@@ -91,12 +102,17 @@ def _is_receipt(move: StockMovement, item: str) -> bool:
     return (move.item, move.reason, move.target.kind) == (
         item,
         MovementReason.RECEIVED,
-        EndKind.STORE,
+        MovementEndKind.STORE,
     )
 
 
 def _amounts(
-    desk: Desk, item: str, lot: str, ends: tuple[EndKind, EndKind], *, has_note: bool | None
+    desk: Desk,
+    item: str,
+    lot: str,
+    ends: tuple[MovementEndKind, MovementEndKind],
+    *,
+    has_note: bool | None,
 ) -> list[int]:
     """What each recent entry has received of a lot between two ends."""
 

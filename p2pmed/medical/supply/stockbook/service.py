@@ -17,7 +17,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far, saving, undone
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, STOCK
+from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.typed_lookups import find_one, own_place, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore, TextOrDate
 from p2pmed.identity.credentials import place_covers
@@ -85,10 +85,10 @@ from p2pmed.medical.supply.stockbook.queries import item_of, level_name, stock_i
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import (
     MOVED,
-    SHELVES,
+    SHELF_ENDS,
     Counted,
-    EndKind,
     MovementEnd,
+    MovementEndKind,
     StockCount,
     StockItem,
     StockLevel,
@@ -208,7 +208,7 @@ class Stockbook:
     join = delegate("_joins", Joins.join)
     take_back = delegate("_opening", OpeningStock.take_back)
 
-    @act(STOCK, example='gloves-m "Gloves, medium" --unit glove --pack box=100')
+    @act(STOCK_ROLES, example='gloves-m "Gloves, medium" --unit glove --pack box=100')
     async def item(
         self,
         code: Annotated[
@@ -248,7 +248,7 @@ class Stockbook:
         receipt = await write(self._desk, body)
         return Named(receipt=receipt, item=code, name=name, units=units_text(units))
 
-    @act(STOCK, example="gloves-m 200", reads_to="decide")
+    @act(STOCK_ROLES, example="gloves-m 200", reads_to="decide")
     async def least(self, item: Item, quantity: Amount) -> Receipt:
         """Set the minimum stock of an item here."""
         goods = await self._goods(item)
@@ -288,7 +288,7 @@ class Stockbook:
         desk.must_know([body := StockShop(is_shop=not dispensary)])
         return await write(desk, body)
 
-    @act(STOCK, example="gloves-m 300 --lot L1 --expiry 2028-06", words=formatters.moved)
+    @act(STOCK_ROLES, example="gloves-m 300 --lot L1 --expiry 2028-06", words=formatters.moved)
     async def receive(
         self,
         item: Item,
@@ -332,13 +332,15 @@ class Stockbook:
         goods = in_dated_lot(self._desk, goods if sent else apart_by_date(self._desk, goods))
         goods, doubts = checked(goods)
         note_saved_so_far(say("the item and its pack size"), say("enter the delivery again"))
-        source = MovementEnd(place=place, kind=EndKind.WAY if sent else EndKind.OUTSIDE)
+        source = MovementEnd(
+            place=place, kind=MovementEndKind.WAY if sent else MovementEndKind.OUTSIDE
+        )
         goods = await self._as_delivered(goods, quantity, pack, source)
         requested = MovementArguments(
             goods=goods,
             quantity=read_quantity(quantity, goods.item),
             source=source,
-            target=MovementEnd(place=place, kind=EndKind.STORE),
+            target=MovementEnd(place=place, kind=MovementEndKind.STORE),
             gift=gift if sent else gift or b"",
             evidence=evidence,
             day=day,
@@ -353,7 +355,7 @@ class Stockbook:
         self, goods: Goods, quantity: str, pack: int, source: MovementEnd
     ) -> Goods:
         """The goods with the packs in which they came, which are stored for their lot."""
-        desk, is_sent = self._desk, source.kind is EndKind.WAY
+        desk, is_sent = self._desk, source.kind is MovementEndKind.WAY
         named = replace(goods, lot=which_lot(desk, goods, source)) if is_sent else goods
         is_senders = is_sent and goods.item and packs_in(quantity, goods.item)
         if not pack and (is_senders or has_known_packs(desk, goods, quantity)):
@@ -365,7 +367,7 @@ class Stockbook:
             await store_packs(desk, goods, quantity)
         return goods
 
-    @act(STOCK, example='gloves-m "1 box" "ward 2"', words=formatters.moved, reads_to="show")
+    @act(STOCK_ROLES, example='gloves-m "1 box" "ward 2"', words=formatters.moved, reads_to="show")
     async def move(
         self,
         item: Item,
@@ -397,11 +399,11 @@ class Stockbook:
             raise Invalid.of("to", "where did the goods go? Enter a place or a patient")
         begin = find_end(self._desk, source, place)
         end = (
-            MovementEnd(place=place, kind=EndKind.PATIENT)
+            MovementEnd(place=place, kind=MovementEndKind.PATIENT)
             if patient
             else find_end(self._desk, to, place)
         )
-        if end.kind is EndKind.WAY and not happened:
+        if end.kind is MovementEndKind.WAY and not happened:
             there = [row for _, row in MEMBERS.scan(self._desk.state()) if row.place == end.place]
             if there and all(row.revoked for row in there):
                 raise Invalid.of("to", "{0} is blocked, and receives nothing", end.place)
@@ -442,7 +444,7 @@ class Stockbook:
         desk, goods, is_for_use = (
             self._desk,
             requested.goods,
-            requested.target.kind is not EndKind.WASTE,
+            requested.target.kind is not MovementEndKind.WASTE,
         )
         lots = spread(
             by_expiry(desk, goods, requested.source, is_for_use=is_for_use), requested.quantity
@@ -584,7 +586,7 @@ class Stockbook:
         ]
         return own[0] if len(own) == 1 else text * bool(own)
 
-    @act(STOCK, example="gloves-m 280", words=formatters.counted)
+    @act(STOCK_ROLES, example="gloves-m 280", words=formatters.counted)
     async def count(
         self,
         item: Item,
@@ -608,7 +610,7 @@ class Stockbook:
         desk, place = self._desk, store_place(self._desk)
         item, quantity = after_join(desk, self._node.medicines.rows(), item, quantity)
         end, goods = find_end(desk, at, place), await self._goods(item, lot)
-        if end.kind not in SHELVES:
+        if end.kind not in SHELF_ENDS:
             raise Invalid.of("at", "only a store, a ward or a team can be counted")
         goods = in_lot_packs(desk, goods, quantity, end)
         there = read_quantity(quantity, goods.item)
@@ -625,7 +627,8 @@ class Stockbook:
         book = sum(books.values())
         # Gloves are counted once a month, and what is gone was used.
         loss = MovementEnd(
-            place=place, kind=EndKind.PATIENT if reason is MovementReason.USED else EndKind.LOSS
+            place=place,
+            kind=MovementEndKind.PATIENT if reason is MovementReason.USED else MovementEndKind.LOSS,
         )
         moves = tuple(
             move
@@ -658,7 +661,7 @@ class Stockbook:
             behind=there < book and self._is_behind([goods.code]),
         )
 
-    @act(STOCK, example="3f2a91c7", reads_to="decide")
+    @act(STOCK_ROLES, example="3f2a91c7", reads_to="decide")
     async def undo(
         self,
         entry: Annotated[
@@ -688,7 +691,7 @@ class Stockbook:
             await self._node.medicines.loose.settle(code)
         return receipt
 
-    @act(ANYBODY, words=formatters.stocked)
+    @act(ALL_STAFF, words=formatters.stocked)
     def show(
         self,
         place: Annotated[
@@ -730,7 +733,7 @@ class Stockbook:
         county_queries = self._desk.asking
         return county_queries.awaits_records or (is_named and county_queries.is_foreign(at))
 
-    @act(ANYBODY, words=formatters.booked)
+    @act(ALL_STAFF, words=formatters.booked)
     def book(
         self,
         item: Item = "",

@@ -17,7 +17,7 @@ from p2pmed.errors import DecodeError
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.colleague_notes import (
     PlainNote,
@@ -56,11 +56,11 @@ from p2pmed.medical.supply.stockbook.patients import seal_for_place, sealed_pati
 from p2pmed.medical.supply.stockbook.rules import (
     MOVED,
     MOVES_MAX,
-    SHELVES,
+    SHELF_ENDS,
     AnyLot,
-    EndKind,
     Hlc,
     MovementEnd,
+    MovementEndKind,
     Name,
     Quantity,
 )
@@ -96,8 +96,8 @@ class _NotedLine(Wire):
     number: _Short
     day: Day
     moment: Hlc
-    item: Code
-    kind: EndKind
+    item: CodeText
+    kind: MovementEndKind
     shelf: Name
     lots: Annotated[
         tuple[tuple[AnyLot, Quantity, _Short], ...],
@@ -276,7 +276,7 @@ def absent_givers(node: Records) -> str:
 
 
 def _copy_dispensing(desk: Desk, line: _NotedLine, patient: bytes, entry: Entry) -> None:
-    if handed_at(desk, line.number) or line.kind not in SHELVES:
+    if handed_at(desk, line.number) or line.kind not in SHELF_ENDS:
         return
     state, place, author = desk.state(), own_place(desk), entry.author
     is_of_shop = is_shop(state, author, entry.envelope.hlc)

@@ -26,7 +26,7 @@ from p2pmed.medical.supply.stockbook.reasons import IN_PACKS
 from p2pmed.medical.supply.stockbook.rules import (
     COUNTS,
     MOVED,
-    SHELVES,
+    SHELF_ENDS,
     BookRow,
     StockCount,
     StockMove,
@@ -186,7 +186,7 @@ def not_counted_at(
 
 def _is_counted_since(desk: Desk, move: StockMovement, hlc: int) -> bool:
     """Whether each shelf that a movement touches has had a later count of that lot."""
-    shelves = (end for end in (move.source, move.target) if end.kind in SHELVES)
+    shelves = (end for end in (move.source, move.target) if end.kind in SHELF_ENDS)
     counts = (COUNTS.get(desk.state(), goods_key(end, move.item, move.lot)) for end in shelves)
     return all(each is not None and each.hlc > hlc for each in counts)
 

@@ -20,9 +20,9 @@ from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY
 from p2pmed.medical.supply.stockbook.own_packs import item_at, items_used_here
 from p2pmed.medical.supply.stockbook.queries import item_of, stock_items
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
-from p2pmed.medical.supply.stockbook.rules import EndKind, MovementEnd, StockItem
+from p2pmed.medical.supply.stockbook.rules import MovementEnd, MovementEndKind, StockItem
 from p2pmed.medical.supply.stockbook.short_names import NAME_CHARS_MAX
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
@@ -35,16 +35,16 @@ _END: Final = re.compile(
 _OUTSIDE: Final = re.compile(r"\A(?:outside[ :]|外部)[ :：]*(\S.*)\Z", re.IGNORECASE | re.DOTALL)
 _SUPPLIER: Final = ("supplier", "供应商")
 _END_NAMES: Final = {
-    "store": EndKind.STORE,
-    "waste": EndKind.WASTE,
-    "lost": EndKind.LOSS,
-    "outside": EndKind.OUTSIDE,
-    ON_ITS_WAY: EndKind.WAY,
-    **dict.fromkeys(_SUPPLIER, EndKind.OUTSIDE),
-    "仓库": EndKind.STORE,
-    "废物": EndKind.WASTE,
-    "丢失": EndKind.LOSS,
-    "外部": EndKind.OUTSIDE,
+    "store": MovementEndKind.STORE,
+    "waste": MovementEndKind.WASTE,
+    "lost": MovementEndKind.LOSS,
+    "outside": MovementEndKind.OUTSIDE,
+    ON_ITS_WAY: MovementEndKind.WAY,
+    **dict.fromkeys(_SUPPLIER, MovementEndKind.OUTSIDE),
+    "仓库": MovementEndKind.STORE,
+    "废物": MovementEndKind.WASTE,
+    "丢失": MovementEndKind.LOSS,
+    "外部": MovementEndKind.OUTSIDE,
 }
 
 
@@ -73,7 +73,7 @@ def find_goods(desk: Desk, text: str, lot: str = "", expiry: str = "") -> Goods:
     found = _scanned(desk, text) if _SCAN.match(text.strip()) else _named(desk, text)
     last = typed_expiry(expiry, desk.days) if expiry else found.expiry
     item = item_at(desk, found.code)
-    return replace(found, item=item, lot=typed_code(lot) or found.lot, expiry=last)
+    return replace(found, item=item, lot=typed_lot_or_serial(lot) or found.lot, expiry=last)
 
 
 def refuse_hibcc(text: str) -> None:
@@ -171,10 +171,10 @@ def find_end(desk: Desk, text: str, place: str) -> MovementEnd:
         return named
     shop = shop_of(place) if typed.casefold() in ("shop", "药店") else typed
     if shop not in (place, facility_of(shop)) and shops_at(desk.state(), facility_of(shop)):
-        return MovementEnd(place=shop, kind=EndKind.WAY)
+        return MovementEnd(place=shop, kind=MovementEndKind.WAY)
     to = desk.facility(typed)
     if to in desk.adopted():
-        return MovementEnd(place=place, kind=EndKind.OUTSIDE, name=to[-60:])
+        return MovementEnd(place=place, kind=MovementEndKind.OUTSIDE, name=to[-60:])
     if to not in desk.places():
         hint = (
             "enter store, ward 2, team A, waste, lost, or another facility's name; if "
@@ -182,23 +182,27 @@ def find_end(desk: Desk, text: str, place: str) -> MovementEnd:
         )
         raise NotFound(say("no such place: {0}", repr(typed[:40])), hint=hint)
     return (
-        MovementEnd(place=place, kind=EndKind.STORE)
+        MovementEnd(place=place, kind=MovementEndKind.STORE)
         if to == place
-        else MovementEnd(place=to, kind=EndKind.WAY)
+        else MovementEnd(place=to, kind=MovementEndKind.WAY)
     )
 
 
 def _named_end(typed: str, place: str) -> MovementEnd | None:
     """A ward, a team, or a place without p2pmed."""
     if within := _END.match(typed):
-        kind = EndKind.WARD if within[1].casefold() in ("ward", "病区") else EndKind.TEAM
+        kind = (
+            MovementEndKind.WARD
+            if within[1].casefold() in ("ward", "病区")
+            else MovementEndKind.TEAM
+        )
         return MovementEnd(place=place, kind=kind, name=within[2].strip()[:60])
     if not (outside := _OUTSIDE.match(typed)):
         return None
     name = " ".join(outside[1].split())[:60]
     if name.casefold() in _END_NAMES or _END.match(name):  # the card would show it as a shelf
         raise NotFound(say("no such place: {0}", repr(typed[:40])))
-    return MovementEnd(place=place, kind=EndKind.OUTSIDE, name=name)
+    return MovementEnd(place=place, kind=MovementEndKind.OUTSIDE, name=name)
 
 
 def reason_for(to: str, said: MovementReason | None) -> MovementReason | None:
@@ -209,15 +213,15 @@ def reason_for(to: str, said: MovementReason | None) -> MovementReason | None:
 def end_text(end: MovementEnd, here: str = "") -> str:
     """An end in words; with its place, unless that is ``here``."""
     match end.kind:
-        case EndKind.WAY:
+        case MovementEndKind.WAY:
             return ON_ITS_WAY if end.place == here else f"on its way to {end.place}"
-        case EndKind.WARD | EndKind.TEAM:
+        case MovementEndKind.WARD | MovementEndKind.TEAM:
             word = f"{end.kind.name.lower()} {end.name}"
-        case EndKind.OUTSIDE if end.name:
+        case MovementEndKind.OUTSIDE if end.name:
             return end.name
-        case EndKind.LOSS:
+        case MovementEndKind.LOSS:
             word = "lost"
-        case EndKind.PATIENT:
+        case MovementEndKind.PATIENT:
             word = "patients"
         case _:
             word = end.kind.name.lower()

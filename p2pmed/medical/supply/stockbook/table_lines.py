@@ -15,7 +15,7 @@ from typing import Final
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.importing.cells import Cells
+from p2pmed.functions.importing.cells import RowCells
 from p2pmed.functions.importing.fields import Layout
 from p2pmed.functions.importing.published_loads import in_transactions
 from p2pmed.functions.sheet_files import csv_of
@@ -56,9 +56,9 @@ from p2pmed.medical.supply.stockbook.quantities import (
     stock_quantity_text,
 )
 from p2pmed.medical.supply.stockbook.queries import item_of, stock_items
-from p2pmed.medical.supply.stockbook.rules import EndKind, StockItem, StockPacks, Unit
+from p2pmed.medical.supply.stockbook.rules import MovementEndKind, StockItem, StockPacks, Unit
 from p2pmed.medical.supply.stockbook.stock_lists import prepare
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 from p2pmed.wire.codec import Wire
@@ -108,7 +108,7 @@ def _lots_to_count(desk: Desk) -> str:
         item = item_of(state, each.item)
         if item is None and each.item in rows:  # it has only come in scanned boxes
             item = formulary.as_item(rows[each.item])
-        if each.end.kind is EndKind.STORE and each.quantity + each.boxed and item:
+        if each.end.kind is MovementEndKind.STORE and each.quantity + each.boxed and item:
             lot = lot_number(each.lot), day_text(each.expiry) if each.expiry else ""
             name = formulary.name_in(rows[each.item], language) if each.item in rows else item.name
             lines.append((name, item.item, item.units[0].one, "", *lot))
@@ -178,7 +178,7 @@ class StockTableLines:
             *self._pack_entries,
         ]
 
-    def read(self, row: Cells) -> StockTableLine:
+    def read(self, row: RowCells) -> StockTableLine:
         """Raises ``Invalid`` or ``Conflict``."""
         medicine = self._medicine(row)
         item = self._of_medicine(medicine, row) if medicine else self._own_item(row)
@@ -210,7 +210,7 @@ class StockTableLines:
 
     # --- a medicine in its own unit -------------------------------------------------------------
 
-    def _medicine(self, row: Cells) -> Medicine | None:
+    def _medicine(self, row: RowCells) -> Medicine | None:
         """The product of a line that counts its base units."""
         word, name = row["unit"], " ".join(row["name"].split())
         if row["item"]:
@@ -229,7 +229,7 @@ class StockTableLines:
         is_free_text = row.unit is not MedicineUnit.PIECE or word in ("", row.unit)
         return is_free_text and (not word or old_items.is_word_of(word, row.unit))
 
-    def _of_medicine(self, row: Medicine, cells: Cells) -> StockItem:
+    def _of_medicine(self, row: Medicine, cells: RowCells) -> StockItem:
         code = formulary.stock_code(self._state, row)
         item = self._item(code) or replace(formulary.as_item(row, self._names), item=code)
         gtins = (gtin_in(cells["gtin"], code),) if cells["gtin"] else ()
@@ -251,7 +251,7 @@ class StockTableLines:
 
     # --- a supply, or a medicine in a unit of the line's own ------------------------------------
 
-    def _own_item(self, row: Cells) -> StockItem:
+    def _own_item(self, row: RowCells) -> StockItem:
         """The item whose code or whole name the line has, or the new one that it describes."""
         code, name = row["item"], " ".join(row["name"].split())
         by_name = self._by_name[(name or code).casefold()]
@@ -277,7 +277,7 @@ class StockTableLines:
     def _tables(self) -> Mapping[str, Substance]:
         return rules_at(self._state, self._place)
 
-    def _known(self, item: StockItem, name: str, row: Cells) -> StockItem:
+    def _known(self, item: StockItem, name: str, row: RowCells) -> StockItem:
         packs = _packs(row)
         if item.item in self._decided.supplies or has_own_packs(self._state, item, self._place):
             item = with_packs(item, packs)
@@ -295,7 +295,7 @@ class StockTableLines:
             )
         return item
 
-    def _new(self, code: str, name: str, row: Cells) -> StockItem:
+    def _new(self, code: str, name: str, row: RowCells) -> StockItem:
         if not (name and row["unit"] and (self._names_items or row["item"])):
             text, hint = row["item"] or name, "`p2pmed tables load` asks which product it is"
             if KnownProducts(self._desk).is_in_starter_set(name or text):
@@ -329,7 +329,7 @@ def _lot(cell: str) -> str:
             cell[:20],
             hint="format the column as Text and type the number again, or save the table as .xlsx",
         )
-    return typed_code(cell)
+    return typed_lot_or_serial(cell)
 
 
 def _with_unit(row: Mapping[str, str]) -> str:

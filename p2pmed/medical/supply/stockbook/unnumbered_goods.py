@@ -8,7 +8,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.stockbook.current_shelf import amount_on, lots_on
 from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER, is_unnumbered
 from p2pmed.medical.supply.stockbook.queries import expiry_of
-from p2pmed.medical.supply.stockbook.rules import SHELVES, MovementEnd
+from p2pmed.medical.supply.stockbook.rules import SHELF_ENDS, MovementEnd
 from p2pmed.medical.supply.stockbook.stock_lookup import Goods
 
 
@@ -17,7 +17,7 @@ def by_expiry(desk: Desk, goods: Goods, shelf: MovementEnd, *, is_for_use: bool)
 
     It is empty if a lot is named or has a number, or if there is only one.
     """
-    lots = [] if goods.lot or shelf.kind not in SHELVES else [*lots_on(desk, shelf, goods.code)]
+    lots = [] if goods.lot or shelf.kind not in SHELF_ENDS else [*lots_on(desk, shelf, goods.code)]
     if len(lots) < 2 or not all(map(is_unnumbered, lots)):
         return {}
 

@@ -22,7 +22,7 @@ from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.cold_chain_lots import is_held
 from p2pmed.medical.supply.stockbook.current_shelf import Unbooked, shelves_now
 from p2pmed.medical.supply.stockbook.queries import LotOnShelf, item_of
-from p2pmed.medical.supply.stockbook.rules import EndKind
+from p2pmed.medical.supply.stockbook.rules import MovementEndKind
 from p2pmed.values import Value, replace
 
 _PIECES: Final = frozenset({"piece", "tablet", "capsule"})
@@ -107,7 +107,7 @@ def usable_stock(
     packs = (
         (
             e.gtin,
-            EndKind.WAY if e.is_coming else EndKind.STORE,
+            MovementEndKind.WAY if e.is_coming else MovementEndKind.STORE,
             _holds(e, sizes),
             e.expiry,
             e.is_barred,
@@ -146,27 +146,31 @@ def _without_deficits(lots: list[LooseLot]) -> Iterator[tuple[LooseLot, int]]:
     A mistyped move between two shelves then adds nothing to the stock.
     """
     short = Counter[tuple[str, str]]()
-    for each in (lot.shelf for lot in lots if lot.shelf.end.kind is not EndKind.WAY):
+    for each in (lot.shelf for lot in lots if lot.shelf.end.kind is not MovementEndKind.WAY):
         short[each.item, each.lot] += max(0, -each.quantity)
     for lot in lots:
         each, quantity = lot.shelf, max(0, lot.shelf.quantity)
-        taken = 0 if each.end.kind is EndKind.WAY else min(quantity, short[each.item, each.lot])
+        taken = (
+            0 if each.end.kind is MovementEndKind.WAY else min(quantity, short[each.item, each.lot])
+        )
         short[each.item, each.lot] -= taken
         yield lot, quantity - taken
 
 
-def _added(holdings: Iterable[tuple[str, EndKind, int, int, bool]]) -> dict[str, ItemStock]:
+def _added(holdings: Iterable[tuple[str, MovementEndKind, int, int, bool]]) -> dict[str, ItemStock]:
     """Add up rows of code, location, quantity, last day of use, and whether it is barred."""
     sums: dict[str, Counter[str]] = defaultdict(Counter)
     dates: dict[str, Counter[int]] = defaultdict(Counter)
     for code, where, quantity, expiry, is_barred in holdings:
         total = sums[code]
-        if where is EndKind.WAY:
+        if where is MovementEndKind.WAY:
             total["coming"] += 0 if is_barred else quantity
         elif is_barred:
             total["barred"] += quantity
         else:
-            total.update(usable=quantity, in_store=quantity if where is EndKind.STORE else 0)
+            total.update(
+                usable=quantity, in_store=quantity if where is MovementEndKind.STORE else 0
+            )
             dates[code][expiry] += quantity if expiry else 0
     return {
         code: ItemStock(**total, by_expiry=tuple(sorted((+dates[code]).items())))

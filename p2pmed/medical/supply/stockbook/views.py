@@ -14,9 +14,9 @@ from p2pmed.medical.supply.shops import facility_of
 from p2pmed.medical.supply.stockbook.movement_effects import joins_in, measured, passed
 from p2pmed.medical.supply.stockbook.rules import (
     MOVED,
-    SHELVES,
+    SHELF_ENDS,
     BookRow,
-    EndKind,
+    MovementEndKind,
     StockItem,
     StockMovement,
     StockPacks,
@@ -36,7 +36,7 @@ def _rows(desk: Desk, key: bytes, row: BookRow) -> Iterator[Row]:
             yield "stock_move", place, move.item, move.lot, move.gift, row.day, came != went
             for change, measure in measured(move, place):
                 yield "stock_measure", place, row.day, move.item, move.lot, measure, change
-        if move.source.kind is EndKind.OUTSIDE or move.target.kind is EndKind.WAY:
+        if move.source.kind is MovementEndKind.OUTSIDE or move.target.kind is MovementEndKind.WAY:
             yield "stock_came", move.target.place, move.item, move.lot, move.source.place, row.hlc
     for place in dict.fromkeys(end.place for e in row.moves for end in (e.source, e.target)):
         yield "stock_entry", place, row.day
@@ -84,7 +84,7 @@ def is_dose(number: bytes) -> bool:
 
 def number_of(move: StockMovement) -> bytes:
     """The number of the dispensing that a movement books; empty for any other movement."""
-    is_dispensed = move.target.kind is EndKind.PATIENT and _NUMBER.fullmatch(move.evidence)
+    is_dispensed = move.target.kind is MovementEndKind.PATIENT and _NUMBER.fullmatch(move.evidence)
     return bytes.fromhex(move.evidence) if is_dispensed else b""
 
 
@@ -96,7 +96,7 @@ def cancelling(number: bytes) -> str:
 def _change_rows(desk: Desk, key: bytes, row: BookRow) -> Iterator[Row]:
     for move in () if row.undone else row.moves:
         for end, change in ((move.source, -move.quantity), (move.target, move.quantity)):
-            if end.kind in SHELVES:
+            if end.kind in SHELF_ENDS:
                 goods = goods_key(end, move.item, move.lot)
                 yield "stock_change", goods, row.day, row.hlc, change, number_of(move)
     for move in row.moves[:1]:
@@ -274,7 +274,7 @@ def moves_since(
         ORDER BY day, item, lot, measure, change > 0"""
     changes, before = desk.views.query(BOOK, sql, (place, day)), Counter[tuple[str, str]]()
     for each in balances_at(desk.state(), place):
-        if each.end.kind in SHELVES:
+        if each.end.kind in SHELF_ENDS:
             before[each.item, each.lot] += each.quantity
     for _, item, lot, quantity, _ in changes:
         before[item, lot] -= quantity

@@ -10,9 +10,9 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.supply.shops import shop_of, store_place
 from p2pmed.medical.supply.stockbook import (
-    SHELVES,
-    EndKind,
+    SHELF_ENDS,
     MovementEnd,
+    MovementEndKind,
     StockItem,
     balances_at,
     end_text,
@@ -50,7 +50,9 @@ def against(desk: Desk, pledge: GiftPledge) -> tuple[str, ...]:
 
 def stores_at(place: str) -> tuple[MovementEnd, ...]:
     """The stores in which a gift to a facility may lie: its own, and its shop's."""
-    return tuple(MovementEnd(place=each, kind=EndKind.STORE) for each in (place, shop_of(place)))
+    return tuple(
+        MovementEnd(place=each, kind=MovementEndKind.STORE) for each in (place, shop_of(place))
+    )
 
 
 def lots_of_gift(desk: Desk, gift: bytes, item: str, store: MovementEnd) -> Counter[str]:
@@ -139,21 +141,23 @@ def followed(desk: Desk, gift: bytes, code: str) -> Followed:
         reported[group] = reported.get(group, 0) + quantity
     lying: dict[Group, int] = {}
     for each in held:
-        if each.end.kind in (*SHELVES, EndKind.WAY):
+        if each.end.kind in (*SHELF_ENDS, MovementEndKind.WAY):
             group = Group(each.end.place, end_text(each.end, each.end.place))
             lying[group] = lying.get(group, 0) + each.quantity
-    gone = Counter[EndKind]()
+    gone = Counter[MovementEndKind]()
     for each in held:
         gone[each.end.kind] += each.quantity
     expired = expired_of(state, gift, code)
     return Followed(
         giver=row.pledge.giver,
         item=item.name if item else code,
-        received=stock_quantity_text(item, -gone[EndKind.OUTSIDE]),
+        received=stock_quantity_text(item, -gone[MovementEndKind.OUTSIDE]),
         in_store=tuple(_spent(item, lying)),
         used=tuple(_spent(item, reported)),
         expired=stock_quantity_text(item, expired),
-        lost=stock_quantity_text(item, gone[EndKind.LOSS] + gone[EndKind.WASTE] - expired),
+        lost=stock_quantity_text(
+            item, gone[MovementEndKind.LOSS] + gone[MovementEndKind.WASTE] - expired
+        ),
     )
 
 

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.stockbook import (
     BookRow,
-    EndKind,
+    MovementEndKind,
     MovementReason,
     StockMovement,
     balances_at,
@@ -48,7 +48,7 @@ def used_of(state: Readable, gift: bytes, item: str) -> tuple[dict[Group, Used],
     named: dict[Group, Used] = {}
     unnamed: dict[Group, int] = {}
     for row, move in moved(state, gift, item):
-        if move.target.kind is EndKind.PATIENT:
+        if move.target.kind is MovementEndKind.PATIENT:
             group = Group(move.target.place, move.source.name, row.day - (row.day + THURSDAY) % 7)
             if row.patient:
                 named[group] = named.get(group, Used()) + Used(move.quantity, int(row.first))
@@ -59,7 +59,9 @@ def used_of(state: Readable, gift: bytes, item: str) -> tuple[dict[Group, Used],
 
 def expired_of(state: Readable, gift: bytes, item: str) -> int:
     """How much of a gift nobody used in time."""
-    gone = (move for _, move in moved(state, gift, item) if move.target.kind is EndKind.WASTE)
+    gone = (
+        move for _, move in moved(state, gift, item) if move.target.kind is MovementEndKind.WASTE
+    )
     return sum(move.quantity for move in gone if move.reason == MovementReason.EXPIRED)
 
 

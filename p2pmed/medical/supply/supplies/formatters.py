@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.columns import column_lines, verdict_lines
 from p2pmed.sentences import join_sentences, say, say_as
 
 
@@ -43,7 +43,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
             )
             for each in gift["items"]
         ]
-        lines += columns(rows, empty="")
+        lines += column_lines(rows, empty="")
         lines += [
             say(
                 "  {0}: {1} asks for {2} of {3} for {4}",
@@ -74,7 +74,7 @@ def followed(answer: Mapping[str, Any]) -> list[str]:
     first = say(
         "{0}, given by {1}: {2} received", answer["item"], answer["giver"], answer["received"]
     )
-    return [first, *columns(rows, empty="")]
+    return [first, *column_lines(rows, empty="")]
 
 
 def _at(each: Mapping[str, Any]) -> tuple[str, str, str]:

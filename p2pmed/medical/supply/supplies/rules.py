@@ -17,15 +17,15 @@ import msgspec
 from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import NamedEntryId, OptionalEntryId
-from p2pmed.kinds.fields import Code, Day, twice_fault
+from p2pmed.kinds.fields import CodeText, Day, duplicate_fault
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.stockbook import (
     KEEPERS,
-    EndKind,
     MovementEnd,
+    MovementEndKind,
     Signed,
     answers_for,
     balances_at,
@@ -72,7 +72,7 @@ class Fact(StrEnum):
 class Pledged(Wire):
     """So much of one item."""
 
-    item: Code
+    item: CodeText
     quantity: Quantity
     expiry: Day
     """The earliest last day of use; 0 if it has none."""
@@ -98,7 +98,7 @@ class GiftPledge(Wire):
     @property
     def fault(self) -> str:
         """An item that stands twice."""
-        return twice_fault("lines", [each.item for each in self.lines])
+        return duplicate_fault("lines", [each.item for each in self.lines])
 
 
 class GiftDecide(Wire):
@@ -114,7 +114,7 @@ class GiftRequest(Wire):
     """``gift.request``: somebody asks for some of a gift."""
 
     pledge: NamedEntryId
-    item: Code
+    item: CodeText
     quantity: Quantity
     to: MovementEnd
 
@@ -129,7 +129,7 @@ class GiftAllocate(Labelled):
     label = "GiftAllocate"
 
     pledge: NamedEntryId
-    item: Code
+    item: CodeText
     quantity: Quantity
     to: MovementEnd
     request: OptionalEntryId
@@ -183,7 +183,7 @@ class RequestRow(Wire):
 class AllocatedRow(Wire):
     """What may be used where."""
 
-    item: Code
+    item: CodeText
     quantity: Quantity
     to: MovementEnd
     request: OptionalId
@@ -205,7 +205,7 @@ def allocated(state: Readable, gift: bytes, item: str) -> list[tuple[bytes, Allo
 
 def received(state: Readable, gift: bytes, item: str, place: str) -> int:
     """How much of it came from outside to the place that it was given to."""
-    outside = MovementEnd(place=place, kind=EndKind.OUTSIDE)
+    outside = MovementEnd(place=place, kind=MovementEndKind.OUTSIDE)
     held = (each for each in balances_at(state, place) if each.end == outside)
     return -sum(each.quantity for each in held if (each.item, each.gift) == (item, gift))
 
@@ -306,7 +306,9 @@ def _before_allocate(body: GiftAllocate, state: Readable) -> Iterator[bytes]:
         yield from (name for name, each in same if each.request == body.request)
     row = GIFTS.get(state, body.pledge)
     for entry_id, came in history(state, row.pledge.place) if row else ():
-        if any(m.gift == body.pledge and m.source.kind is EndKind.OUTSIDE for m in came.moves):
+        if any(
+            m.gift == body.pledge and m.source.kind is MovementEndKind.OUTSIDE for m in came.moves
+        ):
             yield entry_id
 
 
@@ -327,7 +329,11 @@ def _check_allocate(act: Act[GiftAllocate], view: View) -> Checked:
     unfit = qualification_fault(view, approver, ALLOCATE_SCOPE, act.context.time_ms)
     if unfit is not None:
         return unfit
-    if row.pledge.wards and body.to.kind is EndKind.WARD and body.to.name not in row.pledge.wards:
+    if (
+        row.pledge.wards
+        and body.to.kind is MovementEndKind.WARD
+        and body.to.name not in row.pledge.wards
+    ):
         return GiftRefusal.PURPOSE
     before = allocated(view, body.pledge, body.item)
     same = [name for name, each in before if body.request and each.request == body.request]

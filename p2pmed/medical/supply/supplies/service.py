@@ -15,16 +15,16 @@ from p2pmed.functions.argument_types import Day
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ANYBODY, STOCK
+from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.typed_lookups import find_one, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore, TextOrDate
 from p2pmed.medical.supply.drugs import typed_expiry
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import (
-    EndKind,
     Moved,
     MovementArguments,
     MovementEnd,
+    MovementEndKind,
     Second,
     end_text,
     find_end,
@@ -93,12 +93,14 @@ class Supplies:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(ANYBODY, words=formatters.listed)
+    @act(ALL_STAFF, words=formatters.listed)
     def gifts(self) -> Gifts:
         """List donations to this facility, their status and requests."""
         return Gifts(tuple(gifts_here(self._desk)))
 
-    @act(STOCK, example='"Rotary Kengtung" net=200 --fact asked-for', words=formatters.pledged)
+    @act(
+        STOCK_ROLES, example='"Rotary Kengtung" net=200 --fact asked-for', words=formatters.pledged
+    )
     async def pledge(
         self,
         giver: Annotated[str, Says(help="the organisation that donates the goods", limit=160)],
@@ -161,7 +163,7 @@ class Supplies:
         quantity = read_quantity(found["quantity"], goods.item)
         return Pledged(item=goods.code, quantity=quantity, expiry=last)
 
-    @act(STOCK, example="3f2a91c7", words=formatters.decided)
+    @act(STOCK_ROLES, example="3f2a91c7", words=formatters.decided)
     async def accept(
         self,
         gift: GiftId,
@@ -181,7 +183,7 @@ class Supplies:
             )
         return await self._decide(gift, row, accepted=True, reason=reason, found=found)
 
-    @act(STOCK, example='3f2a91c7 "nobody can repair it here"', words=formatters.decided)
+    @act(STOCK_ROLES, example='3f2a91c7 "nobody can repair it here"', words=formatters.decided)
     async def decline(
         self,
         gift: GiftId,
@@ -201,7 +203,7 @@ class Supplies:
         receipt = await write(self._desk, body)
         return Decided(receipt=receipt, giver=row.pledge.giver, accepted=accepted, findings=found)
 
-    @act(STOCK, example="3f2a91c7 net 200", words=moved_lines)
+    @act(STOCK_ROLES, example="3f2a91c7 net 200", words=moved_lines)
     async def receive(
         self,
         gift: GiftId,
@@ -229,15 +231,15 @@ class Supplies:
         requested = MovementArguments(
             goods=goods,
             quantity=read_quantity(quantity, goods.item),
-            source=MovementEnd(place=place, kind=EndKind.OUTSIDE),
-            target=MovementEnd(place=store_place(self._desk), kind=EndKind.STORE),
+            source=MovementEnd(place=place, kind=MovementEndKind.OUTSIDE),
+            target=MovementEnd(place=store_place(self._desk), kind=MovementEndKind.STORE),
             gift=gift,
             evidence=evidence,
         )
         moved = await record(self._desk, requested)
         return replace(moved, warnings=(*moved.warnings, *apart))
 
-    @act(STOCK, example='3f2a91c7 net 20 "ward 2"')
+    @act(STOCK_ROLES, example='3f2a91c7 net 20 "ward 2"')
     async def request(self, gift: GiftId, item: Item, quantity: Amount, to: EndTyped) -> Receipt:
         """Request part of a donation; another person approves it."""
         goods, end = find_goods(self._desk, item), self._end(to)
@@ -248,7 +250,7 @@ class Supplies:
         )
         return await write(self._desk, body)
 
-    @act(STOCK, example="77c0", words=formatters.allocated)
+    @act(STOCK_ROLES, example="77c0", words=formatters.allocated)
     async def approve(
         self,
         request: Annotated[IdOrHex, Says(help="the request's reference number", find=_request)],
@@ -276,7 +278,7 @@ class Supplies:
             )
         return await self._allocate(said.pledge, said.item, wanted, said.to, request, second)
 
-    @act(STOCK, example="3f2a91c7 net 50 shan/north", words=formatters.allocated)
+    @act(STOCK_ROLES, example="3f2a91c7 net 50 shan/north", words=formatters.allocated)
     async def quota(
         self,
         gift: GiftId,
@@ -324,12 +326,12 @@ class Supplies:
             to=end_text(to, own_place(self._desk)),
         )
 
-    @act(STOCK, example='3f2a91c7 net 20 "ward 2"', words=moved_lines)
+    @act(STOCK_ROLES, example='3f2a91c7 net 20 "ward 2"', words=moved_lines)
     async def hand_out(self, gift: GiftId, item: Item, quantity: Amount, to: EndTyped) -> Moved:
         """Hand out donated goods that were approved, or are within this facility's quota."""
         desk, place = self._desk, own_place(self._desk)
         goods, end = find_goods(desk, item), find_end(desk, to, place)
-        store = MovementEnd(place=store_place(desk), kind=EndKind.STORE)
+        store = MovementEnd(place=store_place(desk), kind=MovementEndKind.STORE)
         lots = [*+lots_of_gift(desk, gift, goods.code, store)]
         if len(lots) == 1 and not goods.lot:  # bought lots may lie beside it
             goods = replace(goods, lot=lots[0])
@@ -355,7 +357,7 @@ class Supplies:
         )
         return replace(moved, warnings=(*moved.warnings, *unsure))
 
-    @act(ANYBODY, example="3f2a91c7 net", words=formatters.followed)
+    @act(ALL_STAFF, example="3f2a91c7 net", words=formatters.followed)
     def follow(self, gift: GiftId, item: Item) -> Followed:
         """Show a donor in which wards and weeks a donation was used, without patients."""
         return followed(self._desk, gift, find_goods(self._desk, item).code)
@@ -374,7 +376,7 @@ class Supplies:
 
     def _refuse_ward(self, row: GiftRow, end: MovementEnd) -> None:
         wards = row.pledge.wards
-        if wards and end.kind is EndKind.WARD and end.name not in wards:
+        if wards and end.kind is MovementEndKind.WARD and end.name not in wards:
             raise Invalid.of("to", "this donation is only for {0}", ", ".join(wards))
 
 
@@ -396,7 +398,11 @@ def given_out(desk: Desk, gift: bytes, item: str, place: str) -> Counter[Movemen
 
 def allotted_to(end: MovementEnd) -> MovementEnd:
     """The end for which something is allocated that goes there."""
-    return MovementEnd(place=end.place, kind=EndKind.STORE) if end.kind is EndKind.WAY else end
+    return (
+        MovementEnd(place=end.place, kind=MovementEndKind.STORE)
+        if end.kind is MovementEndKind.WAY
+        else end
+    )
 
 
 def left_for(desk: Desk, gift: bytes, item: str, place: str, to: MovementEnd) -> int:
@@ -404,7 +410,7 @@ def left_for(desk: Desk, gift: bytes, item: str, place: str, to: MovementEnd) ->
     may, gone = Counter[MovementEnd](), given_out(desk, gift, item, place)
     for each in allocations(desk, gift):
         may[each.to] += each.quantity * (each.item == item)
-    end, own = allotted_to(to), MovementEnd(place=place, kind=EndKind.STORE)
+    end, own = allotted_to(to), MovementEnd(place=place, kind=MovementEndKind.STORE)
     beyond = sum(max(0, quantity - may[at]) for at, quantity in gone.items() if at.place == place)
     quota = max(0, may[own] - beyond) if end.place == place else 0
     return max(0, may[end] - gone[end]) + quota

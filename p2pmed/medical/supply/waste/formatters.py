@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.functions.columns import columns, local_iso_time, verdict_lines
+from p2pmed.functions.columns import column_lines, local_iso_time, verdict_lines
 from p2pmed.medical.supply.waste.ways import Missing
 from p2pmed.sentences import join_sentences, say, say_check, say_count
 
@@ -60,7 +60,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
         for each in answer["trips"]
     ]
     finding = [say(answer["finding"])] if answer["finding"] else []
-    return [*columns(rows, empty=say("all bags have been disposed of")), *trips, *finding]
+    return [*column_lines(rows, empty=say("all bags have been disposed of")), *trips, *finding]
 
 
 def _bags(count: int) -> str:

@@ -15,7 +15,7 @@ import msgspec
 from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
 from p2pmed.kinds.declarations import Family, well_formed
 from p2pmed.kinds.entry_ids import EntryId, NamedEntryId, OptionalUndoneEntryId
-from p2pmed.kinds.fields import Code, Serial, twice_fault
+from p2pmed.kinds.fields import CodeText, Serial, duplicate_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
@@ -39,7 +39,7 @@ class WasteSeal(Wire):
     """
 
     number: Serial
-    waste: Code
+    waste: CodeText
     """Its class, of the published table."""
     grams: Grams
     room: Line
@@ -64,7 +64,7 @@ class WasteGive(Wire):
     @property
     def fault(self) -> str:
         """A bag that stands twice."""
-        return twice_fault("bags", self.bags)
+        return duplicate_fault("bags", self.bags)
 
 
 class Weighed(Wire):
@@ -90,7 +90,7 @@ class WasteTake(Labelled):
     @property
     def fault(self) -> str:
         """A bag that stands twice."""
-        return twice_fault("bags", [each.bag for each in self.bags])
+        return duplicate_fault("bags", [each.bag for each in self.bags])
 
 
 class WasteSettle(Wire):
@@ -105,14 +105,14 @@ class WasteTreat(Wire):
     """``waste.treat``: these bags are no longer dangerous."""
 
     bags: Annotated[tuple[NamedEntryId, ...], msgspec.Meta(min_length=1, max_length=BAGS_MAX)]
-    how: Code
+    how: CodeText
     """``burnt``, ``steam``, ``buried``."""
     at: TimeMs
 
     @property
     def fault(self) -> str:
         """A bag that stands twice."""
-        return twice_fault("bags", self.bags)
+        return duplicate_fault("bags", self.bags)
 
 
 # --- the rules --------------------------------------------------------------------------------

@@ -10,12 +10,12 @@ from p2pmed.functions.argument_types import When
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ANYBODY, STOCK
+from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.typed_lookups import find_one, moment_text, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
-from p2pmed.kinds.roles import SUPERVISORS
+from p2pmed.kinds.roles import SUPERVISOR_ROLES
 from p2pmed.medical.supply.stockbook import Second, own_place, second_signed, write
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.medical.supply.waste import formatters
 from p2pmed.medical.supply.waste.answers import Bags, HandedOver, Sealed, Treated
 from p2pmed.medical.supply.waste.rules import (
@@ -57,7 +57,7 @@ class Waste:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(ANYBODY, name="list", words=formatters.listed)
+    @act(ALL_STAFF, name="list", words=formatters.listed)
     def bags(
         self, place: Annotated[str, Says(help="another facility; this one if empty")] = ""
     ) -> Bags:
@@ -67,10 +67,10 @@ class Waste:
         """
         desk = self._desk
         own = member(desk.state(), desk.key)
-        oversees = own is not None and not SUPERVISORS.isdisjoint(own.roles)
+        oversees = own is not None and not SUPERVISOR_ROLES.isdisjoint(own.roles)
         return bags_at(desk, desk.facility(place) if place else own_place(desk), below=oversees)
 
-    @act(STOCK, example='0012 sharps 2.1 --room "ward 2"', words=formatters.sealed)
+    @act(STOCK_ROLES, example='0012 sharps 2.1 --room "ward 2"', words=formatters.sealed)
     async def seal(
         self,
         number: Annotated[str, Says(help="the number on the bag's seal or label", limit=40)],
@@ -89,7 +89,7 @@ class Waste:
         at: When = None,
     ) -> Sealed:
         """Close a bag or box, three quarters full, and weigh it."""
-        desk, typed = self._desk, typed_code(number)
+        desk, typed = self._desk, typed_lot_or_serial(number)
         known = {each.name: each for each in classes(desk)[0]}
         waste = known.get(kind.strip().casefold().replace(" ", "-"))
         if waste is None:
@@ -122,7 +122,7 @@ class Waste:
             twice=any(row.seal.number == typed and bag != replaced for bag, row, _ in here),
         )
 
-    @act(STOCK, example='"Truck 7" 0012 0013', words=formatters.handed_over)
+    @act(STOCK_ROLES, example='"Truck 7" 0012 0013', words=formatters.handed_over)
     async def give(
         self,
         to: Annotated[str, Says(help="the treatment plant, or the carrier's name or number plate")],
@@ -150,7 +150,7 @@ class Waste:
             missing=(Missing.TAKER.value,),
         )
 
-    @act(STOCK, example="77c0 --weight 60.9 --missing 0013", words=formatters.handed_over)
+    @act(STOCK_ROLES, example="77c0 --weight 60.9 --missing 0013", words=formatters.handed_over)
     async def take(
         self,
         hand_over: Annotated[IdOrHex, Says(help="its reference number", find=_given)],
@@ -205,7 +205,7 @@ class Waste:
             missing=tuple(open_still),
         )
 
-    @act(STOCK, example="burnt 0012 0013")
+    @act(STOCK_ROLES, example="burnt 0012 0013")
     async def treat(
         self,
         how: Annotated[
@@ -228,7 +228,7 @@ class Waste:
         )
         return Treated(receipt=await write(desk, body), bags=len(body.bags))
 
-    @act(STOCK, example='0011 "the ward scale was wrong by 0.7 kg"')
+    @act(STOCK_ROLES, example='0011 "the ward scale was wrong by 0.7 kg"')
     async def settle(
         self,
         bag: Annotated[str, Says(help="the bag's number", limit=64)],

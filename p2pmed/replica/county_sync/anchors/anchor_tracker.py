@@ -29,7 +29,7 @@ from p2pmed.ledger.author_log import is_copy_log, rows_of
 from p2pmed.ledger.block import Body, Tip, decode_body
 from p2pmed.ledger.block_order import bodies_of, first_seq, is_ordered
 from p2pmed.ledger.gaps import left_of
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.history import holding
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Readable
@@ -37,17 +37,17 @@ from p2pmed.ledger.stored_blocks import StoredBlock, newest_time_ms
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.mesh.copies import named_by
-from p2pmed.mesh.county import ANCHOR, BLOCKS_PER_ANCHOR_MAX, Anchor
+from p2pmed.mesh.county import ANCHOR_TYPE, BLOCKS_PER_ANCHOR_MAX, Anchor
 from p2pmed.mesh.failed_spends import failed_in
-from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.outcomes import RESUME, keeps_outcomes
 from p2pmed.mesh.rule_changes import MeshRules
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.quorum.certificate import Epoch
-from p2pmed.replica.transfer.chains import Chains
+from p2pmed.replica.transfer.chains import LedgerChains
 from p2pmed.values import Value
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.world import Disk, Space, rows_under
 
 _HEIGHT: Final = b"watch height"
@@ -58,7 +58,9 @@ TIPS_READ: Final = 64
 COUNTY_ROLES: Final = frozenset({"county", "hospital"})
 
 
-def is_county(founding: Founding, roles_of: Callable[[tuple[bytes, ...]], tuple[str, ...]]) -> bool:
+def is_county(
+    founding: FoundingProof, roles_of: Callable[[tuple[bytes, ...]], tuple[str, ...]]
+) -> bool:
     """Whether every founder speaks with a county's or hospital's credential."""
     return all(COUNTY_ROLES.intersection(roles_of(chain)) for chain in founding.chains)
 
@@ -96,7 +98,7 @@ def _rules_requested(entry: Entry, ledger: bytes, epoch: int) -> bytes:
 class VillageBlocks:
     """Blocks of carried ledgers, as far as their bodies are here (``late_machine.History``)."""
 
-    def __init__(self, disk: Disk, logs: AuthorLogs, chains: Chains) -> None:
+    def __init__(self, disk: Disk, logs: AuthorLogs, chains: LedgerChains) -> None:
         self._disk = disk
         self._logs = logs
         self._chains = chains
@@ -225,7 +227,7 @@ class VillageBlocks:
             header = seal.block.header
             for tip in decode_body(seal.block.content, limit=BLOCK_CONTENT_BYTES_MAX).tips:
                 epochs = self._chains.epochs(ledger)
-                is_validator = epochs is not None and tip.author in nodes_of(
+                is_validator = epochs is not None and tip.author in validator_keys(
                     epochs.at(header.height)
                 )
                 whole &= not is_validator or self._logs.next_seq(tip.log_key) > tip.seq
@@ -344,7 +346,7 @@ class _Reached(Value):
 class _Proven(Wire):
     """The highest anchor of one village that came with a proof."""
 
-    height: Count
+    height: NonNegativeInt
     head: Bytes32
     waiting: tuple[str, ...] | None
     """Types that the county could not execute yet; ``None``: any."""
@@ -387,7 +389,7 @@ class AnchorWatch:
         ledger: bytes,
         disk: Disk,
         logs: AuthorLogs,
-        chains: Chains,
+        chains: LedgerChains,
         villages: VillageBlocks,
         registry: Registry,
         speaks: Callable[[LogKey], bool],
@@ -446,7 +448,7 @@ class AnchorWatch:
                 entries = left_of(self._disk, self._logs, tip.log_key, start, tip.seq, tip.id)
                 if entries is None:
                     return anchors
-                news += [entry for entry in entries if entry.kind in (ANCHOR, RESUME)]
+                news += [entry for entry in entries if entry.kind in (ANCHOR_TYPE, RESUME)]
             for tip in body.tips:
                 self._ordered[tip.log_key] = (tip.seq + 1, tip.id)
                 row = (tip.seq + 1).to_bytes(8, "big") + tip.id
@@ -539,7 +541,7 @@ class AnchorWatch:
 
     def _has_type(self, rules: bytes, entry: Entry) -> bool:
         """Rules that this program does not know are taken to be newer than its own."""
-        known = registry_under(self._registry, rules)
+        known = registry_for_rules(self._registry, rules)
         return known is None or known.find(entry.kind, entry.envelope.kind_version) is not None
 
     def has_resumed(self, entry: Entry) -> bool:
@@ -556,7 +558,7 @@ class AnchorWatch:
         """
         editions = self._blocks.editions(self.ledger)
         begin = next((at for at, rules in editions if self._has_type(rules, entry)), None)
-        known = ((at, registry_under(self._registry, rules)) for at, rules in editions)
+        known = ((at, registry_for_rules(self._registry, rules)) for at, rules in editions)
         end = next((at for at, rules in known if rules is None or keeps_outcomes(rules)), None)
         village = entry.envelope.ledger
         height = self._blocks.height_of(village, entry)
@@ -567,7 +569,7 @@ class AnchorWatch:
 
     def _anchored_below(self, village: bytes, height: int) -> int:
         if (village, height) not in self._early:
-            bodies = (self._registry.body(e) for e, at in self._written(ANCHOR) if at < height)
+            bodies = (self._registry.body(e) for e, at in self._written(ANCHOR_TYPE) if at < height)
             reached = [a.height for a in bodies if isinstance(a, Anchor) and a.ledger == village]
             self._early[village, height] = max(reached, default=0)
         return self._early[village, height]

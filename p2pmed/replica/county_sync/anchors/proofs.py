@@ -50,7 +50,7 @@ from p2pmed.ledger.state import APPLIED
 from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.ledger.transaction import Kind as KindName
 from p2pmed.limits import BLOCK_ENTRIES_MAX
-from p2pmed.mesh.county import ANCHOR, Anchor
+from p2pmed.mesh.county import ANCHOR_TYPE, Anchor
 from p2pmed.quorum.certificate import VerifySignature
 from p2pmed.replica import events
 from p2pmed.replica.basics import NodeBasics
@@ -62,7 +62,7 @@ from p2pmed.replica.county_sync.whole_logs.filters import NAMED_MAX, FilterClien
 from p2pmed.replica.effects import StepEffects
 from p2pmed.values import Value
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.world import Disk, Space, rows_under
 
 REQUEST_MS: Final = 60_000
@@ -108,7 +108,7 @@ class AnchorRequest(Wire, tag=24):
     county: Bytes32
     village: Bytes32
     after: Annotated[bytes, msgspec.Meta(max_length=PLACE_BYTES)]
-    epoch: Count
+    epoch: NonNegativeInt
     """Up to which the asker has followed the county's seats."""
 
 
@@ -163,7 +163,7 @@ class AnchorProofServer(Component):
         if county not in self._watches:
             return
         for index, entry in enumerate(decided.entries):
-            if entry.kind == ANCHOR and decided.verdicts[index].applied:
+            if entry.kind == ANCHOR_TYPE and decided.verdicts[index].applied:
                 anchor = self._registry.body(entry)
                 assert isinstance(anchor, Anchor)  # it was applied
                 pairs = [(each.id, each.other) for each in anchor.refused if each.other]

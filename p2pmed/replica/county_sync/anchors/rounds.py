@@ -30,20 +30,20 @@ from p2pmed.kinds.editions import is_applications
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.genesis import Founding, ledger_id
+from p2pmed.ledger.genesis import FoundingProof, ledger_id
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Layer
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import TAKE, named_by
 from p2pmed.mesh.county import (
-    ANCHOR,
+    ANCHOR_TYPE,
     BLOCKS_PER_ANCHOR_MAX,
     ENTRIES_PER_ANCHOR_MAX,
     Anchor,
     CountyMachine,
     Refused,
+    absorbing_ledger,
     anchored_height,
-    closed_into,
     is_closed,
     is_ordered_here,
 )
@@ -67,9 +67,9 @@ from p2pmed.replica.county_sync.anchors.followed_mesh import is_anchored_at_home
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.logs.local_log import LocalLog
 from p2pmed.replica.membership.revocation_cutoffs import RevocationCutoffs
-from p2pmed.replica.network.authentication import Trust
+from p2pmed.replica.network.authentication import CredentialVerifier
 from p2pmed.replica.ordering.local_ledger import LocalLedger
-from p2pmed.replica.transfer.chains import Chains
+from p2pmed.replica.transfer.chains import LedgerChains
 from p2pmed.world import Disk, Space, World
 
 ANCHOR_MS: Final = 1_000
@@ -116,10 +116,10 @@ class AnchorRounds(Component):
         machine: MedicalMachine,
         logs: AuthorLogs,
         own: LocalLog,
-        chains: Chains,
+        chains: LedgerChains,
         village_blocks: VillageBlocks,
         watches: dict[bytes, AnchorWatch],
-        trust: Trust,
+        trust: CredentialVerifier,
         home: Callable[[], LocalLedger | None],
         holds: Callable[[bytes, LogKey], int],
         write: Callable[[StepEffects, tuple[Draft, ...]], list[Entry]],
@@ -175,7 +175,7 @@ class AnchorRounds(Component):
 
     # --- at a county ------------------------------------------------------------------------
 
-    def begin(self, founding: Founding) -> LateMachine:
+    def begin(self, founding: FoundingProof) -> LateMachine:
         """Return the state machine of a new home ledger; a county's looks for blocks to anchor."""
         self._writes = self.is_county(founding)
         if founding.genesis.predecessor:
@@ -259,7 +259,9 @@ class AnchorRounds(Component):
         layer, anchors, space = Layer(home.chain.state), list[Anchor](), ENTRIES_PER_ANCHOR_MAX
 
         # A mesh that has merged comes before the blocks of the one that took it in.
-        for ledger in sorted(self._due, key=lambda at: not closed_into(self._chains.epoch(at))):
+        for ledger in sorted(
+            self._due, key=lambda at: not absorbing_ledger(self._chains.epoch(at))
+        ):
             if space <= 0 or len(anchors) == ROUND_VILLAGES_MAX:
                 self._is_behind = True
                 break
@@ -284,7 +286,7 @@ class AnchorRounds(Component):
             space -= sum(
                 b.summary.count for at in covered if (b := self.village_blocks.body(ledger, at))
             )
-            if closed_into(self._chains.epoch(ledger)) and anchor.height < height:
+            if absorbing_ledger(self._chains.epoch(ledger)) and anchor.height < height:
                 break
         return anchors
 
@@ -326,7 +328,7 @@ class AnchorRounds(Component):
             return bool(home and kind_under(self.registry, home.chain.rules, RECLAIM, 1))
         if entry.kind in (RESUME, RECLAIM, IMPORT):
             return self._has_named(entry)
-        if entry.kind != ANCHOR or (self._own_part and not self._writes):
+        if entry.kind != ANCHOR_TYPE or (self._own_part and not self._writes):
             return self.has_copies(entry)  # only a county executes the blocks of an anchor
         body = self.registry.body(entry)
         if not isinstance(body, Anchor) or self._needs_no_blocks(entry, body):
@@ -431,7 +433,7 @@ class AnchorRounds(Component):
                 speaks=self._speaks_for_county,
             )
 
-    def is_county(self, founding: Founding) -> bool:
+    def is_county(self, founding: FoundingProof) -> bool:
         """Whether a county's or hospital's devices alone founded it."""
         return is_county(founding, self._trust.roles_of)
 
@@ -508,7 +510,7 @@ class AnchorRounds(Component):
         ledger = entry.envelope.ledger
         if self._is_executed(entry, watch.ledger, watch.proven_height(ledger)):
             return True
-        return bool(closed_into(self._chains.epoch(ledger))) and watch.covers_resuming(entry)
+        return bool(absorbing_ledger(self._chains.epoch(ledger))) and watch.covers_resuming(entry)
 
     def _is_executed_by(self, watch: AnchorWatch, entry: Entry) -> bool:
         if not watch.orders(entry):
@@ -520,7 +522,7 @@ class AnchorRounds(Component):
             )
         if self._is_executed(entry, watch.ledger, watch.village_height(ledger)):
             return True
-        return bool(closed_into(self._chains.epoch(ledger))) and watch.has_resumed(entry)
+        return bool(absorbing_ledger(self._chains.epoch(ledger))) and watch.has_resumed(entry)
 
     def _needs_no_type(self, entry: Entry) -> bool:
         """Whether a county anchors it without knowing its type; it need not have a machine."""
@@ -554,7 +556,7 @@ class AnchorRounds(Component):
         else:
             decided = self.village_blocks.height_of(ledger, entry)
         if decided is None:  # a closed ledger's last words about its own seats count for nothing
-            return self._is_local(entry) and bool(closed_into(self._chains.epoch(ledger)))
+            return self._is_local(entry) and bool(absorbing_ledger(self._chains.epoch(ledger)))
         return decided <= height
 
     def county_alarms(self) -> list[tuple[bytes, bytes, str]]:
@@ -612,7 +614,7 @@ class AnchorRounds(Component):
             rules = self.village_blocks.editions(ledger)[-1][1]
             row["name"] = founding.genesis.name if founding else ""
             row["older_rules"] = rules in known[1:]
-            row["merged_into"] = closed_into(self._chains.epoch(ledger)).hex() or None
+            row["merged_into"] = absorbing_ledger(self._chains.epoch(ledger)).hex() or None
             if home is not None and home.ledger in self.watches:
                 state = home.chain.state
                 row["executed"] = executed = anchored_height(state, ledger)

@@ -19,7 +19,7 @@ from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import CorruptRow, DecodeError, OutOfReach
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.ledger.author_log import is_accounts_log, is_copy_log, is_side_log
@@ -41,15 +41,15 @@ from p2pmed.replica.county_sync.copies.copy_messages import (
     ListRequest,
 )
 from p2pmed.replica.county_sync.copies.need_mode import ByNeed
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.whole_logs.filters import FilterClient
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.replica.logs.key_backfill import KeyBackfill
 from p2pmed.replica.logs.local_log import LocalLog
 from p2pmed.replica.membership.revocation_cutoffs import HELD, REVOKE
 from p2pmed.replica.ordering.provisional_state import TakingMachine
-from p2pmed.values import Mutable
+from p2pmed.values import MutableStruct
 from p2pmed.world import Disk, Space, rows_under
 
 if TYPE_CHECKING:
@@ -71,7 +71,7 @@ _FINAL: Final = b"copies final"
 """Row of ``Space.LOCAL``: how many copies in a row (8) have a verdict of which ledger (32)."""
 
 
-class _Source(Mutable):
+class _Source(MutableStruct):
     """A connected device that lists."""
 
     due: Instant
@@ -94,14 +94,14 @@ class CopyClient(Component):
         basics: NodeBasics,
         disk: Disk,
         *,
-        admission: Admission,
+        admission: LogAdmission,
         by_need: ByNeed,
         copy_keeper: CopyKeeper,
         filter_client: FilterClient,
         gossip: GossipEngine,
         key_backfill: KeyBackfill,
         local_log: LocalLog,
-        scope: Scope,
+        scope: SyncScope,
         is_placing: Callable[[], bool],
     ) -> None:
         self._me, self._logs, self._chains = basics.me, basics.logs, basics.chains
@@ -123,7 +123,7 @@ class CopyClient(Component):
     @property
     def deadline(self) -> Instant | None:
         """When to ask again, or to look for copies that the ledger has not executed."""
-        return earliest(self._review_at, *(each.due for each in self._sources.values()))
+        return earliest_deadline(self._review_at, *(each.due for each in self._sources.values()))
 
     @property
     def final_count(self) -> int:
@@ -295,7 +295,7 @@ class CopyClient(Component):
         draft = Draft(body=EntryTake(tuple(named)), refs=self._follows(entries))
         self._admission.write(effects, (draft,))
         self._copy_keeper.advance(effects)
-        self._review_at = earliest(self._review_at, Instant(effects.now + REVIEW_MS))
+        self._review_at = earliest_deadline(self._review_at, Instant(effects.now + REVIEW_MS))
 
     def _follows(self, entries: Sequence[Entry]) -> tuple[bytes, ...]:
         """Of each log the last entry that these copies rest on, unless it is final already."""
@@ -323,7 +323,7 @@ class CopyClient(Component):
         self._filter_client.renew_if_changed(effects)
         self.request_from_neighbours(effects)
         if self._logs.copies.log_key.next_seq:
-            self._review_at = earliest(self._review_at, Instant(effects.now + REVIEW_MS))
+            self._review_at = earliest_deadline(self._review_at, Instant(effects.now + REVIEW_MS))
 
     def _review(self, effects: StepEffects) -> None:
         self._count_final(effects)
@@ -335,7 +335,7 @@ class CopyClient(Component):
             self._write(effects, due)
             is_helped = copy_verdict(self._ledgers.overlay.state(), due[0].id) is not None
             self._retake_at = Instant(effects.now + (REVIEW_MS if is_helped else RETAKE_MS))
-        self._review_at = earliest(self._review_at, self._retake_at)
+        self._review_at = earliest_deadline(self._review_at, self._retake_at)
 
     def _count_final(self, effects: StepEffects) -> None:
         home, copies = self._ledgers.home, self._logs.copies

@@ -38,9 +38,9 @@ from p2pmed.replica.county_sync.copies.copy_messages import (
 )
 from p2pmed.replica.county_sync.copies.wants import Wants
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.replica.logs.erasure_hooks import Erasures
 from p2pmed.world import Disk, Space, rows_under
 
@@ -77,13 +77,13 @@ class CopyKeeper(Component):
         disk: Disk,
         verify: VerifySignature,
         *,
-        admission: Admission,
+        admission: LogAdmission,
         anchoring: AnchorRounds,
         erasures: Erasures,
         gaps: Gaps,
         gossip: GossipEngine,
         moved_devices: MovedDevices,
-        scope: Scope,
+        scope: SyncScope,
         copy_client: Callable[[], CopyClient],
     ) -> None:
         self._network, self._registry, self._logs = basics.network, basics.registry, basics.logs

@@ -13,7 +13,7 @@ import msgspec
 from p2pmed.limits import ENTRY_BYTES_MAX
 from p2pmed.mesh.copies import TAKEN_MAX
 from p2pmed.mesh.extracts import Addressed
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Wire
 
 BY_NEED: Final = 6
 """The channel version from which on these messages may travel."""
@@ -32,7 +32,7 @@ class ExtractsFrom(Wire):
 
     author: Bytes32
     incarnation: Bytes16
-    number: Count
+    number: NonNegativeInt
 
 
 class ListRequest(Wire, tag=93):
@@ -45,7 +45,7 @@ class Listing(Wire, tag=94):
     """The entries of one list from ``start`` up to ``end``, without any that were deleted."""
 
     start: ExtractsFrom
-    end: Count
+    end: NonNegativeInt
     entries: Annotated[tuple[Addressed, ...], msgspec.Meta(max_length=TAKEN_MAX)]
 
 

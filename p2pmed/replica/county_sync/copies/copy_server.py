@@ -22,7 +22,7 @@ from functools import partial
 from itertools import groupby, islice
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import CorruptRow, OutOfReach
 from p2pmed.identity.credentials import place_covers
 from p2pmed.ledger.author_log import AuthorLog, is_accounts_log, is_anchor_log
@@ -31,7 +31,7 @@ from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import TAKEN_MAX, has_copies
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.mesh.extracts import Addressed, addressed
-from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.county_sync.copies.copy_messages import (
@@ -45,7 +45,7 @@ from p2pmed.replica.county_sync.copies.lists import EVERYBODY, ListName, Lists
 from p2pmed.replica.county_sync.copies.recipients import Recipients, Steps
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
 from p2pmed.replica.county_sync.routing import EntryRoute, Priority, route
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.whole_logs.filters import FilterServer
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
@@ -93,7 +93,7 @@ class CopyServer(Component):
         filter_server: FilterServer,
         local_log: LocalLog,
         moved_devices: MovedDevices,
-        scope: Scope,
+        scope: SyncScope,
         shared_logs: SharedLogs,
         is_placing: Callable[[], bool],
         now: Callable[[], Instant],
@@ -128,7 +128,7 @@ class CopyServer(Component):
         home = self._ledgers.home
         if home is None or not self._scope.is_county or home.ledger not in self._watches:
             return False
-        return has_copies(registry_under(self._registry, home.chain.rules))
+        return has_copies(registry_for_rules(self._registry, home.chain.rules))
 
     @property
     def can_list(self) -> bool:
@@ -145,7 +145,7 @@ class CopyServer(Component):
     def soon(self, when: Instant) -> None:
         """Go through what is new in the logs, at the latest then."""
         if self._lists.id:
-            self.deadline = earliest(self.deadline, when)
+            self.deadline = earliest_deadline(self.deadline, when)
 
     def on_final(self, effects: StepEffects, final: FinalBlock) -> None:
         """List the block's entries, and those that have only now got their verdict."""

@@ -26,15 +26,15 @@ from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.author_log import is_copy_log
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.copies import TAKE, has_copies
-from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.questions import Lookup
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES, VillageBlocks
 from p2pmed.replica.county_sync.copies.copy_messages import NEIGHBOURS_LIST
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, county_servers
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
@@ -78,7 +78,7 @@ class ByNeed:
         gossip: GossipEngine,
         moved_devices: MovedDevices,
         policy: MeshPolicy,
-        scope: Scope,
+        scope: SyncScope,
         shared_logs: SharedLogs,
         village_blocks: VillageBlocks,
         common_wall: Callable[[], int],
@@ -107,8 +107,8 @@ class ByNeed:
         if not (self._policy.own_part and self._scope.limited):
             return False
         if home is not None and self._ledger[0] is not home.epoch:
-            state, rules = home.chain.state, registry_under(self._registry, home.chain.rules)
-            validators = filter(None, (member(state, each) for each in nodes_of(home.epoch)))
+            state, rules = home.chain.state, registry_for_rules(self._registry, home.chain.rules)
+            validators = filter(None, (member(state, each) for each in validator_keys(home.epoch)))
             # A hospital that is a validator here orders all that it holds.
             is_villages = all(COUNTY_ROLES.isdisjoint(each.roles) for each in validators)
             is_known = home.chain.height > 0
@@ -161,10 +161,10 @@ class ByNeed:
         takers, able, unable, new = self.places(), set[str](), set[str](), set[str]()
         for ledger, _ in self._chains.heads():
             epoch, editions = self._chains.epoch(ledger), self._village_blocks.editions(ledger)
-            rules = registry_under(self._registry, editions[-1][1]) if editions else None
+            rules = registry_for_rules(self._registry, editions[-1][1]) if editions else None
             if epoch is None or rules is None:
                 continue
-            places = {*map(self._shared_logs.home, nodes_of(epoch))}
+            places = {*map(self._shared_logs.home, validator_keys(epoch))}
             if is_new := rules.edition >= ANNEXES_SINCE:
                 new |= places
             (able if is_new and not self._orders_countys_log(ledger) else unable).update(places)

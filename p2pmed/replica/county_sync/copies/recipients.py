@@ -24,7 +24,7 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import EntryCite, EntryWant
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.county_sync.anchors.anchor_tracker import VillageBlocks
 from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
@@ -40,7 +40,7 @@ from p2pmed.replica.county_sync.routing import (
     named_readers,
     route,
 )
-from p2pmed.replica.county_sync.scope import Scope, is_for_all
+from p2pmed.replica.county_sync.scope import SyncScope, is_for_all
 from p2pmed.replica.county_sync.whole_logs.filters import county_servers
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.logs.erasure_hooks import RecordRules
@@ -62,7 +62,7 @@ class ReplicaFacts:
         basics: NodeBasics,
         *,
         records: RecordRules,
-        scope: Scope,
+        scope: SyncScope,
         shared_logs: SharedLogs,
         subjects: Subjects,
         village_blocks: VillageBlocks,
@@ -127,7 +127,7 @@ class ReplicaFacts:
             )
             epoch = None if ledger in self._watches else self._chains.epoch(ledger)
             if epoch is not None and any(is_holder):
-                yield from map(self.home, nodes_of(epoch))
+                yield from map(self.home, validator_keys(epoch))
 
 
 class Recipients:
@@ -143,7 +143,7 @@ class Recipients:
         anchoring: AnchorRounds,
         copy_keeper: CopyKeeper,
         records: RecordRules,
-        scope: Scope,
+        scope: SyncScope,
         shared_logs: SharedLogs,
     ) -> None:
         self._registry, self._logs, self._ledgers = basics.registry, basics.logs, basics.ledgers

@@ -18,7 +18,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import CorruptRow, OutOfReach
 from p2pmed.identity.credentials import place_covers
 from p2pmed.ledger.author_log import is_side_log
@@ -28,7 +28,7 @@ from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component
 from p2pmed.replica.county_sync.copies.need_mode import ByNeed
 from p2pmed.replica.county_sync.questions.kept_answers import KeptAnswers
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.sync_times import SyncTimes
 from p2pmed.replica.county_sync.whole_logs.filters import FilterClient
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
@@ -63,7 +63,7 @@ class StrangerKeys(Component):
         key_backfill: KeyBackfill,
         policy: MeshPolicy,
         records: RecordRules,
-        scope: Scope,
+        scope: SyncScope,
         shared_logs: SharedLogs,
         sync_times: SyncTimes,
     ) -> None:
@@ -90,7 +90,7 @@ class StrangerKeys(Component):
     def soon(self, effects: StepEffects) -> None:
         """Look soon at what has changed."""
         self._pause_ms = PAUSE_MS
-        self.deadline = earliest(self.deadline, Instant(effects.now + PAUSE_MS))
+        self.deadline = earliest_deadline(self.deadline, Instant(effects.now + PAUSE_MS))
 
     def on_final(self, effects: StepEffects, final: FinalBlock) -> None:
         """The block may have ordered more of another place's log."""

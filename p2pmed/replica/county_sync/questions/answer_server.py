@@ -39,7 +39,7 @@ from p2pmed.replica.county_sync.questions.signed_answers import (
     Row,
     Statement,
 )
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.village_order import verdict_in
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.logs.erasure_hooks import RecordRules
@@ -316,7 +316,7 @@ class Answering:
         anchoring: AnchorRounds,
         device_news: DeviceNews,
         records: RecordRules,
-        scope: Scope,
+        scope: SyncScope,
         is_placing: Callable[[], bool],
     ) -> None:
         self._me, self._registry, self._logs = basics.me, basics.registry, basics.logs

@@ -24,7 +24,7 @@ from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
 from p2pmed.replica.county_sync.questions.answer_server import CountyLookup
 from p2pmed.replica.county_sync.questions.kept_answers import KeptAnswers, slot_of
 from p2pmed.replica.county_sync.questions.signed_answers import Content
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.whole_logs.filters import county_servers
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.wire import cbor
@@ -100,7 +100,7 @@ class CountyVerdicts:
         *,
         anchoring: AnchorRounds,
         kept_answers: KeptAnswers,
-        scope: Scope,
+        scope: SyncScope,
         shared_logs: SharedLogs,
     ) -> None:
         self._me, self._logs, self._chains = basics.me, basics.logs, basics.chains

@@ -36,7 +36,7 @@ from p2pmed.replica.county_sync.questions.signed_answers import (
     question_id,
 )
 from p2pmed.replica.logs.subject_index import Subjects
-from p2pmed.values import Mutable, field, replace
+from p2pmed.values import MutableStruct, field, replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import TimeMs, Wire
 from p2pmed.wire.hashing import digest
@@ -75,7 +75,7 @@ class _Stored(Wire):
     content: bytes
 
 
-class Kept(Mutable, eq=False):
+class Kept(MutableStruct, eq=False):
     """One question, and the last answer in its slot."""
 
     slot: bytes

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import DecodeError
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.kinds.shown_things import Thing
@@ -27,11 +27,11 @@ from p2pmed.replica.county_sync.questions.answer_server import Answering
 from p2pmed.replica.county_sync.questions.county_verdicts import CountyVerdicts
 from p2pmed.replica.county_sync.questions.kept_answers import Kept, KeptAnswers
 from p2pmed.replica.county_sync.questions.signed_answers import Answer, Question, Statement
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.effects import StepEffects
-from p2pmed.values import Mutable, field
+from p2pmed.values import MutableStruct, field
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes16, Count, Wire
+from p2pmed.wire.codec import Bytes16, NonNegativeInt, Wire
 from p2pmed.world import Space, World
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ class QueryCounty(Wire, tag=28):
 
     number: Bytes16
     question: Question | None
-    offset: Count
+    offset: NonNegativeInt
     is_passed_on: bool
 
 
@@ -67,11 +67,11 @@ class AnswerPiece(Wire, tag=29):
 
     number: Bytes16
     size: Annotated[int, msgspec.Meta(ge=0, le=signed_answers.ANSWER_BYTES_MAX)]
-    offset: Count
+    offset: NonNegativeInt
     data: Annotated[bytes, msgspec.Meta(max_length=PIECE_BYTES)]
 
 
-class _Flying(Mutable):
+class _Flying(MutableStruct):
     """A question on its way."""
 
     slot: bytes
@@ -102,7 +102,7 @@ class Questions(Component):
         county_verdicts: CountyVerdicts,
         gossip: GossipEngine,
         kept_answers: KeptAnswers,
-        scope: Scope,
+        scope: SyncScope,
     ) -> None:
         self._network, self._watches, self._links = basics.network, basics.watches, basics.links
         self._trust = basics.trust
@@ -120,7 +120,9 @@ class Questions(Component):
         """The next time to retry an unanswered query, or to check devices' reported log lengths."""
         if not self._flying:
             return self.log_ends.deadline
-        return earliest(self.log_ends.deadline, min(each.due for each in self._flying.values()))
+        return earliest_deadline(
+            self.log_ends.deadline, min(each.due for each in self._flying.values())
+        )
 
     # --- asking -----------------------------------------------------------------------------
 

@@ -12,12 +12,12 @@ import msgspec
 from p2pmed.errors import DecodeError
 from p2pmed.kinds.registry import Member
 from p2pmed.wire import cbor, codec, cose
-from p2pmed.wire.codec import Bytes32, Count, OptionalId, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes32, NonNegativeInt, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
     from p2pmed.replica.identity import NodeIdentity
-    from p2pmed.replica.network.authentication import Trust
+    from p2pmed.replica.network.authentication import CredentialVerifier
 
 DOMAIN: Final = "answer"
 ARGUMENTS_MAX: Final = 4_096
@@ -63,7 +63,7 @@ class Judged(Wire):
     """A transaction with the county's verdict."""
 
     id: Bytes32
-    height: Count
+    height: NonNegativeInt
     """Of the county's block that has it; 0 if none has yet."""
     code: Text
     other: OptionalId
@@ -126,7 +126,7 @@ def sign(identity: NodeIdentity, domain: str, body: Wire) -> bytes:
 
 
 def opened(
-    raw: bytes, chain: tuple[bytes, ...], domain: str, network: bytes, trust: Trust
+    raw: bytes, chain: tuple[bytes, ...], domain: str, network: bytes, trust: CredentialVerifier
 ) -> tuple[bytes, Member, bytes]:
     """The signer, its credential and the payload. Raises ``DecodeError`` unless a member signed."""
     signed = cose.open_signed(raw, external=cose.external_data(domain, network))

@@ -20,7 +20,7 @@ from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component
 from p2pmed.replica.county_sync.questions.kept_answers import Kept, KeptAnswers
 from p2pmed.replica.county_sync.questions.question_carrier import Questions
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.urgent_entries import Urgent
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
@@ -44,7 +44,7 @@ class VisitorRights(Component):
         *,
         kept_answers: KeptAnswers,
         questions: Questions,
-        scope: Scope,
+        scope: SyncScope,
         shared_logs: SharedLogs,
         urgent: Urgent,
         is_placing: Callable[[], bool],

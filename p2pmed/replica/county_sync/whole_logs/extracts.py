@@ -35,10 +35,10 @@ from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.county_sync.copies.copy_messages import LOGS_MAX, ExtractsFrom
 from p2pmed.replica.county_sync.copies.need_mode import ByNeed
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
-from p2pmed.replica.county_sync.scope import Scope
+from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.whole_logs.filters import FilterClient
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.replica.logs.local_log import LocalLog
 from p2pmed.wire.codec import Text, Wire
 from p2pmed.world import Disk
@@ -123,12 +123,12 @@ class ExtractClient(Component):
         disk: Disk,
         verify: VerifySignature,
         *,
-        admission: Admission,
+        admission: LogAdmission,
         by_need: ByNeed,
         filter_client: FilterClient,
         local_log: LocalLog,
         moved_devices: MovedDevices,
-        scope: Scope,
+        scope: SyncScope,
     ) -> None:
         self._me, self._network, self._registry = basics.me, basics.network, basics.registry
         self._logs, self._trust, self._ledgers = basics.logs, basics.trust, basics.ledgers

@@ -36,7 +36,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import OutOfReach
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.gossip.events import GossipEvent, Grew, Show
@@ -49,29 +49,29 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.stored_blocks import StoredBlock
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
-from p2pmed.mesh.county import closed_into, closed_ledgers
+from p2pmed.mesh.county import absorbing_ledger, closed_ledgers
 from p2pmed.mesh.invited_devices import is_invited
 from p2pmed.mesh.ledger_merge import admissions
 from p2pmed.mesh.machine import kind_under
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.places import changes, listed, treating
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 from p2pmed.replica.county_sync.copies.copy_messages import BY_NEED, NEIGHBOURS_LIST
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
 from p2pmed.replica.county_sync.routing import is_alert
-from p2pmed.replica.county_sync.scope import Scope, is_for_all
+from p2pmed.replica.county_sync.scope import SyncScope, is_for_all
 from p2pmed.replica.county_sync.urgent_entries import Urgent, UrgentNames
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.logs.admission import Admission
+from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.replica.logs.erasure_hooks import RecordRules
 from p2pmed.replica.logs.local_log import LocalLog
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
-from p2pmed.replica.transfer.chains import ChainBlocks, ChainRequest, Chains
-from p2pmed.values import Mutable, Value, field
+from p2pmed.replica.transfer.chains import ChainBlocks, ChainRequest, LedgerChains
+from p2pmed.values import MutableStruct, Value, field
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.world import Disk, Space
@@ -145,7 +145,7 @@ class FilterClient(Component):
         gossip: GossipEngine,
         moved_devices: MovedDevices,
         policy: MeshPolicy,
-        scope: Scope,
+        scope: SyncScope,
         by_need: Callable[[], ByNeed],
         copy_client: Callable[[], CopyClient],
     ) -> None:
@@ -174,7 +174,7 @@ class FilterClient(Component):
         move, state = ledgers.migration.move, home.chain.state
         named = (
             home.ledger,
-            closed_into(home.epoch),
+            absorbing_ledger(home.epoch),
             *((move.source, move.target) if move else ()),
             *(predecessor for predecessor, _ in ledgers.succession.elders(home.founding)),
             *admissions(state),
@@ -297,7 +297,7 @@ class FilterClient(Component):
         return isinstance(message, _NEWS)
 
 
-class _Village(Mutable):
+class _Village(MutableStruct):
     """A peer that asked for its own part."""
 
     asked: OnlyPlace
@@ -322,12 +322,12 @@ class FilterServer(Component):
         basics: NodeBasics,
         disk: Disk,
         *,
-        admission: Admission,
+        admission: LogAdmission,
         gossip: GossipEngine,
         local_log: LocalLog,
         moved_devices: MovedDevices,
         records: RecordRules,
-        scope: Scope,
+        scope: SyncScope,
         shared_logs: SharedLogs,
         urgent: Urgent,
         copy_server: Callable[[], CopyServer],
@@ -468,7 +468,7 @@ class FilterServer(Component):
     def list_soon(self, effects: StepEffects) -> None:
         """A device has come, gone or moved."""
         if any(each.is_by_need for each in self._villages.values()):
-            self.deadline = earliest(self.deadline, Instant(effects.now + LIST_SOON_MS))
+            self.deadline = earliest_deadline(self.deadline, Instant(effects.now + LIST_SOON_MS))
 
     def on_deadline(self, effects: StepEffects) -> None:
         """Write what has changed in the list of places."""
@@ -569,7 +569,7 @@ class FilterServer(Component):
         """A ledger, what it was restored as, and what that was merged into."""
         chains = self._chains
         line = chains.relatives(ledger)
-        merged = (closed_into(chains.epoch(each)) for each in line)
+        merged = (absorbing_ledger(chains.epoch(each)) for each in line)
         return [each for each in (*line, *merged) if each and chains.founding(each)]
 
     def answers(self, effects: StepEffects, peer: bytes, request: ChainRequest) -> bool:
@@ -600,10 +600,12 @@ class FilterServer(Component):
         return not village.devices.keys().isdisjoint(writers)
 
 
-def county_servers(chains: Chains, counties: Iterable[bytes]) -> list[bytes]:
+def county_servers(chains: LedgerChains, counties: Iterable[bytes]) -> list[bytes]:
     """The validators of the ledgers of these counties."""
     epochs = map(chains.epoch, sorted(counties))
-    return [validator for epoch in epochs if epoch is not None for validator in nodes_of(epoch)]
+    return [
+        validator for epoch in epochs if epoch is not None for validator in validator_keys(epoch)
+    ]
 
 
 def _is_in(requested: OnlyPlace, place: str | None) -> bool:

@@ -38,7 +38,8 @@ on a prescription goes one way (``one_way``). A pack that is seen at one place a
 connects them too (``links``).
 
 A mark says how far a log speaks of such patients. Those of the peer's own logs rise only in a page
-that lacks nothing, so a village knows when a record that it asked for is whole (``Scope.settle``).
+that lacks nothing, so a village knows when a record that it asked for is whole
+(``SyncScope.settle``).
 
 Nothing else lasts: a new channel, or a start, finds it out again.
 Patients are looked at some at a time,
@@ -53,31 +54,31 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import OutOfReach
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.gossip.events import Grew, LeavesOut
 from p2pmed.gossip.messages import PAGE_LOGS_MAX
 from p2pmed.gossip.scopes import opened_page
 from p2pmed.identity.credentials import place_covers
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.author_log import is_copy_log, is_side_log
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.county_requests import COUNTY_REQUEST, has_requested, requested_sources
-from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.membership import ADMIT, MEMBERS, member
 from p2pmed.mesh.places import last_listed_ms, listed
-from p2pmed.mesh.seats import nodes_of
+from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
-from p2pmed.replica.county_sync.scope import Scope, is_for_all
+from p2pmed.replica.county_sync.scope import SyncScope, is_for_all
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.logs.erasure_hooks import RecordRules
 from p2pmed.replica.logs.subject_index import Subjects
-from p2pmed.values import Mutable, Value, field
+from p2pmed.values import MutableStruct, Value, field
 from p2pmed.world import Disk, Space, rows_under
 
 if TYPE_CHECKING:
@@ -134,7 +135,7 @@ class _Opened(Value):
         return (*self.to, *self.once, *[""] * bool(self.withdrawn_from))
 
 
-class Concerns(Mutable):
+class Concerns(MutableStruct):
     """By place that may read, or once could: who wrote, and how far logs must have come there."""
 
     is_whole: bool
@@ -156,7 +157,7 @@ class SharedLogs(Component):
         gossip: GossipEngine,
         moved_devices: MovedDevices,
         records: RecordRules,
-        scope: Scope,
+        scope: SyncScope,
         subjects: Subjects,
         by_need: Callable[[], ByNeed],
         common_wall: Callable[[], int],
@@ -182,11 +183,11 @@ class SharedLogs(Component):
         self._look: dict[bytes, bool] = {}
         """Patients to look at, and whether answers wait for that."""
         self._homes: dict[bytes, str] = {}
-        """Places of devices, by their key and by the ``box_id`` of their X25519 key."""
+        """Places of devices, by their key and by the ``public_key_id`` of their X25519 key."""
         self._homes_of = 0
         """How many logs there were then."""
         self._listed_places: dict[bytes, str] = {}
-        """By ``box_id``, as the county listed them at ``_listed_ms``."""
+        """By ``public_key_id``, as the county listed them at ``_listed_ms``."""
         self._listed_ms = 0
         self._walked = 0
         """Steps of all walks so far."""
@@ -202,7 +203,9 @@ class SharedLogs(Component):
     def deadline(self) -> Instant | None:
         """When to go on; never while nobody leaves anything out."""
         return (
-            earliest(self._look_at, self._announce_at, self._walk_at) if self._is_needed else None
+            earliest_deadline(self._look_at, self._announce_at, self._walk_at)
+            if self._is_needed
+            else None
         )
 
     @property
@@ -226,7 +229,7 @@ class SharedLogs(Component):
             return
         self._announced.setdefault(peer, {})
         self._walk_at = self._walk_at or effects.now
-        self._announce_at = earliest(self._announce_at, Instant(effects.now + ANNOUNCE_MS))
+        self._announce_at = earliest_deadline(self._announce_at, Instant(effects.now + ANNOUNCE_MS))
 
     def end(self, effects: StepEffects, peer: bytes) -> None:
         """Tell ``peer`` of no further logs: it is sent single entries."""
@@ -259,7 +262,7 @@ class SharedLogs(Component):
                 if seq == 0 or (entry and entry.kind in (_REVOKE, ADMIT)):  # the list of places
                     self._list_at, self._listed_keys = effects.now, {}
                     self._filter_server().list_soon(effects)
-                    self._announce_at = earliest(
+                    self._announce_at = earliest_deadline(
                         self._announce_at, Instant(effects.now + ANNOUNCE_MS)
                     )
                 if entry is not None and entry.kind in _OF_KEYS and self._is_needed:
@@ -300,7 +303,7 @@ class SharedLogs(Component):
             for patient in list(self._look)[:LOOK_PATIENTS]:
                 del self._look[patient]
                 if self._consider(patient):
-                    self._announce_at = earliest(
+                    self._announce_at = earliest_deadline(
                         self._announce_at, Instant(effects.now + ANNOUNCE_MS)
                     )
             self._look_at = Instant(effects.now + LOOK_MS) if self._look else None
@@ -450,7 +453,9 @@ class SharedLogs(Component):
         if day.to_bytes(8) > (self._disk.get(Space.LOCAL, key) or b""):
             self._disk.stage(Space.LOCAL, key, day.to_bytes(8))
             effects.staged = True
-            self._announce_at = earliest(self._announce_at, Instant(effects.now + ANNOUNCE_MS))
+            self._announce_at = earliest_deadline(
+                self._announce_at, Instant(effects.now + ANNOUNCE_MS)
+            )
 
     def note_late_sources(self, effects: StepEffects) -> None:
         """Go on from the entries that were rested on before they came."""
@@ -598,7 +603,9 @@ class SharedLogs(Component):
             return ""
         if self._listed_ms != (listed_ms := last_listed_ms(state)):
             rows = listed(state, self._logs).values()
-            self._listed_places = {box_id(each): row.place for row in rows for each in row.keys}
+            self._listed_places = {
+                public_key_id(each): row.place for row in rows for each in row.keys
+            }
             self._listed_ms = listed_ms
         return self._listed_places.get(key, "")
 
@@ -608,11 +615,11 @@ class SharedLogs(Component):
         return len(self._logs) + self._logs.copies.log_key.next_seq
 
     def home(self, key: bytes) -> str:
-        """The place of the device with this key or ``box_id``; or empty."""
+        """The place of the device with this key or ``public_key_id``; or empty."""
         if key not in self._homes and self._homes_of != self._known_logs:
             self._homes_of = self._known_logs
             for device, row in MEMBERS.scan(self._ledgers.overlay.state()):
-                self._homes[device] = self._homes[box_id(row.box_key)] = row.place
+                self._homes[device] = self._homes[public_key_id(row.box_key)] = row.place
         return self._homes.get(key, "")
 
     def addressed(self, place: str) -> list[str]:
@@ -630,7 +637,7 @@ class SharedLogs(Component):
         if places:
             patients = sorted(self._concerning(places) | self._opened_to.get("", set()))
         rules = (
-            registry_under(self._registry, self._ledgers.home.chain.rules)
+            registry_for_rules(self._registry, self._ledgers.home.chain.rules)
             if self._ledgers.home
             else self._registry
         )
@@ -732,7 +739,7 @@ class SharedLogs(Component):
         if self._walked < 256 or any(self._look.values()):
             concerns.is_whole, self._announce_at = False, Instant(effects.now + ANNOUNCE_MS)
         epochs = filter(None, map(self._chains.epoch, self._county_ledgers()))
-        validators = {validator for epoch in epochs for validator in nodes_of(epoch)}
+        validators = {validator for epoch in epochs for validator in validator_keys(epoch)}
         for peer, before in self._announced.items():
             device = self._moved_devices.peer(peer)
             if device is None or not device.place:

@@ -13,12 +13,12 @@ from p2pmed.functions.answers import plain
 from p2pmed.medical import Demographics, Loss, PatientName
 from p2pmed.medical.care.episodes.formatters import ended
 from p2pmed.medical.care.visits.day_lists.lists import last_plan
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.record.keys.category_keys import Category
 
 
 async def woman(node, name="Mei", gender="female"):
-    born = f"{today(node).year - 28}-01-01"
+    born = f"{clinic_today(node).year - 28}-01-01"
     names, new = (PatientName(text=name),), node.patients.new_pseudonym()
     who = Demographics(patient=new, names=names, birth_date=born, gender=gender)
     return (await node.patients.register(who))[0]
@@ -123,7 +123,7 @@ async def test_the_page_ends_each_of_them(clinic):
         mother, diagnoses=("Gout",), takes=("Iron",), last_period=day - 270, at=ago(node, 9)
     )
     assert "week 38" in await clinic.get(path)
-    born = (today(node) - timedelta(days=8)).isoformat()
+    born = (clinic_today(node) - timedelta(days=8)).isoformat()
     status, _, page = await clinic.post(
         f"{path}/end", how="birth", day=born, weight="31", name="Su"
     )
@@ -222,7 +222,7 @@ async def test_a_loss_of_last_week_ends_what_today_s_visit_called_a_pregnancy(op
     await node.visits.record(patient, reasons=("Pregnancy check",))
     await node.episodes.loss(patient, day - 5, Loss.MISCARRIAGE)
     pregnancy = (await node.charts.read(patient)).pregnancy
-    assert (pregnancy.is_likely, pregnancy.ended) == (False, today(node) - timedelta(days=5))
+    assert (pregnancy.is_likely, pregnancy.ended) == (False, clinic_today(node) - timedelta(days=5))
 
 
 @pytest.mark.parametrize("prescribed", [False, True])
@@ -249,7 +249,7 @@ async def test_a_secret_reason_does_not_hide_the_stop(opened_at, meet, prescribe
 def miscarriage(node):
     code = {"coding": [{"system": "http://hl7.org/fhir/sid/icd-10", "code": "O03.9"}]}
     members = {"resourceType": "Condition", "subject": {"display": "x"}, "code": code}
-    return members | {"onsetDateTime": str(today(node))}
+    return members | {"onsetDateTime": str(clinic_today(node))}
 
 
 def as_bundle(members):

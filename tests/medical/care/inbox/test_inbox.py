@@ -26,11 +26,11 @@ from p2pmed.medical.care.inbox.answers import Gravity
 from p2pmed.medical.care.inbox.gravity import gravity_of
 from p2pmed.medical.care.visits.argument_types import Then
 from p2pmed.medical.fhir import schema
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 
-SHARED = tuple(each for each in Category if each not in SENSITIVE)
+SHARED = tuple(each for each in Category if each not in RESTRICTED_CATEGORIES)
 DAY = "2026-03-12"
 
 
@@ -441,7 +441,7 @@ def limits(low, high, unit="mmol/L"):
     ],
 )
 def test_gravity(members, gravity):
-    assert gravity_of(members_of(json.dumps(members).encode())) is Gravity(gravity)
+    assert gravity_of(json_members_of(json.dumps(members).encode())) is Gravity(gravity)
 
 
 @pytest.mark.parametrize("is_recorded", [True, False])

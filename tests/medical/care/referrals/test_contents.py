@@ -6,7 +6,7 @@ import pytest
 
 from p2pmed.medical import AllergyIntolerance, ClinicVisit, MedicationOrder, VisitDiagnosis
 from p2pmed.medical.care.referrals import contents, service
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.testing import local_network
 from tests.medical.record.access.patients import observation
@@ -128,7 +128,7 @@ async def test_the_receivers_chart_has_a_quoted_prescription_until_it_is_cancell
     for _ in range(2):
         await received(mu, hospital, patient)
     [line] = (await hospital.charts.show(patient)).medicines.lines
-    assert f"(from the referral letter of shan/mu, {today(mu)})" in line.text
+    assert f"(from the referral letter of shan/mu, {clinic_today(mu)})" in line.text
     assert (line.records, line.restricted) == ((prescription,), False)
     assert await knows_warfarin(hospital, patient)
 

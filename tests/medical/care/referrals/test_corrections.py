@@ -40,7 +40,7 @@ from p2pmed.medical.record.access.addenda import EntryOutcome, QuotedEntry
 from p2pmed.medical.record.access.quoted_copies import EntryCopy
 from p2pmed.medical.record.erasure_rules import ShredReason, is_erased
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.testing import local_network
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
@@ -48,7 +48,7 @@ from tests.medical.care.inbox.test_inbox import seen_form, words_of
 from tests.medical.record.access.patients import observation, register
 from tests.node.test_by_need import VILLAGE, referred, rest
 
-SHARED = tuple(each for each in Category if each not in SENSITIVE)
+SHARED = tuple(each for each in Category if each not in RESTRICTED_CATEGORIES)
 ZINC = MedicationOrder(medicine="Zinc 20 mg tablet", dose=1, unit="tablet", times=1, days=10)
 WITHHELD = ("withheld", "An entry that came with the referral is no longer shared.", "")
 

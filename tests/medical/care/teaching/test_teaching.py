@@ -290,7 +290,9 @@ async def test_a_case_has_the_age_of_its_question(opened_at: Any, monkeypatch: A
         await ask(attachments=[("a.jpg", "image/jpeg", b"")])
     asked = await ask()
     await mu.teaching.consent(asked.id, card=await mu.cards.open(made.card.text))
-    monkeypatch.setattr(material, "today", lambda _: date.fromisoformat(born) + timedelta(240))
+    monkeypatch.setattr(
+        material, "clinic_today", lambda _: date.fromisoformat(born) + timedelta(240)
+    )
     assert (await mu.teaching.draft(asked.id)).text.startswith("3 days")
 
 

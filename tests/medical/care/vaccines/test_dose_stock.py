@@ -8,7 +8,7 @@ import pytest
 from one_clinic import Laptops
 
 from p2pmed.medical.care.vaccines import dose_stock, service, vial_service
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.record.access.colleague_notes import DISPENSING_BYTES_MIN
 from p2pmed.medical.record.facility_notes import NOTE
 from p2pmed.medical.record.typed.resources import Immunization
@@ -76,7 +76,7 @@ async def test_a_session_that_ends_on_two_laptops_counts_once(clinic, team):
         assert [lying(each) for each in both] == [right, right]
         assert await day_of(doctor) == day
         await doctor.vaccines.evening(team=team)
-    report = await desk.reports.show(period=f"{today(desk):%Y%m}")
+    report = await desk.reports.show(period=f"{clinic_today(desk):%Y%m}")
     used = {e.name.split()[0]: (e.used, e.discarded, e.closing) for e in report.stock}
     assert used == {"bcg": (3, 7, 40), "penta": (3, 0, 47), "hpv": (2, 0, 48)}
     for _ in range(2):  # both correct the book at night, and then see that the other did so too
@@ -148,7 +148,7 @@ async def test_the_stock_follows_a_dose_that_is_put_right(clinic):
 async def test_a_programs_plain_records_count_when_the_session_ends(clinic):
     desk, doctor = clinic.desk, clinic.doctor
     await desk.patients.retract(await give(desk, "penta", lot="L1"), reason="typing-error")
-    coding, day = desk.vaccines.product("hpv").coding, today(desk).isoformat()
+    coding, day = desk.vaccines.product("hpv").coding, clinic_today(desk).isoformat()
     made = Immunization(patient=await child_of(desk), vaccine=coding, occurred=day, lot="L1")
     await desk.patients.add(made)
     dose = await give(desk, "hpv", lot="L1")

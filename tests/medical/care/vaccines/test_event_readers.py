@@ -12,7 +12,7 @@ from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction
 from p2pmed.medical.fhir.secrecy import with_restriction_choices
 from p2pmed.medical.record.erasure_rules import ShredReason
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from tests.medical.care.vaccines.test_vaccines import born
 
 
@@ -120,7 +120,9 @@ async def shared(places, opened_at, meet):
     clinic, north = places[1], await opened_at("north", "clinic", "shan/north")
     await meet(*places, north)
     child = await born(clinic, 100)
-    await clinic.consent.grant(child, north.keys.box_public, categories=set(Category) - SENSITIVE)
+    await clinic.consent.grant(
+        child, north.keys.box_public, categories=set(Category) - RESTRICTED_CATEGORIES
+    )
     await meet(clinic, north)
     return clinic, north, child
 

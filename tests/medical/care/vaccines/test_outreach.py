@@ -9,7 +9,7 @@ import pytest
 
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.vaccines.answers import TeamLine
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.supply.stockbook import MovementReason
 
 TEAMS = {
@@ -24,7 +24,7 @@ async def child(clinic: Any, number: int) -> bytes:
     who = Demographics(
         patient=clinic.patients.new_pseudonym(),
         names=(PatientName(family="Wang", given=(f"Mei{number}",)),),
-        birth_date=(today(clinic) - timedelta(days=300)).isoformat(),
+        birth_date=(clinic_today(clinic) - timedelta(days=300)).isoformat(),
     )
     patient, _ = await clinic.patients.register(who)
     return patient

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 
 BOTH = pytest.mark.parametrize("clinic", [["clinic", "county"]], indirect=True)
 
@@ -20,7 +20,7 @@ async def child(clinic: Any, days: int, name: str) -> str:
     who = Demographics(
         patient=node.patients.new_pseudonym(),
         names=(PatientName(family="Wang", given=(name,)),),
-        birth_date=(today(node) - timedelta(days=days)).isoformat(),
+        birth_date=(clinic_today(node) - timedelta(days=days)).isoformat(),
         phone="0991 234",
         address="Nam",
     )
@@ -33,7 +33,7 @@ async def stocked(clinic: Any) -> None:
     await clinic.node.vaccines.publish(since=0)
     for code, name in (("penta", "Pentavalent"), ("mr", "Measles-rubella")):
         await clinic.node.stock.item(code, name, unit="dose", packs=("vial=10",))
-        expiry = (today(clinic.node) + timedelta(days=300)).isoformat()
+        expiry = (clinic_today(clinic.node) + timedelta(days=300)).isoformat()
         await clinic.node.stock.receive(code, "3 vials", lot=f"{code}1", expiry=expiry)
 
 
@@ -51,7 +51,7 @@ async def test_a_birth_known_to_the_month_can_be_completed(clinic: Any) -> None:
     who = Demographics(
         patient=clinic.node.patients.new_pseudonym(),
         names=(PatientName(text="Na"),),
-        birth_date=f"{today(clinic.node).year - 1}-04",
+        birth_date=f"{clinic_today(clinic.node).year - 1}-04",
     )
     await clinic.node.patients.register(who)
     at = await clinic.find("Na")

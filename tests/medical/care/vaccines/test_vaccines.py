@@ -11,7 +11,7 @@ import pytest
 from raw_copy import RawCopy, box_of
 
 from p2pmed.errors import Invalid, NotFound
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical import Demographics, Immunization, PatientName
 from p2pmed.medical.care.certificates.answers import CertificateStatus
 from p2pmed.medical.care.vaccines.answers import Stand
@@ -19,7 +19,7 @@ from p2pmed.medical.care.vaccines.doses import NotVaccinated, VaccineSite
 from p2pmed.medical.care.vaccines.doubts import CheckFirst
 from p2pmed.medical.care.vaccines.engine import Verdict
 from p2pmed.medical.care.vaccines.events import SeriousReaction
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.record.keys.keyring import Category
 
 
@@ -28,7 +28,7 @@ async def born(clinic: Any, days_ago: int, name: str = "Mei", village: str = "Na
     who = Demographics(
         patient=clinic.patients.new_pseudonym(),
         names=(PatientName(family="Wang", given=(name,)),),
-        birth_date=(today(clinic) - timedelta(days=days_ago)).isoformat(),
+        birth_date=(clinic_today(clinic) - timedelta(days=days_ago)).isoformat(),
         gender="female",
         phone="0991 234",
         address=village,
@@ -56,7 +56,7 @@ async def test_a_child_from_birth_to_measles(opened_at: Any) -> None:
     assert "hpv" in stands
     gave = await clinic.vaccines.give(child, "Pentavalent", lot="L42", site=VaccineSite.LEFT_THIGH)
     assert (gave.dose, gave.verdict, gave.lot) == (1, Verdict.VALID, "L42")
-    assert gave.following == (today(clinic) + timedelta(days=28)).isoformat()
+    assert gave.following == (clinic_today(clinic) + timedelta(days=28)).isoformat()
     items = await clinic.timelines.of(child)
     [told] = [msgspec.json.decode(item.resource) for item in items if item.kind == "Immunization"]
     assert told["lotNumber"] == "L42"
@@ -176,7 +176,7 @@ async def test_a_card_is_checked_by_anybody(opened_at: Any, meet: Any) -> None:
     read = await other.certificates.check(paper.code)
     assert read.standing is CertificateStatus.GENUINE
     text = " ".join(read.lines)
-    assert (EPOCH + timedelta(days=ago(clinic, 322))).isoformat() in text
+    assert (DAY_ZERO + timedelta(days=ago(clinic, 322))).isoformat() in text
     assert "Measles-rubella" in text
 
 
@@ -185,7 +185,7 @@ async def test_other_peoples_records_count(opened_at: Any) -> None:
     clinic = await opened_at("clinic", "county")
     await clinic.vaccines.publish(since=0)
     child = await born(clinic, 60)
-    day = (today(clinic) - timedelta(days=3)).isoformat()
+    day = (clinic_today(clinic) - timedelta(days=3)).isoformat()
     await clinic.submit(Immunization(patient=child, vaccine="198", occurred=day))
     card = await clinic.vaccines.show(child)
     line = next(each for each in card.lines if each.vaccine == "penta")
@@ -338,7 +338,10 @@ async def test_oral_polio_at_birth_needs_no_reason(opened_at: Any) -> None:
     await clinic.vaccines.publish(since=0)
     child = await born(clinic, 1)
     gave = await clinic.vaccines.give(child, "opv")
-    assert (gave.dose, gave.following) == (0, (today(clinic) + timedelta(days=41)).isoformat())
+    assert (gave.dose, gave.following) == (
+        0,
+        (clinic_today(clinic) + timedelta(days=41)).isoformat(),
+    )
     [line] = [each for each in (await clinic.vaccines.show(child)).lines if each.vaccine == "opv"]
     assert line.dose == 1
 
@@ -359,7 +362,7 @@ async def test_a_child_without_a_day_of_birth_is_advised_and_listed(opened_at: A
     """Doses are due by the middle of its month or year; one that may be too early is asked."""
     clinic = await opened_at("clinic", "county")
     await clinic.vaccines.publish(since=0)
-    day = today(clinic)
+    day = clinic_today(clinic)
 
     async def registered(birth_date: str) -> bytes:
         names = (PatientName(text=f"Born {birth_date}"),)
@@ -375,8 +378,8 @@ async def test_a_child_without_a_day_of_birth_is_advised_and_listed(opened_at: A
     card = await clinic.vaccines.show(baby)
     assert (card.missing, card.birth_date) == ("", month)
     assert (await clinic.vaccines.give(baby, "penta", lot="L42")).verdict is Verdict.VALID
-    await clinic.vaccines.elsewhere(child, "bcg", (date(day.year - 3, 1, 2) - EPOCH).days)
-    years_end = (date(day.year - 1, 12, 31) - EPOCH).days
+    await clinic.vaccines.elsewhere(child, "bcg", (date(day.year - 3, 1, 2) - DAY_ZERO).days)
+    years_end = (date(day.year - 1, 12, 31) - DAY_ZERO).days
     with pytest.raises(CheckFirst, match="No exact birth date"):
         await clinic.vaccines.give(
             await registered(str(day.year - 1)), "penta", lot="L42", on=years_end

@@ -28,7 +28,7 @@ from p2pmed.medical.care.visits.argument_types import Ended
 from p2pmed.medical.care.visits.field_pages import visit_fields
 from p2pmed.medical.care.visits.merge_pages import merged_visit
 from p2pmed.medical.care.visits.orders import shared_orders, unsigned_orders
-from p2pmed.medical.clinic_time import local_time, today
+from p2pmed.medical.clinic_time import clinic_today, local_time
 from p2pmed.medical.record.access.shared_rows import send_rows
 from p2pmed.medical.record.person import Correction
 
@@ -77,7 +77,7 @@ async def test_a_patient_goes_from_desk_to_desk_in_one_visit(two, meet):
     assert [each.result for each in stored.visit.tests] == ["negative", "positive"]
     assert ["70" in each.text for each in stored.others] == [True]
     assert (await desk.visits.amend(saved.receipt.id, stored.visit)).removed == ()
-    assert len((await desk.reports.register(str(today(desk))[:7])).lines) == 1
+    assert len((await desk.reports.register(str(clinic_today(desk))[:7])).lines) == 1
     assert [each.kind for each in (await desk.cashier.bill_of(patient)).lines].count("fee") == 1
     async with pages_of(desk) as site:
         path = await site.find("Khin")
@@ -470,7 +470,7 @@ async def test_an_unanswered_medicine_is_listed_without_its_writers_word(two, me
 
 
 async def test_a_report_names_a_laptop_that_is_not_heard_from(two, monkeypatch):
-    desk, month = two[0], str(today(two[0]))[:7]
+    desk, month = two[0], str(clinic_today(two[0]))[:7]
     assert (await desk.reports.show(month)).absent == ()
     monkeypatch.setattr("p2pmed.replica.county_sync.device_news.RENEW_MS", -1)
     assert (await desk.reports.show(month)).absent == ("Doctor",)
@@ -478,7 +478,7 @@ async def test_a_report_names_a_laptop_that_is_not_heard_from(two, monkeypatch):
 
 async def test_a_laptop_that_left_before_the_month_ended_is_named_at_once(two, meet, monkeypatch):
     desk, doctor, _ = two
-    day, days, real = today(desk), desk.desk.days, SystemClock.wall_ms
+    day, days, real = clinic_today(desk), desk.desk.days, SystemClock.wall_ms
     left = calendar.monthrange(day.year, day.month)[1] - day.day
     ahead = days.begins_ms(days.this_day() + left + 1) - desk.desk.now_ms() - 600_000
     monkeypatch.setattr(SystemClock, "wall_ms", lambda clock: real(clock) + ahead)
@@ -651,7 +651,7 @@ async def test_who_is_sent_to_hospital_leaves_the_queue_and_was_seen(two):
         sheet = await site.get(f"{await site.find('Khin')}/visit/slip")
         assert "82" in sheet.partition("Sent to hospital:")[2].partition("/refer?for=")[0]
         assert (await desk.visits.today()).waiting == ()
-        assert len((await desk.reports.register(str(today(desk))[:7])).lines) == 1
+        assert len((await desk.reports.register(str(clinic_today(desk))[:7])).lines) == 1
         twin = (await desk.registration.receive(family="Okafor", birth_date="1965")).patient
         path = await site.find("Okafor")
         await desk.linking.link(twin, patient, reason="same-person")
@@ -666,7 +666,9 @@ async def test_a_program_is_warned_of_an_order_and_signs_another(two, meet):
     names = "Zinc 20 mg tablet", "Amoxicillin 250 mg tablet"
     orders = tuple(replace(TABLETS, medicine=each, at_pharmacy=True) for each in names)
     visit = ClinicVisit(diagnoses=("Common cold",), orders=orders)
-    saved = await desk.visits.save(patient, replace(visit, next_visit=today(desk) + timedelta(7)))
+    saved = await desk.visits.save(
+        patient, replace(visit, next_visit=clinic_today(desk) + timedelta(7))
+    )
     assert {each.split()[0] for each in saved.to_do} == {"Sign", "Amoxicillin"}
     with pytest.raises(NotFound, match="has not reached this computer yet"):
         await doctor.visits.read(saved.receipt.id)
@@ -733,7 +735,7 @@ async def test_a_transfer_counts_once(two, opened_at, meet, monkeypatch, steps, 
             done = None if step == "sign" else Ended(step)
             visit = ClinicVisit(danger_signs=("Has a fit now",), danger_handled=done)
             await desk.visits.save(patient, visit)
-        months[str(today(desk))[:7]] = None
+        months[str(clinic_today(desk))[:7]] = None
     lines = [line for each in months for line in (await desk.reports.register(each)).lines]
     rows = [row for each in months for row in (await desk.reports.show(each)).rows]
     assert [each.attendance for each in lines if each.referred] == [*filter(None, attendances)]
@@ -818,7 +820,9 @@ async def test_a_pharmacist_sees_at_once_what_a_colleague_did_not_deduct(two, me
     await desk.stock.receive(TABLETS.medicine, "100")
     await desk.service("staff").add("Tun", words=WORDS, roles=["pharmacist"])
     await meet(desk, doctor)
-    await doctor.visits.save(patient, ClinicVisit(orders=(TABLETS,), at=today(desk) - timedelta(9)))
+    await doctor.visits.save(
+        patient, ClinicVisit(orders=(TABLETS,), at=clinic_today(desk) - timedelta(9))
+    )
     await meet(desk, doctor)
     async with pages_of(desk, WORDS, "Tun") as site:
         assert "not deducted from the stock" in await site.get("/stock")

@@ -9,7 +9,7 @@ from served_pages import pages_of
 from p2pmed.aio.clock import SystemClock
 from p2pmed.medical import ClinicVisit, Measurements, MedicationOrder, replace
 from p2pmed.medical.care.visits.resources import readings_of
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.values import asdict
 from tests.web.pages.test_what_is_told import program
@@ -92,7 +92,7 @@ async def shown(node, site, patient, family):
     rows = [
         each for each in (await node.visits.today(limit=100)).waiting if each.patient == patient
     ]
-    register = (await node.reports.register(str(today(node))[:7])).lines
+    register = (await node.reports.register(str(clinic_today(node))[:7])).lines
     [line] = (asdict(each) for each in register if family in each.name)
     return {
         "page": sorted(words(page.partition('class="cols')[2]).replace(",", "").split()),
@@ -249,7 +249,7 @@ async def test_a_reading_after_the_visit_joins_it(lone):
         form = await site.get(f"{path}/visit?reading=1")
         hidden = dict(re.findall(r'type="hidden" name="(follows|after)" value="(\w*)"', form))
         await site.post(f"{path}/visit", **hidden, sugar="9.5", meal="after-meal")
-    [line] = (await node.reports.register(str(today(node))[:7])).lines
+    [line] = (await node.reports.register(str(clinic_today(node))[:7])).lines
     assert re.findall(r"([\d.]+) mmol", line.tests) == ["7.9", "9.5"]
     assert not (await node.visits.today()).waiting
 
@@ -275,7 +275,7 @@ async def test_a_check_in_s_reasons_are_ticked_and_printed_once(lone):
 )
 async def test_only_words_that_may_mean_a_pregnancy_ask_about_one(lone, years, reason, asks):
     node, _ = lone
-    born = f"{today(node).year - years}-01-01"
+    born = f"{clinic_today(node).year - years}-01-01"
     patient = await register(node, "Gao", gender="female", birth_date=born)
     saved = await node.visits.record(patient, reasons=[reason], upper="152", lower="94")
     assert any("Is she pregnant" in each for each in saved.danger.again) is asks

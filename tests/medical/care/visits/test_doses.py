@@ -10,7 +10,7 @@ from p2pmed.medical.care.visits.charges import charged_visits, charges_of
 from p2pmed.medical.care.visits.orders.course_doses import courses_of
 from p2pmed.medical.care.visits.orders.medicine_fields import fields_of, orders_in
 from p2pmed.medical.care.visits.orders.repeat_orders import repeated
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.values import replace
 
 DRUG, BAG = "Ceftriaxone 1 g injection", "Sodium chloride 0.9% 500 ml infusion"
@@ -37,7 +37,7 @@ async def person(node, name="Li"):
 
 
 async def save(node, patient, *orders, ago=0, **more):
-    at = today(node) - timedelta(ago) if ago else None
+    at = clinic_today(node) - timedelta(ago) if ago else None
     return await node.visits.save(patient, ClinicVisit(orders=orders, at=at), **more)
 
 
@@ -146,7 +146,7 @@ async def test_a_dose_that_was_ticked_for_the_wrong_patient_joins_the_right_cour
 
 
 async def test_a_dose_is_as_restricted_as_its_order(node):
-    li, day = await person(node), today(node) - timedelta(1)
+    li, day = await person(node), clinic_today(node) - timedelta(1)
     await node.visits.save(li, ClinicVisit(diagnoses=("Syphilis",), orders=(COURSE,), at=day))
     await tick(node, li, DRUG)
     items = (await node.charts._open(li)).items

@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 
 from p2pmed.medical.care.visits.orders.medicine_fields import ROW
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from tests.medical.care.visits.test_sheet import (
     AMLODIPINE,
     CEFTRIAXONE,
@@ -32,7 +32,7 @@ async def standing(desk):
 
 
 async def test_the_filled_form_changes_only_what_is_changed_in_it(desk):
-    node, later = desk.node, str(today(desk.node) + timedelta(2))
+    node, later = desk.node, str(clinic_today(desk.node) + timedelta(2))
     await node.stock.receive(AMLODIPINE, "100", lot="A1", expiry="2090-01")
     entered = {
         "reason": ["Cough", "Tired for a week"],
@@ -113,7 +113,7 @@ async def test_nothing_is_saved_of_a_form_whose_only_medicine_or_change_is_held(
 async def test_a_corrected_follow_up_has_its_illness_ticked_in_chinese(desk):
     """And a visit of an earlier day makes today's no second one."""
     await desk.clinic.post("/language", language="zh", to="/today")
-    await desk.visit(diagnosis="糖尿病", at=f"{today(desk.node) - timedelta(days=28)}T09:00")
+    await desk.visit(diagnosis="糖尿病", at=f"{clinic_today(desk.node) - timedelta(days=28)}T09:00")
     fields = await desk.open("/visit")
     assert 'role="alert"' not in desk.page
     await desk.save(fields | {"pulse": ["70"]})
@@ -143,7 +143,7 @@ async def test_undoing_a_visit_names_what_a_pharmacy_has_handed_out(desk, is_mov
 
 async def test_an_earlier_visit_reads_as_it_was_meant(desk):
     """A taper's start stands first, 0 is not handed out, and only a stop raises an alarm."""
-    day, yesterday = today(desk.node), f"{today(desk.node) - timedelta(1)}T09:00"
+    day, yesterday = clinic_today(desk.node), f"{clinic_today(desk.node) - timedelta(1)}T09:00"
     orders = rows(
         DAILY | {"medicine": AMLODIPINE, "quantity": "0"},
         {"medicine": STEROID, "dose": "4", "times": "1", "days": "3", "start": str(day)},

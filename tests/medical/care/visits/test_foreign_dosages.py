@@ -10,7 +10,7 @@ from served_pages import pages_of
 from p2pmed.errors import Invalid
 from p2pmed.medical import ClinicVisit, DoseStep, MedicationOrder
 from p2pmed.medical.care.visits.orders.repeat_orders import repeated, words_only
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display import resource_description
 from p2pmed.medical.fhir.display.parts import with_parts
 from p2pmed.medical.fhir.display.values import dosage_text
@@ -86,7 +86,7 @@ async def chart_with(node, dosages):
         "resourceType": "MedicationDispense",
         "status": "completed",
         "subject": {"reference": f"Patient/{who.hex()}"},
-        "whenHandedOver": str(today(node)),
+        "whenHandedOver": str(clinic_today(node)),
         "daysSupply": days(28),
         "medicationCodeableConcept": {"text": WARFARIN},
         "dosageInstruction": dosages,
@@ -195,7 +195,12 @@ async def test_our_own_dosages_are_shown_once_and_can_be_repeated(opened_at):
         {"dose": "a little", "evening_dose": 1},
         {"dose": None, "directions": "as told"},
         {"frequency": "twice a week", "times": 2},
-        {"times": 1, "days": 1, "steps": (DoseStep(dose=0.5, days=2),), "start": today(node)},
+        {
+            "times": 1,
+            "days": 1,
+            "steps": (DoseStep(dose=0.5, days=2),),
+            "start": clinic_today(node),
+        },
         {"medicine": "Saline 500 ml infusion", "dose": 500, "frequency": "once", "minutes": 90},
     ):
         members = await given(node, **fields)
@@ -274,7 +279,7 @@ async def test_the_check_adds_what_the_chart_shows_of_a_text(opened_at):
         "status": "active",
         "intent": "order",
         "subject": {"reference": f"Patient/{who.hex()}"},
-        "authoredOn": str(today(node)),
+        "authoredOn": str(clinic_today(node)),
         "medicationCodeableConcept": {"text": name},
         "dosageInstruction": [dosage(dose=much(2), text="four times a day")],
     }
@@ -305,7 +310,7 @@ async def ordered(node, name, timing, days_ago=0):
         "status": "active",
         "intent": "order",
         "subject": {"reference": f"Patient/{who.hex()}"},
-        "authoredOn": str(today(node) - timedelta(days_ago)),
+        "authoredOn": str(clinic_today(node) - timedelta(days_ago)),
         "medicationCodeableConcept": {"text": name},
         "dosageInstruction": [dosage(timing=timing)],
     }

@@ -11,7 +11,7 @@ from p2pmed.errors import INPUT_ERRORS
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.visits.measurements.danger_signs import MODERATE, THIN
 from p2pmed.medical.care.visits.measurements.growth import GrowthTables, read_table, z_score
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.patient.chart import Age
 
 FOLDER = DATA / "who-growth"
@@ -60,7 +60,7 @@ def test_another_or_a_damaged_table_is_refused(spoil):
 async def test_a_boy_whom_the_coarse_limit_misses_is_seen_first_by_the_tables(opened_at):
     """6.3 kg at 69 cm is under -3 SD for a boy; 6.8 kg is moderate wasting."""
     node = await opened_at("clinic")
-    born = (today(node) - timedelta(days=250)).isoformat()
+    born = (clinic_today(node) - timedelta(days=250)).isoformat()
     names, new = (PatientName(text="Bo"),), node.patients.new_pseudonym()
     await node.patients.register(
         Demographics(patient=new, names=names, birth_date=born, gender="male")

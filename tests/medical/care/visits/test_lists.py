@@ -9,7 +9,7 @@ from decimal import Decimal
 import msgspec
 import pytest
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.care.visits.day_lists.agenda import DAYS
 from p2pmed.medical.care.visits.day_lists.facts import Fact, FactKind, kept
 from p2pmed.medical.care.visits.day_lists.lists import DayList, rows_of
@@ -191,8 +191,8 @@ def test_when_somebody_comes_again():
 
 def test_when_a_pregnant_woman_comes():
     """By the first day of the last period, as WHO's antenatal guide has it."""
-    first = (date(2026, 1, 5) - EPOCH).days
-    days = [(EPOCH + timedelta(days=day)).strftime("%-d %B") for day in contacts(first)]
+    first = (date(2026, 1, 5) - DAY_ZERO).days
+    days = [(DAY_ZERO + timedelta(days=day)).strftime("%-d %B") for day in contacts(first)]
     assert days == [
         *("30 March", "25 May", "6 July", "3 August", "31 August"),
         *("14 September", "28 September", "12 October"),

@@ -10,7 +10,7 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import age_date
 from p2pmed.medical import ClinicVisit, Measurements, MedicationOrder
 from p2pmed.medical.catalogue import shipped_catalogue, typed_diagnosis
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.supply.medicines.entry import order_of_row
 
 from .test_readings import words
@@ -28,12 +28,12 @@ async def lone(opened_at):
 
 async def proposed(node, patient, **visit):
     day = (await node.visits._check(patient, ClinicVisit(**visit))).next_visit
-    return day and (date.fromisoformat(day) - today(node)).days
+    return day and (date.fromisoformat(day) - clinic_today(node)).days
 
 
 async def test_the_proposal_follows_what_is_typed(lone):
     node, patient = lone
-    diabetes, period = {"diagnoses": ("Diabetes",)}, today(node) - timedelta(weeks=9)
+    diabetes, period = {"diagnoses": ("Diabetes",)}, clinic_today(node) - timedelta(weeks=9)
     fortnight = MedicationOrder(medicine=METFORMIN, dose=1, times=2, days=14)
     course = MedicationOrder(medicine="Amoxicillin 500 mg capsule", dose=1, times=3, days=5)
     for days, visit in [
@@ -50,7 +50,7 @@ async def test_the_proposal_follows_what_is_typed(lone):
 
 async def test_today_s_reading_counts_and_a_planned_date_stays(lone):
     node, patient = lone
-    diabetes, day = {"diagnoses": ("Diabetes",)}, today(node)
+    diabetes, day = {"diagnoses": ("Diabetes",)}, clinic_today(node)
     good = Measurements(glucose="6.1", meal="fasting")
     await node.visits.save(
         patient, ClinicVisit(**diabetes, measurements=good, at=day - timedelta(30))
@@ -69,7 +69,7 @@ async def test_today_s_reading_counts_and_a_planned_date_stays(lone):
 @pytest.mark.parametrize(("ago", "ahead", "days"), [(25, 3, 28), (20, 8, ""), (2, 3, "")])
 async def test_a_visit_a_few_days_early_is_the_planned_one(lone, ago, ahead, days):
     node, patient = lone
-    diabetes, day = {"diagnoses": ("Diabetes",)}, today(node)
+    diabetes, day = {"diagnoses": ("Diabetes",)}, clinic_today(node)
     plan = {"at": day - timedelta(ago), "next_visit": day + timedelta(ahead)}
     await node.visits.save(patient, ClinicVisit(**diabetes, **plan))
     assert await proposed(node, patient, diagnoses=("Common cold",)) == ""
@@ -78,7 +78,11 @@ async def test_a_visit_a_few_days_early_is_the_planned_one(lone, ago, ahead, day
 
 async def test_a_planned_day_is_awaited_until_she_has_come(lone):
     node, patient = lone
-    day, number, awaited = today(node), node.desk.days.this_day(), node.visits._agenda.awaited
+    day, number, awaited = (
+        clinic_today(node),
+        node.desk.days.this_day(),
+        node.visits._agenda.awaited,
+    )
     assert await awaited([patient]) == 0
     for visit, expected in [
         ({"at": day - timedelta(30), "next_visit": day - timedelta(9)}, number - 9),
@@ -95,7 +99,7 @@ async def test_a_planned_day_is_awaited_until_she_has_come(lone):
 )
 async def test_a_saved_visit_s_proposal_counts_what_else_she_has(lone, earlier, days):
     node, patient = lone
-    good, day = Measurements(systolic=120, diastolic=80), today(node)
+    good, day = Measurements(systolic=120, diastolic=80), clinic_today(node)
     period = day - timedelta(weeks=10) if earlier == "Pregnancy check" else None
     first = {"diagnoses": (earlier,), "last_period": period, "at": day - timedelta(3)}
     await node.visits.save(patient, ClinicVisit(measurements=good, **first))
@@ -130,8 +134,8 @@ async def test_a_death_is_confirmed_with_its_day(lone):
     await node.visits.call(patient, "died")
     async with pages_of(node) as site:
         who = re.search(r'"who" value="(\w+)">\s*<label>On which', await site.get("/today"))[1]
-        await site.post("/today", who=who, died="1", died_on=str(today(node)))
-    assert await node.people.died(patient) == str(today(node))
+        await site.post("/today", who=who, died="1", died_on=str(clinic_today(node)))
+    assert await node.people.died(patient) == str(clinic_today(node))
 
 
 async def test_the_end_of_a_telephone_number_lists_her(lone):
@@ -172,7 +176,7 @@ async def test_usual_ways_to_write_are_read(lone):
 
 async def test_three_more_medicines_have_rules(lone):
     node, woman = lone
-    born = str(today(node) - timedelta(60))
+    born = str(clinic_today(node) - timedelta(60))
     baby = (await node.registration.receive(family="Bao", birth_date=born, gender="male")).patient
     for patient, medicine, more, is_held in [
         (woman, "Propranolol 10 mg tablet", {"diagnoses": ("Asthma",)}, True),

@@ -12,7 +12,7 @@ from p2pmed import open_node
 from p2pmed.functions.answers import plain
 from p2pmed.medical import ClinicVisit, LabTest, MedicationOrder, replace
 from p2pmed.medical.care.visits import formatters
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.testing import PASSPHRASE
 
 POSITIVE = "Malaria test: positive"
@@ -68,7 +68,7 @@ async def test_a_result_that_the_form_did_not_show_is_new(clinic, when):
             assert await billed(node, patient) == ["fee", "test", "test"]
             assert (await node.visits.today()).waiting == ()
         assert "positive" in await site.get(f"{form}/slip")
-        [line] = (await desk.reports.register(str(today(desk))[:7])).lines
+        [line] = (await desk.reports.register(str(clinic_today(desk))[:7])).lines
         assert "positive" in line.tests
         stored = await desk.visits.read((await desk.cashier.bill_of(patient)).visit)
         await desk.visits.amend(stored.record, replace(stored.visit, note="Rest"))
@@ -203,7 +203,7 @@ async def test_once_puts_chart_bill_and_stock_right(clinic, how):
         if how == "visit":
             assert (await node.cashier.bill_of(patient)).visit == examined
         assert len((await node.charts.read(patient)).given_today) == 1
-        assert len((await node.reports.register(str(today(node))[:7])).lines) == 1
+        assert len((await node.reports.register(str(clinic_today(node))[:7])).lines) == 1
 
 
 async def test_twice_keeps_both_and_a_dose_in_sight_asks_nothing(clinic):
@@ -229,7 +229,7 @@ async def test_a_payment_on_two_laptops_is_asked_about(clinic, is_one_bill, answ
         await entered_apart(clinic)
     for node in (doctor, desk):
         await take(node, patient)
-    paid_on = today(desk)
+    paid_on = clinic_today(desk)
     clinic.ahead += 24 * 60 * MINUTE
     await clinic.meet()
     for row in (await desk.visits.today()).twice:

@@ -11,7 +11,7 @@ from served_pages import clinic as clinic
 from p2pmed.errors import NotFound
 from p2pmed.medical.care.visits.orders.medicine_fields import as_fields
 from p2pmed.medical.care.visits.orders.stocked_names import with_stocked_names
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 
 NOTICE = re.compile(
     r'class="(?:verdict )?(?:check|stop|unknown)[ "].{300}|class="error".{80}'
@@ -72,7 +72,7 @@ class Doctor:
     async def register(self, years, gender="male"):
         name, born = (
             f"Wang {chr(0x4E50 + self.visits)}",
-            today(self.node) - timedelta(int(years * 365)),
+            clinic_today(self.node) - timedelta(int(years * 365)),
         )
         made = await self.node.patients.receive(family=name, gender=gender, birth_date=str(born))
         _, path, found = await self.clinic.post("/find", who=name)
@@ -86,7 +86,7 @@ class Doctor:
         self.form = await self.clinic.get(f"{self.page}/{form}")
         fields = {"allergies": "none", "follows": values(self.form, "follows"), **fields}
         fields["give"] = values(self.form, "give") if same else []
-        fields["at"] = f"{today(self.node) - timedelta(ago)}T10:00" if ago else ""
+        fields["at"] = f"{clinic_today(self.node) - timedelta(ago)}T10:00" if ago else ""
         early = (
             await self._checked(fields | as_fields([row(e["medicine"]) for e in rows]))
             if rows
@@ -151,7 +151,7 @@ async def test_thirty_ordinary_visits_bring_at_most_three_notices(doctor):
 
     await doctor.register(27, "female")
     rows = [row(e, 1, 1, 30) for e in ("叶酸片 0.4mg", "琥珀酸亚铁片 0.1g", "碳酸钙D3片")]
-    period = str(today(node) - timedelta(weeks=20))
+    period = str(clinic_today(node) - timedelta(weeks=20))
     await doctor.visit(*rows, ago=28, reason="Pregnancy check", last_period=period)
     assert "碳酸钙D3片 30 tablets" in words(await doctor.visit(same=True, reason="Pregnancy check"))
     assert 'value="Pregnancy check" checked' in doctor.form
@@ -342,7 +342,7 @@ async def test_checks_that_are_unknown_for_one_reason_say_it_once(doctor):
 
 async def test_a_visit_that_is_entered_late_keeps_its_next_date_and_meets_only_its_days(doctor):
     await doctor.register(40)
-    name, day = "奥美拉唑肠溶胶囊 20mg", today(doctor.node)
+    name, day = "奥美拉唑肠溶胶囊 20mg", clinic_today(doctor.node)
     assert "when needed" not in await doctor.visit(row(PRESSURE), ago=28, next_day=str(day))
     await doctor.visit(row(name, 1, 1, 14))
     for ago, meets in ((7, False), (6, True)):
@@ -354,7 +354,7 @@ async def test_a_visit_that_is_entered_late_keeps_its_next_date_and_meets_only_i
 
 async def test_a_second_order_is_told_only_days_that_are_left_of_the_first(doctor):
     await doctor.register(40)
-    name, day = "奥美拉唑肠溶胶囊 20mg", today(doctor.node)
+    name, day = "奥美拉唑肠溶胶囊 20mg", clinic_today(doctor.node)
     await doctor.visit(row(name, 1, 1, 14), ago=4)
     fields = as_fields([row(name, 1, 1, 7)])
     assert "was already ordered (days left: 10)." in await doctor._checked(fields)
@@ -516,7 +516,7 @@ async def test_a_positive_pregnancy_test_stays_closed_and_the_sheet_asks(doctor,
 async def test_a_dose_right_after_the_last_is_questioned(doctor):
     await doctor.register(35)
     await doctor.visit(row(NEEDLE, 1, 2, 3, route="im", skin="negative"), ago=1)
-    day = today(doctor.node) - timedelta(1)
+    day = clinic_today(doctor.node) - timedelta(1)
     for time, asks in (("10:01", True), ("12:59", True), ("13:00", False)):
         page = await doctor._checked({"give": NEEDLE, "running": NEEDLE, "at": f"{day}T{time}"})
         assert ("Is the next dose due?" in page) is asks
@@ -572,7 +572,7 @@ async def test_the_register_keeps_the_order_of_diagnoses_and_today_is_quiet(doct
 
 
 async def test_a_missed_goal_offers_its_day_as_the_next_visit(doctor):
-    clinic, day = doctor.clinic, today(doctor.node)
+    clinic, day = doctor.clinic, clinic_today(doctor.node)
     await doctor.register(64)
     numbers = {"upper": "156", "lower": "94", "weight": "70"}
     await doctor.visit(diagnosis="高血压", next_day=str(day + timedelta(28)), **numbers)

@@ -20,10 +20,10 @@ from p2pmed.medical import (
     VisitDiagnosis,
 )
 from p2pmed.medical.care.visits.orders import unsigned_orders
-from p2pmed.medical.clinic_time import local_time, today
+from p2pmed.medical.clinic_time import clinic_today, local_time
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.patient.chart import origins_of
-from p2pmed.medical.record.origins import NO_ORIGIN, Origin, origin_in, with_origin
+from p2pmed.medical.record.origins import NO_ORIGIN, EntryOrigin, origin_in, with_origin
 from p2pmed.values import replace
 from tests.medical.care.visits.test_filled_form import rows
 from tests.medical.care.visits.test_sheet import AMLODIPINE, DAILY, METFORMIN, words
@@ -55,7 +55,7 @@ async def of_kind(node, patient, kind):
 
 def test_an_origin_comes_back_and_leaves_other_extensions():
     raw = b'{"extension":[{"url":"x"}],"resourceType":"Basic"}'
-    origin = Origin(event="a" * 32, follows="b" * 32, order=bytes(32), referral=b"r" * 32)
+    origin = EntryOrigin(event="a" * 32, follows="b" * 32, order=bytes(32), referral=b"r" * 32)
     stored = with_origin(raw, origin)
     assert (origin_in(json.loads(stored)), with_origin(stored, NO_ORIGIN)) == (origin, raw)
     odd = {"extension": [{"url": "urn:p2pmed:origin", "extension": [{"url": "order"}, 3]}]}
@@ -65,7 +65,7 @@ def test_an_origin_comes_back_and_leaves_other_extensions():
 def test_no_id_of_an_origin_is_taken_for_a_secret():
     raw = b'{"resourceType":"Basic","code":{"text":"Next"}}'
     ids = (random.Random(each).randbytes(16).hex() for each in range(400))
-    stored = [with_origin(raw, Origin(event=each)) for each in (*ids, "b20", "f32")]
+    stored = [with_origin(raw, EntryOrigin(event=each)) for each in (*ids, "b20", "f32")]
     assert {read_resource(each).category for each in stored} == {read_resource(raw).category}
 
 
@@ -77,7 +77,7 @@ async def test_a_later_treatment_is_counted_at_its_own_visit_and_is_none(desk):
     await saved(node, patient, giving(METFORMIN, at_pharmacy=True), follows=later)
     await saved(node, patient, ClinicVisit(complaints=("Headache",)))
     await sign(node, patient)
-    lines = (await node.reports.register(f"{today(node):%Y%m}")).lines
+    lines = (await node.reports.register(f"{clinic_today(node):%Y%m}")).lines
     found = [(ZINC in each.treatment, METFORMIN in each.prescribed) for each in lines]
     assert found == [(False, False), (True, True), (False, False)]
     other = (await node.patients.receive(family="Li", age="40")).patient
@@ -163,13 +163,15 @@ async def test_a_later_treatment_is_as_restricted_as_its_visit(desk, is_closed_l
 async def test_a_moved_event_names_nothing_of_the_wrong_patient(desk):
     node, patient = desk.node, desk.patient
     first = await saved(node, patient, giving(ZINC))
-    visit = replace(giving(ZINC, is_repeat=True), next_visit=today(node).replace(year=2028, day=1))
+    visit = replace(
+        giving(ZINC, is_repeat=True), next_visit=clinic_today(node).replace(year=2028, day=1)
+    )
     later = await saved(node, patient, visit, follows=first)
     other = (await node.patients.receive(family="Li", age="40")).patient
     await node.visits.move(later, other)
     records = (await node.charts._open(other)).records
     [name] = {origin_in(each).event for _, each in records} - {""}
-    assert {origin_in(each) for _, each in records} == {NO_ORIGIN, Origin(event=name)}
+    assert {origin_in(each) for _, each in records} == {NO_ORIGIN, EntryOrigin(event=name)}
     assert origin_in(dict(records)[(await of_kind(node, other, "Appointment"))[0]]).event == name
 
 
@@ -210,7 +212,7 @@ async def test_what_the_receiver_of_a_referral_records_answers_it(opened, meet):
 
 
 async def operated(node, patient):
-    plan = Procedure(patient=patient, code="80146002", performed=str(today(node)))
+    plan = Procedure(patient=patient, code="80146002", performed=str(clinic_today(node)))
     surgery = (await node.surgery.plan(patient, plan)).id
     await node.surgery.implant(surgery, name="Mesh")
     return surgery
@@ -247,7 +249,7 @@ async def test_an_operation_is_on_one_bill_and_is_paid_once(opened, meet, is_ins
 
 
 async def test_a_withdrawn_visit_does_not_say_that_its_next_date_stays(desk):
-    node, later = desk.node, today(desk.node) + timedelta(28)
+    node, later = desk.node, clinic_today(desk.node) + timedelta(28)
     for _ in range(2):
         visit = await saved(node, desk.patient, ClinicVisit(note="Well", next_visit=later))
         later += timedelta(7)
@@ -259,7 +261,7 @@ async def test_a_withdrawn_visit_does_not_say_that_its_next_date_stays(desk):
 
 @pytest.mark.parametrize("has_visit_today", [False, True])
 async def test_last_night_s_injection_joins_that_day_s_visit(desk, has_visit_today):
-    node, day = desk.node, today(desk.node) - timedelta(1)
+    node, day = desk.node, clinic_today(desk.node) - timedelta(1)
     first = await saved(node, desk.patient, ClinicVisit(complaints=("Cough",), at=day))
     if has_visit_today:
         await saved(node, desk.patient, ClinicVisit(complaints=("Fever",)))
@@ -274,7 +276,7 @@ async def test_same_prints_a_course_once_and_an_injection_twice(desk):
     sheet = desk.papers()[0]
     assert [*map(sheet.count, ("once a day", "Extra supply of the same", "once only"))] == [1, 1, 2]
     items = (await desk.node.charts.read(desk.patient)).medicines.items
-    left = {e.name: (date.fromisoformat(e.until) - today(desk.node)).days for e in items}
+    left = {e.name: (date.fromisoformat(e.until) - clinic_today(desk.node)).days for e in items}
     assert left == {ZINC: 56, ONCE["medicine"]: 1}
 
 
@@ -297,7 +299,9 @@ async def test_yesterday_s_course_typed_again_is_added_and_a_refill_is_not(desk,
     times, days = (3, 5) if medicine == PAIN else (1, 28)
     order = MedicationOrder(medicine=medicine, dose=2, times=times, days=days)
     await saved(
-        desk.node, desk.patient, ClinicVisit(orders=(order,), at=today(desk.node) - timedelta(1))
+        desk.node,
+        desk.patient,
+        ClinicVisit(orders=(order,), at=clinic_today(desk.node) - timedelta(1)),
     )
     typed = {"medicine": medicine, "dose": "2", "times": str(times), "days": str(days)}
     await desk.save(await desk.open("/give") | rows(typed), status)
@@ -425,7 +429,7 @@ async def test_a_clear_dose_names_the_day_s_sum_that_was_compared(desk):
 
 
 async def test_a_course_that_has_ended_adds_nothing_to_today_s(desk):
-    long_ago = today(desk.node) - timedelta(6)
+    long_ago = clinic_today(desk.node) - timedelta(6)
     await saved(desk.node, desk.patient, replace(giving(PAIN, dose=2, times=4), at=long_ago))
     once = MedicationOrder(medicine=PAIN, dose=2, frequency="once")
     [verdict] = (await desk.node.visits._check(desk.patient, ClinicVisit(orders=(once,)))).orders

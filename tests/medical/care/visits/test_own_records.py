@@ -9,7 +9,7 @@ from p2pmed.errors import NotFound
 from p2pmed.medical import ClinicVisit, Measurements, MedicationOrder
 from p2pmed.medical.care.visits.day_lists.agenda import DAYS
 from p2pmed.medical.care.visits.own_records import open_visit
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.values import replace
 
 ZINC = MedicationOrder(medicine="Zinc 20 mg tablet", dose=1, times=1, days=3)
@@ -21,7 +21,7 @@ async def seen(opened_at):
     node, visits = await opened_at("Mu", ("clinic", "authority")), []
     patient = (await node.patients.receive(family="Ko", gender="male", birth_date="1970")).patient
     for ago in (30, 20, 10, 0):
-        day, pulse = today(node) - timedelta(ago), Measurements(pulse=70 + ago)
+        day, pulse = clinic_today(node) - timedelta(ago), Measurements(pulse=70 + ago)
         visit = ClinicVisit(
             at=day, measurements=pulse, orders=(ZINC,), next_visit=day + timedelta(5)
         )

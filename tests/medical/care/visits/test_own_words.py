@@ -8,7 +8,7 @@ from served_pages import clinic as clinic
 from p2pmed.medical.care.visits.orders.medicine_fields import as_fields
 from p2pmed.medical.catalogue import PROBLEMS, ConceptRow, shipped_catalogue
 from p2pmed.medical.catalogue.topics import can_wait, may_mean
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from tests.medical.care.visits.test_ordinary_month import Doctor, row, words
 
 IBUPROFEN = row("Ibuprofen 400 mg tablet", 1, 3, 3)
@@ -97,7 +97,7 @@ async def test_unknown_vaccinations_are_not_late_and_a_pregnancy_has_td(doctor):
     doctor.visits += 1
     await doctor.register(24, "female")
     assert "Earlier doses are not known" in await get(f"{doctor.page}/vaccines")
-    period = str(today(doctor.node) - timedelta(168))
+    period = str(clinic_today(doctor.node) - timedelta(168))
     await doctor.visit(reason="Pregnancy check", last_period=period)
     top, _, rest = words(await get(f"{doctor.page}/vaccines")).partition("Other vaccines")
     assert ("Td 1" in top, "live vaccine" in top, "is or may be" in rest) == (True, False, True)

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from p2pmed.medical.care.visits.sheet import own_visits
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from tests.medical.care.visits.test_sheet import AMLODIPINE, DAILY, METFORMIN, Desk, desk, words
 
 __all__ = ["desk"]
@@ -36,7 +36,7 @@ async def test_a_herb_leads_with_the_amount_of_one_day(desk: Desk) -> None:
 
 
 async def test_a_supply_is_enough_until_its_last_dose(desk: Desk) -> None:
-    day = today(desk.node)
+    day = clinic_today(desk.node)
     row = DAILY | {"medicine": AMLODIPINE, "days": "3", "lasting": "yes"}
     await desk.visit(row, next=str(day + timedelta(28)))
     last = rf"(Enough|last only) until \D*\b{(day + timedelta(2)).day}\b"
@@ -59,7 +59,7 @@ async def test_a_patent_medicine_that_is_swallowed_prints_its_route(desk: Desk) 
 async def test_an_antenatal_sheet_has_the_week_of_its_day_and_the_due_date(desk: Desk) -> None:
     her, node = await other_patient(desk), desk.node
     then = node.desk.days.begins_ms(node.desk.days.this_day() - 14)
-    begun = today(node) - timedelta(weeks=12)
+    begun = clinic_today(node) - timedelta(weeks=12)
     await node.visits.record(her.patient, pregnant=True, last_period=begun, at=then)
     assert "Pregnancy week 10 · Due on" in await her.sheet()
     await her.visit(reason="Antenatal check")

@@ -8,7 +8,7 @@ from served_pages import PASSPHRASE
 
 from p2pmed.medical.care.prescriptions import pages as prescribing
 from p2pmed.medical.care.visits.field_pages import typed_moment
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.oversight.reports.sheets import translated
 from p2pmed.medical.pages.record_translation import ClinicLanguage
 from p2pmed.medical.supply.medicines.formulary import MedicineIndex
@@ -33,7 +33,7 @@ ONCE, COURSE = INJECTED | {"frequency": "once"}, INJECTED | {"times": "1", "days
 
 
 def day(desk, after):
-    return today(desk.node) + timedelta(after)
+    return clinic_today(desk.node) + timedelta(after)
 
 
 def said(desk, after):

@@ -13,7 +13,7 @@ from p2pmed.medical.care.referrals.pages import ON_PAPER
 from p2pmed.medical.care.visits.field_pages import visit_fields
 from p2pmed.medical.care.visits.findings import read_test, result_in_name
 from p2pmed.medical.catalogue import shipped_catalogue
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 
 
 @pytest.fixture
@@ -52,7 +52,7 @@ async def test_a_second_reading_stands_beside_the_first(lone):
     saved = await node.visits.record(
         patient, diagnoses=["Diabetes"], tests=["Malaria test: negative"], **second
     )
-    [line] = (await node.reports.register(str(today(node))[:7])).lines
+    [line] = (await node.reports.register(str(clinic_today(node))[:7])).lines
     assert line.pressure == "170/95 (08:00); 150/90 (08:30)"
     assert line.temperature == "38.5 (08:00); 37.8 (08:30)"
     assert "3.4 mmol/L (fasting, 08:00)" in line.tests
@@ -84,7 +84,7 @@ async def test_a_report_counts_a_repeated_test_once(lone):
     node, patient, _ = lone
     await node.visits.arrive(patient, tests=["Malaria test: positive"])
     await node.visits.record(patient, tests=["Malaria test: negative"], diagnoses=["Malaria"])
-    rows = (await node.reports.show(str(today(node))[:7])).rows
+    rows = (await node.reports.show(str(clinic_today(node))[:7])).rows
     assert max(each.total for each in rows if re.search("(?i)malaria.*test", each.label)) == 1
 
 
@@ -267,7 +267,7 @@ async def test_whatever_is_typed_as_a_result_is_one(lone):
 async def test_the_form_has_what_was_measured_and_planned_under_a_linked_registration(lone):
     node, first, minutes_pass = lone
     second, _ = await node.patients.register(family="Kamara", birth_date="1970-01-02")
-    sooner, later = (today(node) + timedelta(each) for each in (3, 5))
+    sooner, later = (clinic_today(node) + timedelta(each) for each in (3, 5))
     weighed = Measurements(weight=52)
     await node.visits.save(first, ClinicVisit(measurements=weighed, next_visit=sooner))
     minutes_pass(30)

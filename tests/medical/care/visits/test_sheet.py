@@ -27,7 +27,7 @@ from p2pmed.medical import (
 from p2pmed.medical.care.visits.orders import unsigned_orders
 from p2pmed.medical.care.visits.orders.repeat_orders import infusion_of
 from p2pmed.medical.care.visits.sheet import own_visits
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.pages.today import Saved
 from p2pmed.medical.record.erasure_rules import ShredReason
 from p2pmed.medical.supply.medicines.entry import FIELDS
@@ -160,12 +160,12 @@ async def test_a_visit_is_given_prescribed_and_billed_from_one_form(desk: Desk) 
     assert ("Name: Mei" in receipt, "Unit price: 3.50 KES" in receipt) == (True, True)
     assert 'id="pay"' not in desk.page
     assert [each.quantity for each in node.stock.show().lying] == [4]
-    [line] = (await node.reports.register(today(node).strftime("%Y-%m"))).lines
+    [line] = (await node.reports.register(clinic_today(node).strftime("%Y-%m"))).lines
     assert (line.pressure, line.diagnoses) == ("128/82", "Pneumonia")
     assert (line.prescribed, METFORMIN in line.treatment) == (f"{INSULIN}, {METFORMIN}", False)
-    log = await desk.clinic.get(f"/reports/register?period={today(node):%Y%m}")
+    log = await desk.clinic.get(f"/reports/register?period={clinic_today(node):%Y%m}")
     assert f"From a pharmacy: {INSULIN}, {METFORMIN}" in words(log)
-    table = await desk.clinic.get(f"/reports/register?period={today(node):%Y%m}&as=csv")
+    table = await desk.clinic.get(f"/reports/register?period={clinic_today(node):%Y%m}&as=csv")
     head, row = csv.reader(table.splitlines())
     assert (head[-3:], row[-2]) == (["referred", "prescribed", "reason"], line.prescribed)
 
@@ -222,7 +222,7 @@ async def test_the_card_keeps_changes_and_stops_medicines(desk: Desk) -> None:
         at = days.begins_ms(days.this_day() - ago)
         said = {"diagnoses": ("Hypertension",), "upper": upper, "lower": "85"}
         await node.visits.record(desk.patient, **said, at=at)
-    zinc, earlier = "Zinc 20 mg tablet", f"{today(node).replace(day=1).isoformat()}T00:00"
+    zinc, earlier = "Zinc 20 mg tablet", f"{clinic_today(node).replace(day=1).isoformat()}T00:00"
     await desk.visit(
         *(DAILY | {"medicine": e, "days": "60"} for e in (AMLODIPINE, METFORMIN)), at=earlier
     )
@@ -509,7 +509,7 @@ async def test_a_prescription_follows_its_country_s_rules(desk: Desk) -> None:
     await desk.visit(DAILY | {"medicine": "氯雷他定片 10mg", "elsewhere": "yes"})
     assert "make the prescription valid for 3 days" in desk.page
     await desk.press('value="sign"', act="sign")
-    day, lines = today(node), node.prescriptions.unfinished().prescriptions
+    day, lines = clinic_today(node), node.prescriptions.unfinished().prescriptions
     assert {each.medicine[:2]: each.until for each in lines} == {
         "苯磺": str(day.fromordinal(day.toordinal() + 2)),
         "氯雷": str(day),
@@ -548,7 +548,7 @@ async def test_the_log_keeps_the_pressure_of_a_visit_whatever_is_measured_later(
             "valueQuantity": {"value": value, "unit": "mmHg", "code": "mm[Hg]"},
         }
         await desk.node.patients.add(json.dumps(later).encode(), patient=desk.patient)
-    [line] = (await desk.node.reports.register(f"{today(desk.node):%Y%m}")).lines
+    [line] = (await desk.node.reports.register(f"{clinic_today(desk.node):%Y%m}")).lines
     assert line.pressure == "138/84"
 
 

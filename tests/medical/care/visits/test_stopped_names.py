@@ -6,7 +6,7 @@ import pytest
 
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.medical import ClinicVisit, MedicationOrder
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 
 METFORMIN, METOPROLOL = "Metformin 500 mg tablet", "Metoprolol 50 mg tablet"
 
@@ -48,7 +48,7 @@ async def test_words_that_mean_none_or_several_are_refused_but_on_an_earlier_day
         with pytest.raises(error, match=words) as refused:
             await node.visits.save(patient, ClinicVisit(**visit))
         assert refused.value.field == "stopped"
-        yesterday = today(node) - timedelta(days=1)
+        yesterday = clinic_today(node) - timedelta(days=1)
         saved = await node.visits.save(patient, ClinicVisit(**visit, at=yesterday))
         assert any(words in each for each in saved.to_do)
     assert await taken(node, patient) == {METFORMIN, METOPROLOL}

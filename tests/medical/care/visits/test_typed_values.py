@@ -32,7 +32,7 @@ from p2pmed.medical.care.visits.orders import unsigned_orders
 from p2pmed.medical.care.visits.orders.medicine_fields import fields_of, orders_in
 from p2pmed.medical.care.visits.orders.repeat_orders import repeated, words_only
 from p2pmed.medical.catalogue import shipped_catalogue, typed_result
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.supply.medicines import order_reader
@@ -200,7 +200,7 @@ async def label_is_right(node, patient, order):
 async def try_orders(node, seed, count):
     dice, outcomes = random.Random(seed), Counter()
     for number in range(1, count + 1):
-        outcomes[await outcome_of(node, any_order(dice, today(node), number))] += 1
+        outcomes[await outcome_of(node, any_order(dice, clinic_today(node), number))] += 1
     return outcomes
 
 
@@ -336,7 +336,7 @@ async def test_a_name_alone_is_parted_only_before_what_can_be_its_result(mu):
 
 async def test_the_amount_that_is_ordered_of_a_pack_comes_back(mu):
     dice = random.Random(0)
-    orders = (any_order(dice, today(mu), number) for number in range(1, 50))
+    orders = (any_order(dice, clinic_today(mu), number) for number in range(1, 50))
     packed = next(each for each in orders if each.pack and "tablet" in each.medicine)
     order = MedicationOrder(
         medicine=packed.medicine, pack=packed.pack, dose=1, frequency="as-needed", amount=12

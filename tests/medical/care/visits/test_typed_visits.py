@@ -23,7 +23,7 @@ from p2pmed.medical.care.visits import field_pages
 from p2pmed.medical.care.visits.argument_types import Ended, Numbers
 from p2pmed.medical.care.visits.resources import readings_of
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.values import replace
 
 MEASURED = {  # ordinary, dangerous and impossible values; a unit, and the value in that unit
@@ -89,7 +89,7 @@ def any_form(dice, name, value):
 
 
 async def try_visit(node, dice):
-    patient, day, is_well = await person(node), today(node), dice.random() < 0.3
+    patient, day, is_well = await person(node), clinic_today(node), dice.random() < 0.3
     await node.visits.save(patient, ClinicVisit(takes=(TAKEN,), at=day - timedelta(9)))
     values = {
         name: dice.choice(MEASURED[name][0] if is_well else sum(MEASURED[name][:3], ()))
@@ -176,7 +176,7 @@ async def test_a_mean_pressure_is_no_pair_in_any_call(mu):
 
 async def test_no_dose_or_comparison_rests_on_an_impossible_weight(mu):
     """Nor does confirming it make it one."""
-    baby = await person(mu, str(today(mu) - timedelta(20)))
+    baby = await person(mu, str(clinic_today(mu) - timedelta(20)))
     slip = ClinicVisit(measurements=Measurements(weight=3200, height=510))
     saved = await mu.visits.save(baby, slip, sure=True)
     assert (await mu.visits._amend_measurement(saved.measured[0].record)).questions
@@ -216,7 +216,7 @@ async def test_a_reading_from_home_takes_a_quantity_and_a_mean_pressure(mu):
 
 @pytest.mark.parametrize("weight", [Quantity(value=1996, unit="g"), "1996 g", "4.4 lb"])
 async def test_a_babys_weight_keeps_its_grams(mu, weight):
-    baby = await person(mu, str(today(mu) - timedelta(8)))
+    baby = await person(mu, str(clinic_today(mu) - timedelta(8)))
     saved = await mu.visits.save(baby, ClinicVisit(measurements=Measurements(weight=weight)))
     assert (saved.measured[0].text.split()[0], saved.danger.level) == ("1.996", "first")
 

@@ -25,7 +25,7 @@ from p2pmed.medical.care.visits import FEE, pages
 from p2pmed.medical.care.visits.corrections import visit_correction
 from p2pmed.medical.care.visits.orders.medicine_fields import ROW
 from p2pmed.medical.care.visits.sheet import own_visits
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.supply.medicines import patient_facts
 from p2pmed.medical.supply.stockbook import current_shelf
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
@@ -173,7 +173,7 @@ class Days:
 
     async def stock_up(self):
         await self.restart()
-        node, self.first_day = self.node, today(self.node)
+        node, self.first_day = self.node, clinic_today(self.node)
         await node.medicines.adopt()
         await node.medicines.add(TONIC)
         for name in (INJECTION, PAIN, TONIC):

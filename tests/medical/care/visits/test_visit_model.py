@@ -17,7 +17,7 @@ from touched_pages import open_touched_pages, sign_past_reports
 from toy_scheme import TERMS, Village
 
 from p2pmed.functions.answers import plain
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical import (
     Additive,
     Certainty,
@@ -118,7 +118,7 @@ class Clinic:
 
     def __init__(self, node):
         self.node, self.patients = node, []
-        self.today = EPOCH + timedelta(node.desk.days.this_day())
+        self.today = DAY_ZERO + timedelta(node.desk.days.this_day())
 
     async def stock_up(self):
         await self.node.medicines.adopt()

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 from p2pmed.medical import AllergyIntolerance
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 
 
 async def test_what_was_given_today_against_an_allergy_reaches_the_day_s_list(fhir: Any) -> None:
     """By POST, PUT or a transaction; history, plans and harmless medicines do not."""
-    node, day = fhir.node, today(fhir.node).isoformat()
+    node, day = fhir.node, clinic_today(fhir.node).isoformat()
     await node.medicines.adopt()
 
     async def allergic(to: str = "Penicillin") -> dict[str, str]:
@@ -54,7 +54,7 @@ async def test_what_was_given_today_against_an_allergy_reaches_the_day_s_list(fh
 
 async def test_a_dose_in_its_fields_is_checked_and_named_as_not_deducted(fhir: Any) -> None:
     """A day's total, one step of several, and a dose given on the spot."""
-    node, day, name = fhir.node, today(fhir.node), "Paracetamol 500 mg tablet"
+    node, day, name = fhir.node, clinic_today(fhir.node), "Paracetamol 500 mg tablet"
     await node.medicines.adopt()
     await node.stock.receive(name, "100")
 

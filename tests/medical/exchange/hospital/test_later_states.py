@@ -21,7 +21,7 @@ from p2pmed.medical.care.inbox.gravity import gravity_of
 from p2pmed.medical.exchange.hl7.message import by_person, messages_in, read_message
 from p2pmed.medical.exchange.intake import store
 from p2pmed.medical.exchange.intake.message_import import part_in
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.record.erasure_rules import ShredReason
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import open_node
@@ -49,7 +49,7 @@ def pv1(**fields):
 
 def resources(raw, charset=""):
     parts = [part_in(each, store.Source(name="lab", charset=charset)) for each in by_person(raw)]
-    bundles = [members_of(part.bundle(bytes(16)) or b"{}") for part in parts]
+    bundles = [json_members_of(part.bundle(bytes(16)) or b"{}") for part in parts]
     return [entry["resource"] for each in bundles for entry in each.get("entry", ())]
 
 

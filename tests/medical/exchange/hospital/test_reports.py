@@ -24,7 +24,7 @@ from p2pmed.medical.fhir.display.full_text import other_texts
 from p2pmed.medical.fhir.display.long_texts import long_texts
 from p2pmed.medical.fhir.display.record import details, resource_description
 from p2pmed.medical.fhir.display.record_status import EARLIER
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.patient.importing.documents import read_document
 
 PID = "PID|1||H77||Sai^Kham||19680719|M"
@@ -61,7 +61,9 @@ class Sent:
         known = SentReports(lambda key: self.rows.get(key, ReportRow()))
         if bundle := bundle_of(part.reports(bytes(16), known), bytes(16), "lab"):
             Bundle(json.loads(bundle))  # strict
-            self.resources |= {e["fullUrl"]: e["resource"] for e in members_of(bundle)["entry"]}
+            self.resources |= {
+                e["fullUrl"]: e["resource"] for e in json_members_of(bundle)["entry"]
+            }
         self.rows |= msgspec.msgpack.decode(
             msgspec.msgpack.encode(known.changed), type=dict[str, ReportRow]
         )

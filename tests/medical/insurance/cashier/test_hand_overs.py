@@ -16,9 +16,9 @@ from p2pmed.medical.care.prescriptions.goods import FilledGoods
 from p2pmed.medical.supply.medicines import bill_details
 from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.medical.supply.stockbook import (
-    EndKind,
     MovementArguments,
     MovementEnd,
+    MovementEndKind,
     find_goods,
     record,
 )
@@ -298,9 +298,9 @@ async def test_a_syrup_is_handed_over_in_whole_bottles(shop):
 
 
 async def test_a_donated_lot_makes_no_debt(shop):
-    goods, store = find_goods(shop.desk, TABLETS, "G1"), MovementEnd("shan", EndKind.STORE)
+    goods, store = find_goods(shop.desk, TABLETS, "G1"), MovementEnd("shan", MovementEndKind.STORE)
     gift = {
-        "source": MovementEnd("shan", EndKind.OUTSIDE),
+        "source": MovementEnd("shan", MovementEndKind.OUTSIDE),
         "target": store,
         "gift": bytes(range(32)),
     }

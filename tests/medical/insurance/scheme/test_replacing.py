@@ -10,9 +10,9 @@ from toy_scheme import TERMS, Village
 from p2pmed.errors import Conflict
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.supply.stockbook import (
-    EndKind,
     MovementArguments,
     MovementEnd,
+    MovementEndKind,
     find_goods,
     record,
 )
@@ -87,8 +87,8 @@ async def test_donated_units_are_not_claimed(opened, meet, donated, claimed):
     await clinic.medicines.adopt()
     await clinic.stock.receive(name, "50", lot="B1", expiry="2091-01")
     ends = {
-        "source": MovementEnd("shan/mu", EndKind.OUTSIDE),
-        "target": MovementEnd("shan/mu", EndKind.STORE),
+        "source": MovementEnd("shan/mu", MovementEndKind.OUTSIDE),
+        "target": MovementEnd("shan/mu", MovementEndKind.STORE),
     }
     goods = find_goods(clinic.desk, name, "G1", "2090-01")
     await record(

@@ -14,7 +14,7 @@ import pytest
 from msgspec.structs import replace
 
 from p2pmed.errors import Denied, Invalid
-from p2pmed.functions.calendars import EPOCH, Calendar
+from p2pmed.functions.calendars import DAY_ZERO, Calendar
 from p2pmed.functions.sheet_files import file_of
 from p2pmed.medical import Demographics, Immunization, PatientName
 from p2pmed.medical.oversight.reports import sheets
@@ -36,7 +36,7 @@ async def person(node, born="1990-01-01", gender="female", name="Wang"):
 
 
 def days(day):
-    return (date.fromisoformat(day) - EPOCH).days
+    return (date.fromisoformat(day) - DAY_ZERO).days
 
 
 async def visit(node, patient, day, *diagnoses, minute=600, **more):

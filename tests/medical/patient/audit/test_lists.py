@@ -17,7 +17,7 @@ from p2pmed.errors import Denied, P2pmedError
 from p2pmed.functions.arguments import Arguments
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.monitoring.resources import Measure
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.node.operations import carry_out
 from tests.medical.record.test_markers import signed_in
 
@@ -41,7 +41,7 @@ async def clinic(opened_at: Any, meet: Any, ask: Any, monkeypatch: Any) -> tuple
     await meet(node, county)
     people, day, now = {}, node.desk.days.this_day(), node.desk.now_ms()
     for name in NAMES:
-        born = today(node) - timedelta(days=300 if name == "Infant" else 15_000)
+        born = clinic_today(node) - timedelta(days=300 if name == "Infant" else 15_000)
         who = Demographics(
             patient=node.patients.new_pseudonym(),
             names=(PatientName(family=f"Zq{name}"),),
@@ -292,7 +292,12 @@ async def test_an_act_names_its_caller_only_if_it_shows_something(clinic: Any) -
         ("scheme.quote", {}, "No policy", False),
         ("scheme.claim", {}, "No policy", False),
         ("refer.send", {"to": "nowhere", "reason": "cough"}, "no clinic", False),
-        ("outcomes.begin", {"until": str(today(node) + timedelta(days=999))}, "two years", False),
+        (
+            "outcomes.begin",
+            {"until": str(clinic_today(node) + timedelta(days=999))},
+            "two years",
+            False,
+        ),
         ("messages.agree", example_of(every["messages.agree"][1]), "no such telephone", True),
         ("visits.leave", {}, "saved already", True),
     ):

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.patient.chart import formatters
 from p2pmed.medical.record.typed.fields import patient_reference
 
@@ -19,7 +19,7 @@ async def test_a_chart_names_its_records_and_forgets_what_is_retracted(opened_at
     who = Demographics(
         patient=clinic.patients.new_pseudonym(),
         names=(PatientName(text="Mei"),),
-        birth_date=str(today(clinic).year - 30),
+        birth_date=str(clinic_today(clinic).year - 30),
         gender="female",
     )
     patient, _ = await clinic.patients.register(who)
@@ -30,7 +30,7 @@ async def test_a_chart_names_its_records_and_forgets_what_is_retracted(opened_at
     assert [each.records for each in chart.must_not_have.lines] == [(receipt.id,)]
     assert (chart.death.state, len(chart.death.records)) == ("none", 1)
     assert formatters.chart(msgspec.to_builtins(chart))[1:] == [
-        f"age: about {30 - (today(clinic).month < 7)} years",
+        f"age: about {30 - (clinic_today(clinic).month < 7)} years",
         "pregnancy: not known",
         "weight: not known",
         "must not have: Penicillin",

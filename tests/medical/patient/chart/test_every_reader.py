@@ -17,12 +17,12 @@ from p2pmed.medical.care.forms.questionnaire import read_form
 from p2pmed.medical.care.inbox.views import INBOX
 from p2pmed.medical.care.pathways.residents import RESIDENTS, people_in, stored_rows
 from p2pmed.medical.catalogue import shipped_catalogue
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.chart import chart_of
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.medical.record.typed.fields import TERMINOLOGY
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
+from p2pmed.medical.record.typed.fields import HL7_CODE_SYSTEMS
 from p2pmed.medical.supply.medicines import MedicineResolver
 
 clinic = served_pages.clinic
@@ -33,7 +33,7 @@ NAMES = cycle(
     )
 )
 """So unlike each other that a search finds one."""
-OPEN = tuple(each for each in Category if each not in SENSITIVE)
+OPEN = tuple(each for each in Category if each not in RESTRICTED_CATEGORIES)
 LETTER = {"to": "/paper", "name": "County hospital", "question": "Please review"}
 DENIAL = {
     "coding": [{"system": "http://snomed.info/sct", "code": "716186003"}],
@@ -52,7 +52,7 @@ class Case:
         self.node, self.name, self.years = node, next(NAMES), years
 
     async def register(self):
-        born = str(today(self.node) - timedelta(366 * self.years))
+        born = str(clinic_today(self.node) - timedelta(366 * self.years))
         who = {"names": (PatientName(text=self.name),), "birth_date": born, "gender": "male"}
         pseudonym = self.node.patients.new_pseudonym()
         self.patient, _ = await self.node.patients.register(Demographics(patient=pseudonym, **who))
@@ -61,7 +61,7 @@ class Case:
 
     def raw(self, members):
         text = json.dumps(members).replace("PATIENT", self.patient.hex())
-        return text.replace("TODAY", str(today(self.node))).encode()
+        return text.replace("TODAY", str(clinic_today(self.node))).encode()
 
     async def add(self, members, node=None):
         return (await (node or self.node).patients.add(self.raw(members), patient=self.patient)).id
@@ -269,7 +269,7 @@ def test_a_denial_is_in_doubt_until_she_is_asked_or_given_the_medicine_again(
 async def test_the_overdue_list_heeds_a_cure_and_the_countys_words(opened_at):
     node = await opened_at("county", "county", "shan")
     await node.medicines.adopt()
-    at, day, cases = node.desk.now_ms() - 40 * 86_400_000, today(node), {}
+    at, day, cases = node.desk.now_ms() - 40 * 86_400_000, clinic_today(node), {}
     for words in ("Penicillin allergy", "Shwe yaw"):
         cases[words] = case = await Case(node).register()
         await node.medicines.give(
@@ -283,7 +283,7 @@ async def test_the_overdue_list_heeds_a_cure_and_the_countys_words(opened_at):
         return [words for words, case in cases.items() if "must not" in rows[case.patient]]
 
     assert await barred() == ["Penicillin allergy"]
-    status = {"system": TERMINOLOGY + "condition-clinical", "code": "resolved"}
+    status = {"system": HL7_CODE_SYSTEMS + "condition-clinical", "code": "resolved"}
     over = {"clinicalStatus": {"coding": [status]}, "abatementDateTime": "TODAY"}
     cure = resource("Condition", code={"text": "Penicillin allergy"}, **over)
     await cases["Penicillin allergy"].add(cure)
@@ -404,7 +404,7 @@ async def readers_of_kidneys(case, *, form=True):
 
 async def with_good_kidneys(node):
     case = await Case(node).register()
-    await case.add(observation(value(EGFR, 85), str(today(node) - timedelta(60))))
+    await case.add(observation(value(EGFR, 85), str(clinic_today(node) - timedelta(60))))
     return case
 
 
@@ -459,7 +459,7 @@ async def test_a_bad_result_that_may_be_newer_clears_nothing(
 ):
     node = await opened_at("mu")
     await node.medicines.adopt()
-    day = str(today(node) - timedelta(5))
+    day = str(clinic_today(node) - timedelta(5))
     for number, dated, is_doubt in (
         (bad, "", True),
         (bad, day[:4], True),
@@ -527,7 +527,7 @@ async def test_a_grave_result_comes_first_among_more_patients_than_are_shown(ope
 async def test_the_countys_words_and_a_weight_from_home_reach_their_readers(opened_at):
     """Alarms, programmes and forms; words that were typed before they had a code count too."""
     node = await opened_at("county", "county", "shan")
-    case, day = await Case(node).register(), today(node)
+    case, day = await Case(node).register(), clinic_today(node)
     await case.add(
         resource("Condition", code={"text": "Shwe lone"}, recordedDate=str(day - timedelta(9)))
     )

@@ -14,7 +14,7 @@ from p2pmed.errors import Conflict
 from p2pmed.functions.answers import plain
 from p2pmed.functions.roles import EVERY_ROLE
 from p2pmed.medical.care.visits.measurements.danger_signs import OUTCOME
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.insurance.claims.pages import _given
 from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.record.referrals import Urgency
@@ -128,7 +128,7 @@ async def test_seam_07_who_is_pregnant_today_was_not_at_a_visit_of_last_year(nod
 
 async def test_seam_08_58_breaths_at_about_three_years_are_a_danger_sign(node):
     """As with a date of birth: the child is seen first."""
-    born = (today(node) - timedelta(days=1_200)).isoformat()
+    born = (clinic_today(node) - timedelta(days=1_200)).isoformat()
     patients = [await somebody(node, "3"), await somebody(node, birth_date=born)]
     about, exact = [(await node.visits.record(e, breaths="58")).danger for e in patients]
     assert (about, about.level, about.words) == (exact, "first", ("Breaths 58 a minute",))
@@ -143,8 +143,8 @@ async def test_seam_09_a_child_of_about_eight_months_is_listed_for_its_vaccines(
 
 async def test_seam_10_where_the_age_decides_it_is_asked_for(node):
     """45 breaths are fast from 12 months on; a year of birth may mean either side."""
-    patient = await somebody(node, birth_date=str(today(node).year - 1))
-    at = ago(node, today(node).timetuple().tm_yday - 1)  # 1 January: 0 to 12 months
+    patient = await somebody(node, birth_date=str(clinic_today(node).year - 1))
+    at = ago(node, clinic_today(node).timetuple().tm_yday - 1)  # 1 January: 0 to 12 months
     danger = (await node.visits.record(patient, breaths="45", at=at)).danger
     assert danger.again[0].startswith("How old?")
     assert danger.level == "next"
@@ -177,7 +177,7 @@ async def test_seam_13_an_overdose_for_12_kg_is_stopped_in_the_visit_that_weighs
 
 async def test_seam_14_a_weight_at_two_months_gives_no_dose_at_six(node):
     """The chart says so too."""
-    patient = await somebody(node, birth_date=str(today(node) - timedelta(days=185)))
+    patient = await somebody(node, birth_date=str(clinic_today(node) - timedelta(days=185)))
     await node.visits.record(patient, weight="5", at=ago(node, 120))
     with pytest.raises(Against, match=r"(?i)weigh"):
         await prescribed(node, patient, "Paracetamol 100 mg", "1/2")
@@ -193,7 +193,7 @@ async def test_seam_15_an_allergy_after_prescribing_stops_the_filling(node):
         patient,
         "AllergyIntolerance",
         code={"text": "Penicillin"},
-        recordedDate=str(today(node)),
+        recordedDate=str(clinic_today(node)),
     )
     assert "Penicillin" in await stopped(node.prescriptions.give(issued.number))
     medicines = (await node.charts.show(patient)).medicines

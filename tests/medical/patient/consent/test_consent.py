@@ -10,7 +10,7 @@ import pytest
 
 from p2pmed.errors import Denied, InvalidTransaction
 from p2pmed.identity.persons import Countersignature
-from p2pmed.identity.sealing import box_id, box_public
+from p2pmed.identity.sealing import box_public, public_key_id
 from p2pmed.kinds.fields import check_fields
 from p2pmed.ledger.state import Layer
 from p2pmed.medical.record.consent import (
@@ -137,9 +137,9 @@ def test_a_grant_opens_its_categories_only(desk: Desk) -> None:
 def test_registration_names_the_first_readers(desk: Desk) -> None:
     """Who was given keys at registration is a reader like any other, but for the patient."""
     (nurse,) = active_grants(desk.ward.view, PATIENT)
-    assert nurse.id == registration_grant(desk.registration, box_id(PUBLIC["nurse"]))
+    assert nurse.id == registration_grant(desk.registration, public_key_id(PUBLIC["nurse"]))
     assert nurse.row.purpose == REGISTRATION_PURPOSE
-    assert nurse.row.grantee == box_id(PUBLIC["nurse"])
+    assert nurse.row.grantee == public_key_id(PUBLIC["nurse"])
     desk.write(desk.revoke(nurse.id, 1, "card"), [desk.registration])
     assert active_grants(desk.ward.view, PATIENT) == []
 

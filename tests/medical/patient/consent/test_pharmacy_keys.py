@@ -6,7 +6,7 @@ from served_pages import pages_of
 
 import p2pmed
 from p2pmed.errors import Denied
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.consent import EPOCHS
 from p2pmed.mesh.places import treating
@@ -135,7 +135,7 @@ async def test_one_press_takes_the_keys_back(village, meet):
     for each in (patient, apart):
         recipients = EPOCHS.get(desk.state(), each).recipients
         assert shop.desk.secrets().keys().isdisjoint(recipients)
-        assert box_id(desk.consent.own_key()) in recipients
+        assert public_key_id(desk.consent.own_key()) in recipients
     assert await finds(shop, "Khin") == []
     assert not await has_search_keys(shop)
     assert await finds(doctor, "Khin") == [patient]

@@ -7,7 +7,7 @@ from one_device import keep_on_one_device
 from served_pages import pages_of
 
 from p2pmed.medical import Category
-from p2pmed.medical.record.policy import ORDINARY, SENSITIVE, Audience
+from p2pmed.medical.record.policy import ORDINARY, RESTRICTED_CATEGORIES, Audience
 
 PERSON = {"given": ["Su"], "birth_date": "1985-04-05", "gender": "female"}
 
@@ -17,7 +17,7 @@ async def register(node, family="Khin"):
 
 
 def categories_at(node, patient):
-    return SENSITIVE & set(node.opener.ring(patient).categories)
+    return RESTRICTED_CATEGORIES & set(node.opener.ring(patient).categories)
 
 
 @pytest.fixture
@@ -51,7 +51,7 @@ async def test_one_form_shares_the_keys_of_earlier_patients_and_says_who_reads(l
         assert "/acts/patient.share" not in await site.get("/today")
     await desk.consent.rotate(patient)
     await meet(desk, doctor)
-    assert categories_at(doctor, patient) == SENSITIVE - {Category.REPRODUCTIVE}
+    assert categories_at(doctor, patient) == RESTRICTED_CATEGORIES - {Category.REPRODUCTIVE}
     assert not doctor.opener.grants(declined)
     assert (await doctor.visits.record(patient, diagnoses=["Depression"])).withheld == ()
     assert "HIV infection" in [e.name for e in (await doctor.charts.read(patient)).problems.items]
@@ -82,9 +82,9 @@ async def test_the_form_begins_with_the_least_and_the_call_names_what_it_gave(op
     assert categories_at(hospital, patient) == set()
     assert hospital.consent.open_until(patient) > 0
 
-    await clinic.consent.share(patient, hospital.box_key, categories=SENSITIVE)
+    await clinic.consent.share(patient, hospital.box_key, categories=RESTRICTED_CATEGORIES)
     await meet(clinic, hospital)
-    assert categories_at(hospital, patient) == SENSITIVE
+    assert categories_at(hospital, patient) == RESTRICTED_CATEGORIES
 
 
 async def test_a_guardian_gets_only_the_chosen_categories(opened_at):

@@ -10,7 +10,7 @@ from p2pmed.aio.clock import SystemClock
 from p2pmed.app.backup.backup_file import back_up_stopped, restore_home
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.identity.keys import short_id
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.record.names.duplicates import SEALED_BYTES, MatchEntry
 from p2pmed.mesh.gap_answers import GapAnswer, LaterWork
 from p2pmed.mesh.seat_changes import MeshLeave
@@ -72,7 +72,7 @@ async def test_a_lone_clinic_is_asked_at_once_and_can_withdraw_its_answer(places
     mu = await places.restore(mu)
 
     async def state():
-        report = await printed(mu, "reports.show", period=str(today(mu))[:7])
+        report = await printed(mu, "reports.show", period=str(clinic_today(mu))[:7])
         return await cautioned(mu, every), "gap_unanswered" in findings(mu), "was lost" in report
 
     assert await state() == (every, True, True)
@@ -228,7 +228,7 @@ async def test_revoking_a_silent_laptop_asks_whether_its_work_is_lost(places, mo
     [gap] = (e for e in (await office.gaps.show()).gaps if e.device.name == "silent")
     await office.gaps.answer("nothing", gap=gap.gap[:8])
     assert len(office.desk.asking.losses_under("shan", 0).gaps) == 1
-    totals = await printed(office, "reports.totals", period=str(today(office))[:7])
+    totals = await printed(office, "reports.totals", period=str(clinic_today(office))[:7])
     assert "A computer of shan/mu was lost" in totals
 
 

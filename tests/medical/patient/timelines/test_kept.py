@@ -12,7 +12,7 @@ from p2pmed.errors import Denied, Locked, P2pmedError
 from p2pmed.functions.roles import StaffRole
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.patient.timelines import timeline_cache as keeping
 from p2pmed.medical.record import sealed_body
 from p2pmed.medical.record.access import opener
@@ -59,7 +59,7 @@ async def seen(node, patient):
             opened = await node.charts._open(patient)
             chart = await node.charts._build(opened)
             day = chart.age, chart.problems, chart.medicines, chart.must_not_have, chart.is_partial
-            known = await known_about(node, patient, today(node), (), opened)
+            known = await known_about(node, patient, clinic_today(node), (), opened)
             found = opened.items, opened.said.members, opened.registration, day, known
         except P2pmedError as error:
             found = type(error), error.code
@@ -99,7 +99,7 @@ class World:
         self.records.append((patient, (await node.patients.add(raw, patient=patient)).id))
 
     async def hand_out(self):
-        await self.clinic.patients.add(course(today(self.clinic)), patient=self.patients[0])
+        await self.clinic.patients.add(course(clinic_today(self.clinic)), patient=self.patients[0])
 
     async def visit(self):
         await self.clinic.visits.record(self.patients[0], diagnoses=("Gout",), weight="63")
@@ -212,11 +212,11 @@ async def test_after_any_steps_the_kept_chart_is_the_one_read_afresh(
 async def test_a_course_ends_with_the_days_though_nothing_is_written(opened_at, monkeypatch):
     clinic = await opened_at("clinic")
     patient, now_ms = await registered(clinic), clinic.desk.now_ms
-    await clinic.patients.add(course(today(clinic)), patient=patient)
-    assert (await known_about(clinic, patient, today(clinic), ()))[0].taken
+    await clinic.patients.add(course(clinic_today(clinic)), patient=patient)
+    assert (await known_about(clinic, patient, clinic_today(clinic), ()))[0].taken
     kept = clinic.timelines.kept.get([patient])
     monkeypatch.setattr(clinic.desk, "now_ms", lambda: now_ms() + 100 * DAY_MS)
-    assert not (await known_about(clinic, patient, today(clinic), ()))[0].taken
+    assert not (await known_about(clinic, patient, clinic_today(clinic), ()))[0].taken
     assert kept
     assert clinic.timelines.kept.get([patient]) is kept
 
@@ -225,7 +225,7 @@ async def test_a_program_that_changes_its_chart_changes_no_later_check(opened_at
     clinic = await opened_at("clinic")
     await allergy(clinic, patient := await registered(clinic))
     (await clinic.charts.read(patient)).must_not_have.items[0].resource["code"]["text"] = "Nuts"
-    known, _ = await known_about(clinic, patient, today(clinic), ())
+    known, _ = await known_about(clinic, patient, clinic_today(clinic), ())
     assert [each.words for each in known.allergies] == [("Penicillin",)]
 
 

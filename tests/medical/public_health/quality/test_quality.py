@@ -6,7 +6,7 @@ from datetime import date, timedelta
 import pytest
 
 from p2pmed.functions.answers import plain
-from p2pmed.functions.calendars import EPOCH, Calendar
+from p2pmed.functions.calendars import DAY_ZERO, Calendar
 from p2pmed.medical import Immunization
 from p2pmed.medical.fhir.schema import check_resource
 from p2pmed.medical.oversight.reports import tally
@@ -180,7 +180,7 @@ async def test_deadlines_count_once_they_have_passed(opened_at, meet):
     await mu.reports.sign(mu.reports.periods(weekly=True)[1].name)
     await meet(county, mu)
     await county.views.refresh(process.SIGNINGS)
-    today = EPOCH + timedelta(county.desk.days.this_day())
+    today = DAY_ZERO + timedelta(county.desk.days.this_day())
     span = Period(
         name="", first=today - timedelta(8), last=today + timedelta(1), calendar=Calendar.GREGORIAN
     )

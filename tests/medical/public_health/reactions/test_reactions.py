@@ -15,7 +15,7 @@ from p2pmed.medical import NotVaccinated, SeriousReaction
 from p2pmed.medical.public_health.reactions import formatters, upkeep
 from p2pmed.medical.public_health.reactions.records import Seriousness, lot_key, may_name_somebody
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.testing.homes import until
 from tests.medical.public_health.trials.test_trials import later, person  # noqa: F401
 
@@ -386,7 +386,9 @@ async def test_one_press_warns_other_places_of_a_restricted_reaction(opened_at, 
     li = await person(mu, "Li Na")
     await mu.visits.record(li, diagnoses=("HIV infection",))
     await mu.patients._grant(
-        li, north.keys.box_public, categories=[e for e in Category if e not in SENSITIVE]
+        li,
+        north.keys.box_public,
+        categories=[e for e in Category if e not in RESTRICTED_CATEGORIES],
     )
     await mu.reactions.report(li, "bleeding", medicine="Aspirin", serious=Seriousness.HOSPITAL)
     await mu.reactions.report(li, "psychosis", medicine=medicine, serious=Seriousness.HOSPITAL)

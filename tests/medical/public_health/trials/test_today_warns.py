@@ -10,7 +10,7 @@ from window import PASSPHRASE
 
 from p2pmed.app.web.server import serve_http
 from p2pmed.functions.typed_lookups import day_text
-from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.consent import patient_grants
 from tests.medical.public_health.trials.test_trials import later, net, person  # noqa: F401
 
 
@@ -80,7 +80,7 @@ async def test_a_linked_registration_that_does_not_open(net, meet):  # noqa: F81
     await meet(mu, north)
     await north.linking.link(there, here, reason="moved")
     by_link = next(
-        e for e in grants(north.state(), there) if e.row.grantee_key == mu.keys.box_public
+        e for e in patient_grants(north.state(), there) if e.row.grantee_key == mu.keys.box_public
     )
     await north.consent.revoke(there, by_link.id)
     await north.reactions.report(there, "bleeding", serious="hospital")

@@ -30,9 +30,9 @@ from p2pmed.medical.public_health import shares
 from p2pmed.medical.public_health.trials import formatters, packets, rules
 from p2pmed.medical.public_health.trials.site import ConsentBy, SafetyGrade, unreported
 from p2pmed.medical.record.access import dates
-from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.consent import patient_grants
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from tests.medical.patient.erasure.test_erasure import answered
 
 FORM = json.dumps(
@@ -70,8 +70,8 @@ def later(monkeypatch):
     """Lets days pass at all places."""
     this_day, passed = ClinicDays.this_day, [0]
     monkeypatch.setattr(ClinicDays, "this_day", lambda self: this_day(self) + sum(passed))
-    today = dates.today
-    monkeypatch.setattr(dates, "today", lambda node: today(node) + timedelta(sum(passed)))
+    today = dates.clinic_today
+    monkeypatch.setattr(dates, "clinic_today", lambda node: today(node) + timedelta(sum(passed)))
     return passed.append
 
 
@@ -336,7 +336,7 @@ async def test_a_secret_trial_is_closed_and_an_erasure_reaches_it(net, meet):
     """Another reader of the record finds no trace of it; the erased form is counted as erased."""
     patient = await person(net.mu)
     await net.mu.consent.grant(
-        patient, net.north.keys.box_public, categories=set(Category) - SENSITIVE
+        patient, net.north.keys.box_public, categories=set(Category) - RESTRICTED_CATEGORIES
     )
     trials = [await net.begin(title, days=(0,)) for title in ("Zinc in HIV", "Zinc for wounds")]
     for trial, note in zip(trials, ("Quetzal", "has syphilis"), strict=True):
@@ -637,7 +637,7 @@ async def test_one_person_at_two_sites(net, meet):
     await meet(mu, north)
     await north.linking.link(here, there, reason="moved")
     by_link = next(
-        e for e in grants(north.state(), here) if e.row.grantee_key == mu.keys.box_public
+        e for e in patient_grants(north.state(), here) if e.row.grantee_key == mu.keys.box_public
     )
     await north.consent.revoke(here, by_link.id)
     with pytest.raises(Invalid, match="may be enrolled at another site"):

@@ -37,7 +37,10 @@ async def test_closing_a_record_closes_its_first_version_and_makes_it_no_newer(s
     assert refiled_categories.as_refiled(clinic, first.id) == closing.id
     assert refiled_categories.as_refiled(hospital, first.id) == first.id
     assert refiled_categories.current_category(clinic, first.id) == SECRET
-    assert refiled_categories.current_category(hospital, first.id) == refiled_categories.NARROWEST
+    assert (
+        refiled_categories.current_category(hospital, first.id)
+        == refiled_categories.NARROWEST_CATEGORY
+    )
     assert refiled_categories.written_ms(clinic, closing.id) == first.envelope.hlc >> 16
     assert refiled_categories.closed_since(clinic, patient, copy, 0) == [True]
     assert refiled_categories.closed_since(hospital, patient, copy, 0) == [False]

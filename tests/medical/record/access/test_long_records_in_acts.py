@@ -20,7 +20,7 @@ from markers import Planter
 import p2pmed
 from p2pmed.app.web.server import serve_http
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir import json as fhir_json
 from p2pmed.medical.record import sealed_body
 from p2pmed.medical.record.access.record_batch import RecordBatch
@@ -149,7 +149,7 @@ async def test_no_act_or_page_works_on_a_long_record_in_the_loop(
     await meet(clinic, hospital)
     made = await ask(clinic, "card.enrol", fhir=json.dumps(PERSON))
     patient, card = made["patient"], made["printed"]["text"]
-    who, long = bytes.fromhex(patient), long_ones(patient, today(clinic).isoformat())
+    who, long = bytes.fromhex(patient), long_ones(patient, clinic_today(clinic).isoformat())
     await ask(clinic, "patient.register", fhir=json.dumps(PERSON))
     await ask(clinic, "patient.correct", patient=patient, address="Mu village")
     assert FILE["data"].encode() in await clinic.people.known(who)

@@ -12,7 +12,7 @@ import p2pmed
 from p2pmed.errors import Conflict, Denied
 from p2pmed.identity.key_stretching import USUAL
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical import Category, Demographics, PatientName
 from p2pmed.medical.care.referrals.rules import ReferralAccept, ReferralClose, ResultReturn
@@ -57,7 +57,9 @@ async def test_a_second_holder_of_an_invitation_gets_no_key(care_authority, tmp_
         before = east.consent.facility.policy()
         await meet(east, twin)
         patient, _ = await east.patients.register(somebody(east))
-        assert [e.grantee for e in east.consent.readers(patient)] == [box_id(east.keys.box_public)]
+        assert [e.grantee for e in east.consent.readers(patient)] == [
+            public_key_id(east.keys.box_public)
+        ]
         assert east.consent.facility.policy() == before
         assert list(east.consent.facility.staff()) == [east.key]
         assert "same_name" in {each.code for each in east.findings.now()}
@@ -88,7 +90,7 @@ async def test_only_a_holder_changes_a_facilitys_key_or_policy(opened_at, meet, 
     await first.consent.facility.publish([first.key])
     patient, _ = await first.patients.register(somebody(first))
     await meet(county, first, late)
-    own = WrappedKeys(grantee=box_id(late.keys.box_public), wrapped=bytes(96))
+    own = WrappedKeys(grantee=public_key_id(late.keys.box_public), wrapped=bytes(96))
     for body in (FacilityKey(epoch=1, public=bytes(32), wraps=(own,)), FacilityPolicy(rows=())):
         assert await verdict(late, Draft(body=body)) == "not_the_party"
     with pytest.raises(Denied, match="has not received"):

@@ -11,7 +11,7 @@ from raw_copy import RawCopy, box_of
 
 from p2pmed.errors import Denied
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.patient.consent import service
 from p2pmed.medical.record.consent import current_epoch, rotation_due
 from p2pmed.medical.record.keys.keyring import Category
@@ -167,7 +167,10 @@ async def test_another_writer_uses_the_new_keys_once_it_has_heard(opened_at, mee
     kept = {key.key_id for key in tam.opener.ring(patient)}
     assert loi.body(await add(loi, patient)).sealed.key_id in kept
     revoked = (await mu.consent.revoke(patient, grant.id)).entry
-    assert [box_id(each.keys.box_public) in revoked.raw for each in (loi, tam)] == [True, False]
+    assert [public_key_id(each.keys.box_public) in revoked.raw for each in (loi, tam)] == [
+        True,
+        False,
+    ]
     await meet(mu, loi)
     assert loi.body(await add(loi, patient)).sealed.key_id not in kept
     assert [each for each in Category if not mu.opener.ring(patient).current(each).epoch] == []

@@ -15,7 +15,7 @@ from p2pmed.medical.supply.drugs.boxes import CONTENTS, INSIDE
 from p2pmed.medical.supply.drugs.custody import Receive, Ship
 from p2pmed.medical.supply.drugs.pack_disposal import CountShelf, DestroyPacks, ReturnPack
 from p2pmed.medical.supply.drugs.packs import Commission, Recall
-from p2pmed.medical.supply.drugs.rows import OPENED, PARTS, STOCK, UNITS, Pack, UnitState
+from p2pmed.medical.supply.drugs.rows import OPENED, PARTS, STOCK, UNITS, Pack, PackState
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, PartOver, before_hand_over
 from p2pmed.mesh.discrepancies import open_discrepancies
 
@@ -100,18 +100,18 @@ def check(view):
     owned = {
         (row.holder, name)
         for name, row in rows.items()
-        if row.state in (UnitState.HELD, UnitState.IN_TRANSIT)
+        if row.state in (PackState.HELD, PackState.IN_TRANSIT)
     }
     assert sorted(on_shelves) == sorted(owned)
     for key, opened in OPENED.scan(view):
         parts = sum(row.quantity for _, row in PARTS.scan(view, key, b"\0"))
         assert parts == opened.given
         assert opened.left >= 0
-        assert (rows[key.decode()].state is UnitState.DISPENSED) >= (opened.left == 0)
+        assert (rows[key.decode()].state is PackState.DISPENSED) >= (opened.left == 0)
     inside = {(row.box, key.decode()) for key, row in INSIDE.scan(view)}
     assert inside == {tuple(key.decode().split("\0")) for key, _ in CONTENTS.scan(view)}
     for _, name in inside:  # what moved alone has left its box
-        assert rows[name[2:16] + name[18:]].state in (UnitState.HELD, UnitState.IN_TRANSIT)
+        assert rows[name[2:16] + name[18:]].state in (PackState.HELD, PackState.IN_TRANSIT)
 
 
 @settings(

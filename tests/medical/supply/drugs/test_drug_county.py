@@ -13,7 +13,7 @@ from p2pmed.medical.supply.drugs.alerts import Move, SeenPack, impossible
 from p2pmed.medical.supply.drugs.custody import Receive, Ship
 from p2pmed.medical.supply.drugs.packs import Commission, Recall
 from p2pmed.medical.supply.drugs.queries import holders_of_lot
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState
+from p2pmed.medical.supply.drugs.rows import UNITS, Pack, PackState
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, before_hand_over
 from p2pmed.mesh.discrepancies import open_discrepancies
 
@@ -104,7 +104,7 @@ def test_a_county_meets_again(hamlet):
 
     rows = [row for _, row in UNITS.scan(merged)]
     assert len(rows) == PACKS
-    assert sum(row.state is UnitState.DISPENSED for row in rows) == len(given)
+    assert sum(row.state is PackState.DISPENSED for row in rows) == len(given)
     sides = {each.second: each for each in open_discrepancies(merged)}
     for _, entry in clones:
         assert sides[entry.id].reason in ("unit_not_held", "unit_dispensed")

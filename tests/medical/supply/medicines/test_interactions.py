@@ -8,7 +8,7 @@ from typed_lines import planned
 
 from p2pmed.medical import ClinicVisit, MedicationOrder
 from p2pmed.medical.catalogue import Diagnosis
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.checks import CheckedOrder, check
 from p2pmed.medical.supply.medicines.order_figures import for_checks, taken_beside
@@ -213,7 +213,11 @@ def test_a_live_vaccine_waits_for_months_after_a_treatment(had, mg, spans, is_st
 
 async def test_the_record_gives_the_treatments_that_are_over(mu):
     who = (await mu.patients.receive(family="Ko", gender="male", birth_date="1970")).patient
-    name, day, vaccine = "Prednisolone 5 mg tablet", today(mu), mu.hooks.vaccine_order("measles")
+    name, day, vaccine = (
+        "Prednisolone 5 mg tablet",
+        clinic_today(mu),
+        mu.hooks.vaccine_order("measles"),
+    )
     for ago, is_held in ((40, False), (30, True)):
         order = MedicationOrder(medicine=name, dose="6", times=1, days=10)
         await mu.visits.save(who, ClinicVisit(at=day - timedelta(ago), orders=(order,)))
@@ -235,7 +239,9 @@ async def test_each_supply_counts_with_its_own_days(mu, courses, is_held):
     who = (await mu.patients.receive(family="Ko", gender="male", birth_date="1970")).patient
     for ago, dose, days in courses:
         order = MedicationOrder(medicine="Prednisolone 5 mg tablet", dose=dose, times=1, days=days)
-        await mu.visits.save(who, ClinicVisit(at=today(mu) - timedelta(ago), orders=(order,)))
+        await mu.visits.save(
+            who, ClinicVisit(at=clinic_today(mu) - timedelta(ago), orders=(order,))
+        )
     assert (await mu.medicines.screen(who, mu.hooks.vaccine_order("measles"))).grave is is_held
 
 

@@ -11,7 +11,7 @@ from typed_lines import read
 from p2pmed.medical import ClinicVisit, LabTest, MedicationOrder, replace
 from p2pmed.medical.care.visits.orders.repeat_orders import repeated
 from p2pmed.medical.care.visits.sheet import visit_sheet
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display import resource_description
 from p2pmed.medical.pages.allergies import allergies
 from p2pmed.medical.patient.chart import Age
@@ -72,7 +72,9 @@ async def test_a_corrected_skin_test_brings_its_allergy_or_takes_it_back(cun, at
 
 
 async def test_a_childs_laxative_in_millilitres_is_no_count_of_pieces(cun):
-    who = (await cun.patients.receive(family="Wu", birth_date=str(today(cun).year - 5))).patient
+    who = (
+        await cun.patients.receive(family="Wu", birth_date=str(clinic_today(cun).year - 5))
+    ).patient
     await cun.visits.record(who, weight="16 kg")
     for name, ml in (("Glycerol enema", 10), ("Lactulose syrup", 5)):
         order = MedicationOrder(medicine=name, dose=ml, unit="ml", frequency="once")
@@ -110,14 +112,14 @@ async def test_antenatal_medicines_have_their_rows(cun):
     names = ("iron", "artemether-lumefantrine", "sulfadoxine-pyrimethamine", "琥珀酸亚铁片 0.1g")
     names += ("维生素B6片 10mg", "Calcium carbonate 1250 mg tablet", "Magnesium sulfate injection")
     for weeks, held in ((20, []), (8, [names[2]])):
-        who, _ = await after(cun, "female", last_period=today(cun) - timedelta(weeks=weeks))
+        who, _ = await after(cun, "female", last_period=clinic_today(cun) - timedelta(weeks=weeks))
         found = {e: await verdict(cun, who, MedicationOrder(medicine=e)) for e in names}
         assert [name for name, each in found.items() if each.against] == held
         assert not any("says nothing" in " ".join(e.parts[0].unchecked) for e in found.values())
 
 
 async def test_only_a_low_dose_of_aspirin_passes_in_a_pregnancy(cun):
-    who, _ = await after(cun, "female", last_period=today(cun) - timedelta(weeks=20))
+    who, _ = await after(cun, "female", last_period=clinic_today(cun) - timedelta(weeks=20))
     low = MedicationOrder(medicine="Aspirin 100 mg tablet", dose=1, times=1, days=28)
     calcium = replace(low, medicine="Calcium carbonate 1250 mg tablet", times=3)
     for order in (low, calcium):

@@ -8,7 +8,7 @@ from p2pmed.medical.care.prescriptions.questions import SECONDED_BEFORE
 from p2pmed.medical.care.visits.orders.repeat_orders import repeats
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.record.keys.keyring import KeyRing
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.supply.medicines.gate import CONSIDERED, Against
 from p2pmed.values import replace
 
@@ -64,7 +64,7 @@ async def test_a_mark_about_a_restricted_illness_needs_its_key(opened_at, monkey
     await node.medicines.give(who, BISOPROLOL, "1", times=1, days=9, because="tolerated")
     again = same_as(await node.charts.read(who), [BISOPROLOL])
     assert not (await node.medicines.judge(who, again))[0].against
-    usual = node.desk.ring(who).only({*Category} - SENSITIVE)
+    usual = node.desk.ring(who).only({*Category} - RESTRICTED_CATEGORIES)
     monkeypatch.setattr(type(node.desk), "ring", lambda *_: usual)
     assert (await node.medicines.judge(who, again))[0].against
 

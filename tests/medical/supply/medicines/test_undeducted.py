@@ -6,7 +6,7 @@ from datetime import date
 import pytest
 
 from p2pmed.functions.answers import plain
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical import Demographics, MedicationOrder, PatientName
 from p2pmed.medical.supply.drugs.shelf_formatters import order_list
 from p2pmed.medical.supply.stockbook.flows import Change, recent_need
@@ -84,7 +84,7 @@ async def test_a_supply_on_a_prescription_is_named_until_it_is_undone(mu):
 @pytest.mark.parametrize(("month", "monthly"), [(None, 40), (1, 60), (2, 90), (3, None), (4, None)])
 def test_the_need_is_judged_by_the_full_months_after_the_last_such_hand_out(month, monthly):
     def day(month, of_month=1):
-        return (date(2027, month, of_month) - EPOCH).days
+        return (date(2027, month, of_month) - DAY_ZERO).days
 
     changes = [
         Change(day=day(1), quantity=500, measure="received"),

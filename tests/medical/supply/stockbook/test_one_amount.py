@@ -6,13 +6,13 @@ from datetime import timedelta
 
 import pytest
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical import ClinicVisit, MedicationOrder, replace
 from p2pmed.medical.record.access.guard import guarding
 from p2pmed.medical.supply.medicines.earlier.old_items import is_counted_in
 from p2pmed.medical.supply.stockbook import (
-    EndKind,
     MovementEnd,
+    MovementEndKind,
     StockItem,
     Unit,
     balance,
@@ -32,7 +32,9 @@ def amounts(node):
 
 
 def booked(node):
-    return balance(node.state(), MovementEnd(place=own_place(node.desk), kind=EndKind.STORE), CODE)
+    return balance(
+        node.state(), MovementEnd(place=own_place(node.desk), kind=MovementEndKind.STORE), CODE
+    )
 
 
 @pytest.mark.parametrize("received", [100, 18], ids=["some-left", "ran-out"])
@@ -41,7 +43,7 @@ async def test_a_booked_medicine_comes_back_at_once(opened_at, received, days_ag
     """The request writes no public entry beside the patient's, so the guard lets it pass."""
     node = await opened_at("Mu")
     await node.medicines.adopt()
-    day = EPOCH + timedelta(node.desk.days.this_day() - days_ago)
+    day = DAY_ZERO + timedelta(node.desk.days.this_day() - days_ago)
     await node.stock.receive(NAME, str(received), lot="A", day=day)
     patient = (await node.patients.receive(family="Li", age="40")).patient
 
@@ -81,7 +83,7 @@ async def test_a_count_on_the_other_computer_has_a_return_already(opened_at, mee
     one, other = [await opened_at(name, "clinic", "shan/mu") for name in ("one", "other")]
     await meet(one, other)
     await one.medicines.adopt()
-    day = EPOCH + timedelta(one.desk.days.this_day() - days_ago)
+    day = DAY_ZERO + timedelta(one.desk.days.this_day() - days_ago)
     await one.stock.receive(NAME, "100", lot="A", day=day)
     patient = (await one.patients.receive(family="Li", age="40")).patient
     await one.patients._grant(patient, other.consent.own_key())

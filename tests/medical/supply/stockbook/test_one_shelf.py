@@ -14,7 +14,7 @@ from p2pmed.medical import ClinicVisit, Demographics, LabTest, MedicationOrder, 
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.colleague_notes import DISPENSING_BYTES_MIN
 from p2pmed.medical.supply.drugs.pack_notes import GivenPack, copy_pack, drop_pack
-from p2pmed.medical.supply.stockbook import EndKind
+from p2pmed.medical.supply.stockbook import MovementEndKind
 from p2pmed.testing import PASSPHRASE
 
 GTIN = "09506000134352"
@@ -118,7 +118,9 @@ async def test_every_laptop_ends_with_the_real_shelf(clinic, seed):
         assert clinic.shelves() == {story.shelf()}
     await clinic.book()
     assert clinic.shelves() == clinic.books() == {story.shelf()}
-    assert clinic.books(EndKind.PATIENT) == {sum(e[1] for e in story.events if e[0] == "given")}
+    assert clinic.books(MovementEndKind.PATIENT) == {
+        sum(e[1] for e in story.events if e[0] == "given")
+    }
     logs = dict(clinic.nodes[0].desk.logs.frontier())
     await clinic.book()
     assert dict(clinic.nodes[0].desk.logs.frontier()) == logs, "they go on settling"

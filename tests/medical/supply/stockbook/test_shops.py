@@ -12,7 +12,7 @@ from served_pages import pages_of
 from p2pmed.errors import Conflict, Denied
 from p2pmed.medical.oversight.closure.holdings import medical_holdings
 from p2pmed.medical.supply.shops import shop_of
-from p2pmed.medical.supply.stockbook import EndKind, MovementEnd, StockMove, StockMovement
+from p2pmed.medical.supply.stockbook import MovementEnd, MovementEndKind, StockMove, StockMovement
 from p2pmed.mesh.membership import MEMBERS
 
 NAME, QUESTION = "Paracetamol 500 mg tablet", "or a shop of its own?"
@@ -193,7 +193,10 @@ async def test_a_shop_fills_the_clinics_prescription_from_its_own_shelf(village)
 def test_only_its_own_place_writes_for_a_shop(hamlet):
     hamlet.join("shop", "pharmacy", place="shan/mu")
     hamlet.join("north", "clinic", place="shan/north")
-    ends = (MovementEnd(shop_of("shan/mu"), kind) for kind in (EndKind.OUTSIDE, EndKind.STORE))
+    ends = (
+        MovementEnd(shop_of("shan/mu"), kind)
+        for kind in (MovementEndKind.OUTSIDE, MovementEndKind.STORE)
+    )
     body = StockMove(
         1, (StockMovement("gloves", "", 1, *ends, "received", b"", 0, ""),), (), first=False
     )

@@ -14,8 +14,8 @@ from p2pmed.errors import Invalid
 from p2pmed.ledger.state import Layer
 from p2pmed.medical.supply.stockbook import (
     CLASSES,
-    EndKind,
     MovementEnd,
+    MovementEndKind,
     StockItem,
     StockMove,
     StockMovement,
@@ -31,9 +31,10 @@ from p2pmed.medical.supply.stockbook.rules import StockLineUndo, balances_at
 
 MU, NORTH = "shan/mu", "shan/north"
 OUTSIDE, STORE, WARD = (
-    MovementEnd(MU, kind) for kind in (EndKind.OUTSIDE, EndKind.STORE, EndKind.WARD)
+    MovementEnd(MU, kind)
+    for kind in (MovementEndKind.OUTSIDE, MovementEndKind.STORE, MovementEndKind.WARD)
 )
-WAY = MovementEnd(NORTH, EndKind.WAY)
+WAY = MovementEnd(NORTH, MovementEndKind.WAY)
 GIFT = bytes([9] * 32)
 
 
@@ -97,13 +98,13 @@ def test_what_happened_counts_also_if_the_book_has_less(k: Keeper) -> None:
 
 def test_each_place_signs_for_its_own_shelves(k: Keeper) -> None:
     """What is sent is on its way until the other place receives it; a county answers for both."""
-    there = MovementEnd(NORTH, EndKind.STORE)
+    there = MovementEnd(NORTH, MovementEndKind.STORE)
     assert k.move("mu", 5, STORE, there).code == "not_the_party"
     assert k.move("mu", 5, STORE, WAY).code == "applied"
     assert k.at(WAY) == 5
     assert k.move("north", 4, WAY, there).code == "applied"
     assert (k.at(there), k.at(WAY)) == (4, 1)
-    assert k.move("county", 1, WAY, MovementEnd(NORTH, EndKind.LOSS)).code == "applied"
+    assert k.move("county", 1, WAY, MovementEnd(NORTH, MovementEndKind.LOSS)).code == "applied"
     assert k.at(WAY) == 0
 
 
@@ -169,9 +170,9 @@ ENDS = (
     OUTSIDE,
     STORE,
     WARD,
-    MovementEnd(MU, EndKind.TEAM, "A"),
-    MovementEnd(MU, EndKind.LOSS),
-    MovementEnd(MU, EndKind.WASTE),
+    MovementEnd(MU, MovementEndKind.TEAM, "A"),
+    MovementEnd(MU, MovementEndKind.LOSS),
+    MovementEnd(MU, MovementEndKind.WASTE),
 )
 STEPS = st.lists(
     st.tuples(st.sampled_from(ENDS), st.sampled_from(ENDS), st.integers(1, 50), st.booleans()),

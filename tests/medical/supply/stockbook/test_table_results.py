@@ -12,7 +12,7 @@ from p2pmed.aio.workbooks import table_file
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.importing.choices import ImportChoices
 from p2pmed.functions.saved_tables import HIDDEN
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.insurance.scheme.table_file import SHEET as PRODUCT
 from p2pmed.medical.supply.medicines.formulary import without_supplies
 from p2pmed.medical.supply.stockbook.monthly_tables import STOCKTAKE
@@ -131,7 +131,7 @@ async def test_sent_goods_are_received_once(opened_at, meet):
     for lot in "aB":
         with pytest.raises(Conflict, match="all of this is in the stock book already"):
             await load(lot)
-    await load("C", day=today(mu) - timedelta(1))
+    await load("C", day=clinic_today(mu) - timedelta(1))
     for _ in range(2):  # the second is a further shipment
         await send("C")
         await mu.stock.receive(ZINC, "100", lot="C", sent=True)
@@ -232,14 +232,14 @@ async def test_an_order_counts_the_use_before_a_join(opened_at, unit, pack, came
     node = await opened_at("Mu")
     await node.medicines.adopt()
     await node.stock.item("old", "Old zinc", unit=unit)
-    last = today(node).replace(day=1) - timedelta(1)
+    last = clinic_today(node).replace(day=1) - timedelta(1)
     await node.stock.receive("old", came, day=last - timedelta(29))
     patient = (await node.patients.receive(family="Li", age="40")).patient
     await node.stock.move("old", "9", patient=patient, day=last)
     await node.stock.join("old", ZINC, pack=pack)
     await node.stock.receive(ZINC, "1")
     needs = [(e.name, e.monthly) for e in node.drugs.order().products if e.order]
-    report = await node.reports.show(f"{today(node):%Y%m}")
+    report = await node.reports.show(f"{clinic_today(node):%Y%m}")
     assert (needs, [e.monthly for e in report.stock if e.order]) == ([(ZINC, 9 * pack)], [9 * pack])
 
 

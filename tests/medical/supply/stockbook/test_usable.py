@@ -9,7 +9,7 @@ from p2pmed.app.web.pages.outcomes import outcome_lines
 from p2pmed.functions.answers import plain
 from p2pmed.medical.supply.coldchain import ColdHold, ColdItem
 from p2pmed.medical.supply.stockbook.formatters import stocked
-from p2pmed.medical.supply.stockbook.rules import EndKind
+from p2pmed.medical.supply.stockbook.rules import MovementEndKind
 from p2pmed.medical.supply.stockbook.table import stock_table
 from p2pmed.medical.supply.stockbook.usable import _without_deficits
 from p2pmed.node.functions import all_functions, operation_named
@@ -132,8 +132,8 @@ def test_a_mistyped_move_between_shelves_adds_no_stock():
         return SimpleNamespace(shelf=SimpleNamespace(item="g", lot=lot, quantity=quantity, end=end))
 
     lots = [
-        lying(EndKind.STORE, "1", -99_800),
-        lying(EndKind.STORE, "2", 5),
-        lying(EndKind.TEAM, "1", 100_100),
+        lying(MovementEndKind.STORE, "1", -99_800),
+        lying(MovementEndKind.STORE, "2", 5),
+        lying(MovementEndKind.TEAM, "1", 100_100),
     ]
     assert [quantity for _, quantity in _without_deficits(lots)] == [0, 5, 300]

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 from state_views import StateViews
 
-from p2pmed.medical.supply.stockbook import EndKind, MovementEnd, StockMove, StockMovement
+from p2pmed.medical.supply.stockbook import MovementEnd, MovementEndKind, StockMove, StockMovement
 from p2pmed.medical.supply.supplies.donation_checks import findings
 from p2pmed.medical.supply.supplies.donor_report import Group, Used, expired_of, merged, used_of
 from p2pmed.medical.supply.supplies.rules import (
@@ -26,8 +26,8 @@ from p2pmed.medical.supply.supplies.service import left_for
 from p2pmed.mesh.discrepancies import open_discrepancies
 
 MU, NORTH = "shan/mu", "shan/north"
-OUTSIDE, STORE = MovementEnd(MU, EndKind.OUTSIDE), MovementEnd(MU, EndKind.STORE)
-WARD, OTHER = MovementEnd(MU, EndKind.WARD, "2"), MovementEnd(MU, EndKind.WARD, "3")
+OUTSIDE, STORE = MovementEnd(MU, MovementEndKind.OUTSIDE), MovementEnd(MU, MovementEndKind.STORE)
+WARD, OTHER = MovementEnd(MU, MovementEndKind.WARD, "2"), MovementEnd(MU, MovementEndKind.WARD, "3")
 TODAY = (date(2026, 12, 1) - date(1970, 1, 1)).days
 PLEDGE = GiftPledge(
     giver="Rotary",
@@ -152,14 +152,17 @@ def test_a_quota_serves_a_place_that_is_cut_off(g: Giving) -> None:
     """
     g.decide()
     g.move("mu", 100, OUTSIDE, STORE)
-    store = MovementEnd(NORTH, EndKind.STORE)
+    store = MovementEnd(NORTH, MovementEndKind.STORE)
     quota = g.allocate(60, store, who="county")
     assert quota.code == "applied"
-    assert g.left(MU, MovementEnd(NORTH, EndKind.WAY)) == 60
-    g.move("mu", 60, STORE, MovementEnd(NORTH, EndKind.WAY))
-    assert g.left(MU, MovementEnd(NORTH, EndKind.WAY)) == 0
-    g.move("north", 60, MovementEnd(NORTH, EndKind.WAY), store)
-    one, two = MovementEnd(NORTH, EndKind.WARD, "1"), MovementEnd(NORTH, EndKind.TEAM, "A")
+    assert g.left(MU, MovementEnd(NORTH, MovementEndKind.WAY)) == 60
+    g.move("mu", 60, STORE, MovementEnd(NORTH, MovementEndKind.WAY))
+    assert g.left(MU, MovementEnd(NORTH, MovementEndKind.WAY)) == 0
+    g.move("north", 60, MovementEnd(NORTH, MovementEndKind.WAY), store)
+    one, two = (
+        MovementEnd(NORTH, MovementEndKind.WARD, "1"),
+        MovementEnd(NORTH, MovementEndKind.TEAM, "A"),
+    )
     g.move("north", 45, store, one)
     assert (g.left(NORTH, one), g.left(NORTH, two)) == (15, 15)
     late = g.allocate(50, WARD, g.ask(50, WARD))
@@ -172,10 +175,10 @@ def test_a_giver_learns_wards_and_weeks(g: Giving) -> None:
     """What went to patients, by the Monday of its week; what expired apart from what was lost."""
     g.move("mu", 100, OUTSIDE, STORE)
     g.move("mu", 50, STORE, WARD)
-    patient = MovementEnd(MU, EndKind.PATIENT)
+    patient = MovementEnd(MU, MovementEndKind.PATIENT)
     g.move("mu", 40, WARD, patient)
     waste = StockMovement(
-        "net", "", 7, STORE, MovementEnd(MU, EndKind.WASTE), "expired", g.gift, 0, ""
+        "net", "", 7, STORE, MovementEnd(MU, MovementEndKind.WASTE), "expired", g.gift, 0, ""
     )
     g.h.write("mu", StockMove(day=TODAY, moves=(waste,), told=(), first=False))
     monday = (date(2026, 11, 30) - date(1970, 1, 1)).days

@@ -14,7 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied, NotFound
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.kinds.fields import DAY_MS
@@ -281,5 +281,5 @@ def _clash_text(opened: OpenedChart, names: dict[bytes, str], pairs: list[Unseen
 
 
 def _row(written: TimedRecord, text: str) -> Row:
-    day = (local_datetime(written.hlc >> 16).date() - EPOCH).days
+    day = (local_datetime(written.hlc >> 16).date() - DAY_ZERO).days
     return Row(on=DayList.CLASH, record=written.record, day=day, text=text)

@@ -15,7 +15,7 @@ from p2pmed.functions.argument_types import Record
 from p2pmed.functions.function import act
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
-from p2pmed.functions.typed_lookups import day_of
+from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.medical.care.visits import formatters
 from p2pmed.medical.care.visits.contacts import task
 from p2pmed.medical.care.visits.corrections.unseen_pairs import unseen_pairs
@@ -30,7 +30,13 @@ from p2pmed.medical.patient.chart import SourceRecord, origins_of
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.shared_rows import read_rows
 from p2pmed.medical.record.attendance import as_joined
-from p2pmed.medical.record.origins import VISIT_ID, event_in, first_record, origin_in, with_origin
+from p2pmed.medical.record.origins import (
+    VISIT_ID,
+    first_record,
+    origin_event_in,
+    origin_in,
+    with_origin,
+)
 from p2pmed.medical.supply.medicines import order_in, stored_infusions
 from p2pmed.medical.supply.medicines.dispense_reversal import returning
 from p2pmed.sentences import say, say_as
@@ -101,14 +107,16 @@ def _by_event(
     for record, members in opened.records:
         first = origins.first_saved.get(record) or first_record(record, members)
         if _counts(members) and first in items and node.visits._is_own(opened, items[record]):
-            key = items[first].author, event_in(members) or occurred_day(members)
+            key = items[first].author, origin_event_in(members) or occurred_day(members)
             groups.setdefault(key, []).append((first, (record, members)))
     return groups
 
 
 def _savings(node: VisitsContext, opened: OpenedChart) -> Iterator[_Saving]:
     items = {each.id: each for each in opened.items}
-    reported = {event_in(e) for _, e in opened.records if e.get("resourceType") == "Condition"}
+    reported = {
+        origin_event_in(e) for _, e in opened.records if e.get("resourceType") == "Condition"
+    }
     for (_, event), some in _by_event(node, opened).items():
         visit = next((each for _, each in some if each[1]["resourceType"] == "Encounter"), None)
         first = min((items[first].recorded_ms, first) for first, _ in some)
@@ -125,7 +133,7 @@ def _savings(node: VisitsContext, opened: OpenedChart) -> Iterator[_Saving]:
 def _counts(members: Mapping[str, Any]) -> bool:
     """Whether a record is a consultation, or a medicine of which something was given."""
     if members.get("resourceType") == "Encounter":
-        is_ours = VISIT_ID.fullmatch(event_in(members)) is not None
+        is_ours = VISIT_ID.fullmatch(origin_event_in(members)) is not None
         return is_ours and status_of(members) == "finished" and not origin_in(members).follows
     is_given = members.get("resourceType") in GIVEN and status_of(members) == "completed"
     return is_given and not is_empty(members)
@@ -167,7 +175,9 @@ def _in_both(
 def _compared(node: VisitsContext, kept: _Saving, copy: _Saving) -> Doubled | None:
     medicines = _in_both(node, kept, copy)
     visits = (kept.visit, copy.visit) if kept.visit and copy.visit else None
-    if visits and event_in(visits[0][1]) == event_in(visits[1][1]):  # both ended one check-in
+    if visits and origin_event_in(visits[0][1]) == origin_event_in(
+        visits[1][1]
+    ):  # both ended one check-in
         visits = None
     if not (medicines or visits):
         return None
@@ -179,7 +189,7 @@ def doubled_rows(node: VisitsContext, opened: OpenedChart, since_day: int) -> It
     for each in doubled_in(node, opened):
         names = [_pair_text(opened, *pair) for pair in each.medicines]
         names += [say("Consultation fee")] if each.visits else []
-        if (day := day_of(each.day) or 0) >= since_day:
+        if (day := day_number_of(each.day) or 0) >= since_day:
             yield Row(on=DayList.TWICE, record=each.record, day=day, text=join_parts("; ", names))
 
 
@@ -245,7 +255,7 @@ class DoubledEntries:
                         "first"
                     )
                 )
-            origin = replace(origin_in(members), event="", follows=event_in(kept))
+            origin = replace(origin_in(members), event="", follows=origin_event_in(kept))
             raw = with_origin(as_joined(items[copy].resource or b""), origin)
             written.add(raw, instead=copy, reason=TWICE)
         await self._add_answer(written, patient, record, "once")

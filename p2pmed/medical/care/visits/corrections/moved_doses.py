@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.record.origins import (
-    Origin,
-    event_in,
+    EntryOrigin,
     first_record,
     is_dose,
+    origin_event_in,
     origin_in,
     with_origin,
 )
@@ -28,12 +28,12 @@ def doses_under(opened: OpenedChart, parts: Iterable[TimelineItem]) -> list[Time
     return [each for each in opened.items if each.id in found and each.id not in own]
 
 
-def origins_among(opened: OpenedChart, moved: Sequence[TimelineItem]) -> dict[bytes, Origin]:
+def origins_among(opened: OpenedChart, moved: Sequence[TimelineItem]) -> dict[bytes, EntryOrigin]:
     """Map records that move together to the origins by which they refer to each other."""
     members = {each.id: opened.said.members[each.id] for each in moved}
     names = {first_record(*each): each[0] for each in members.items()}
     found = {
-        e.id: Origin(follows=origin_in(members[e.id]).follows)
+        e.id: EntryOrigin(follows=origin_in(members[e.id]).follows)
         for e in moved
         if e.kind == "Encounter"
     }
@@ -41,7 +41,7 @@ def origins_among(opened: OpenedChart, moved: Sequence[TimelineItem]) -> dict[by
     for name, at in names.items():
         # A copy's id is unknown until it is written, so it keeps the name that others use.
         if at in orders or name in orders.values():
-            found[at] = Origin(order=orders.get(at, b""), corrects=name)
+            found[at] = EntryOrigin(order=orders.get(at, b""), corrects=name)
     return found
 
 
@@ -56,13 +56,13 @@ class MovedDoses:
                 self._events.get(self._event(each), []).append(each)
 
     def _event(self, item: TimelineItem) -> str:
-        return event_in(self._members[item.id])
+        return origin_event_in(self._members[item.id])
 
-    def origin_of(self, order: TimelineItem) -> Origin:
+    def origin_of(self, order: TimelineItem) -> EntryOrigin:
         """A copy's id is unknown until it is written, so it keeps the name that its doses use."""
         name = first_record(order.id, self._members.get(order.id, {}))
         is_named = any(origin_in(self._members[each.id]).order == name for each in self.doses)
-        return Origin(corrects=name if is_named else b"")
+        return EntryOrigin(corrects=name if is_named else b"")
 
     def withdrawn(self) -> list[TimelineItem]:
         """The doses, and each later treatment that has nothing else."""
@@ -88,8 +88,8 @@ class MovedDoses:
         members = self._members[item.id]
         origin = origin_in(members)
         if item.kind != "Encounter":
-            return with_origin(encode_json(unanswered(members)), Origin(order=origin.order))
+            return with_origin(encode_json(unanswered(members)), EntryOrigin(order=origin.order))
         # The rest of a consultation stays, so its copy is only a later treatment.
         bare = {name: each for name, each in members.items() if name != "reasonCode"}
         follows = visit if origin.follows == visit else origin.event
-        return with_origin(encode_json(bare), Origin(follows=follows))
+        return with_origin(encode_json(bare), EntryOrigin(follows=follows))

@@ -11,7 +11,7 @@ from typing import Final
 
 from p2pmed.functions.views import OpenedRecord
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.record.attendance import is_joined
 from p2pmed.medical.record.records import first_version, record_row
 
@@ -32,7 +32,7 @@ def view_rows(record: OpenedRecord, day: int) -> Iterator[tuple[object, ...]]:
     """Yield an index row if the record is a corrected version of a finished visit."""
     if record.first != record.id:
         # Two laptops that both answer "once" make the same change.
-        change = b"" if is_joined(members_of(record.raw)) else record.id
+        change = b"" if is_joined(json_members_of(record.raw)) else record.id
         yield "day_amended", record.first, record.written_ms, day, change
 
 

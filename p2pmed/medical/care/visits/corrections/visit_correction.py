@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, Self
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Conflict, Invalid
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.care.inbox import as_colleagues
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits import visit_writer
@@ -70,7 +70,7 @@ from p2pmed.medical.patient.chart import (
     tested_in,
 )
 from p2pmed.medical.record.attendance import attendance_in
-from p2pmed.medical.record.origins import Origin, first_record, origin_in
+from p2pmed.medical.record.origins import EntryOrigin, first_record, origin_in
 from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retractions import retraction
 from p2pmed.medical.supply.drugs import read_code
@@ -129,17 +129,17 @@ def _follower(gone: Sequence[SourceRecord], reason: str) -> Callable[[bytes], di
         if subject is None or (before := earlier.pop(subject, None)) is None:
             return {}
         if is_dispense_done(before[1]):  # its stock returns with its retraction
-            origin = Origin(order=origin_in(before[1]).order, corrects=first_record(*before))
+            origin = EntryOrigin(order=origin_in(before[1]).order, corrects=first_record(*before))
             return {"about": before[0], "origin": origin}
         return {"instead": before[0], "reason": reason, "origin": _first_diagnosis(before[1])}
 
     return follows
 
 
-def _first_diagnosis(members: Mapping[str, Any]) -> Origin:
+def _first_diagnosis(members: Mapping[str, Any]) -> EntryOrigin:
     """What a referred patient's diagnosis continues; once the referral ends, nobody can look."""
     was = origin_in(members)
-    return Origin(
+    return EntryOrigin(
         first_diagnosed=was.first_diagnosed,
         first_diagnosis=was.first_diagnosis,
         first_certainty=was.first_certainty,
@@ -386,7 +386,7 @@ class VisitCorrection:
 
     def _taken(self, supplies: Sequence[Mapping[str, Any]]) -> Taken:
         numbers = {*map(booking_of, supplies)}
-        since = (date.fromisoformat(self._stored.at[:10]) - EPOCH).days
+        since = (date.fromisoformat(self._stored.at[:10]) - DAY_ZERO).days
         return self._node.medicines.loose.taken_under(numbers - {b""}, since)
 
     async def check(self) -> VisitCheck:
@@ -661,7 +661,7 @@ class VisitCorrection:
         if not (products := [*chain(*read_orders(orders, self._node.medicines.row_of))]):
             return []
         opened = _without(self._stored, {e for e, _ in (*self._stored.parts[OTHER], *self._stops)})
-        patient, day = self._now.about.patient, EPOCH + timedelta(self._now.day)
+        patient, day = self._now.about.patient, DAY_ZERO + timedelta(self._now.day)
 
         async def against(draft: VisitDraft) -> list[str]:
             judged = await self._node.medicines.judge(

@@ -55,10 +55,10 @@ from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.record.operations import PLANNED
 from p2pmed.medical.record.origins import (
     VISIT_ID,
-    Origin,
-    event_in,
+    EntryOrigin,
     first_record,
     is_dose,
+    origin_event_in,
     origin_in,
     with_origin,
 )
@@ -291,7 +291,7 @@ class WholeVisits:
 
     async def _origins_with(
         self, patient: bytes, opened: OpenedChart, whole: Whole, doses: MovedDoses
-    ) -> dict[bytes, Origin]:
+    ) -> dict[bytes, EntryOrigin]:
         """By record, what a moved visit's entries follow from in the right patient's record.
 
         A dose that was ticked for the wrong patient joins the right one's course, if she has one.
@@ -304,9 +304,11 @@ class WholeVisits:
         with reads_to("select"):
             courses = courses_of(await charts._build(await charts._open(patient), day=day))
         hers = {e.name: first_record(e.record, e.resource) for c in courses[::-1] for e in c.parts}
-        found |= {e: Origin(order=hers.get(concept_text(members[e][MEDICINE]), b"")) for e in given}
+        found |= {
+            e: EntryOrigin(order=hers.get(concept_text(members[e][MEDICINE]), b"")) for e in given
+        }
         if origin_in(members[visit]).follows:  # it has no fee there either
-            found[visit] = Origin(follows=event_in(members[visit]))
+            found[visit] = EntryOrigin(follows=origin_event_in(members[visit]))
         return found
 
     async def _cancelled(
@@ -559,14 +561,17 @@ def _near(
 
 def events_after(opened: OpenedChart, visit: str) -> list[TimelineItem]:
     """The standing Encounters of the later treatments that follow the visit with this id."""
-    later = {at for at, e in opened.records if origin_in(e).follows == visit != event_in(e)}
+    later = {at for at, e in opened.records if origin_in(e).follows == visit != origin_event_in(e)}
     return [each for each in opened.items if each.id in later and each.kind == "Encounter"]
 
 
 def _later_treatments(opened: OpenedChart, visit: str, whole: Whole) -> Iterator[str]:
     """Name the medicines and doses that followed a visit, and stay when it goes."""
-    later = {event_in(e) for _, e in opened.records if origin_in(e).follows == visit} - {"", visit}
-    found = {at for at, e in opened.records if MEDICINE in e and event_in(e) in later}
+    later = {origin_event_in(e) for _, e in opened.records if origin_in(e).follows == visit} - {
+        "",
+        visit,
+    }
+    found = {at for at, e in opened.records if MEDICINE in e and origin_event_in(e) in later}
     own = (each for each in opened.items if _visit_named(opened, each.id) == visit)
     found |= {each.id for each in doses_under(opened, own)}
     found -= {each.id for each in whole.going}
@@ -656,11 +661,13 @@ def _knows_no_allergy(opened: OpenedChart, item: TimelineItem) -> bool:
     return item.kind == ALLERGY and NONE_KNOWN in own_codes(opened.said.members[item.id])
 
 
-def _for_another(item: TimelineItem, origin: Origin) -> bytes:
+def _for_another(item: TimelineItem, origin: EntryOrigin) -> bytes:
     """A part's resource, without the gate's findings and its origins in the wrong record."""
     must_be_short(raw := item.resource or b"")
     is_plan = item.kind == "Appointment"  # it has no other place for its visit's id
-    raw = with_origin(raw, Origin(event=event_in(parse_json(raw, "record"))) if is_plan else origin)
+    raw = with_origin(
+        raw, EntryOrigin(event=origin_event_in(parse_json(raw, "record"))) if is_plan else origin
+    )
     return (
         encode_json(unanswered(parse_json(raw, "record")))
         if item.kind in ("MedicationDispense", "MedicationAdministration")
@@ -670,7 +677,7 @@ def _for_another(item: TimelineItem, origin: Origin) -> bytes:
 
 def _visit_named(opened: OpenedChart, record: bytes) -> str:
     """The id of the visit that a record is, or belongs to; empty if there is none."""
-    return event_in(opened.said.members.get(record, {}))
+    return origin_event_in(opened.said.members.get(record, {}))
 
 
 def _versions(before: dict[bytes, bytes], record: bytes) -> Iterator[bytes]:

@@ -17,7 +17,7 @@ import msgspec
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Denied, NotFound
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.views import OpenedRecord, View, Views
 from p2pmed.medical.care.inbox import INBOX
@@ -299,13 +299,13 @@ class Agenda:
     async def overdue_births(self, today: int) -> dict[bytes, Row]:
         """Build worklist rows for the women who are 41 or more weeks pregnant, by patient."""
         node, found = self._node, dict[bytes, Row]()
-        span = overdue_births.last_periods(EPOCH + timedelta(today))
+        span = overdue_births.last_periods(DAY_ZERO + timedelta(today))
         for patient, record in node.views.query(DAYS, overdue_births.CANDIDATES, span):
             with suppress(Denied, NotFound), reads_to("select"):
                 pregnancy = (await node.charts.read(patient)).pregnancy
                 if pregnancy.is_overdue and pregnancy.begun and pregnancy.due:
-                    since = (pregnancy.begun - EPOCH).days + 7 * OVERDUE_WEEKS
-                    reported, day = node.desk.days.begins_ms(since), (pregnancy.due - EPOCH).days
+                    since = (pregnancy.begun - DAY_ZERO).days + 7 * OVERDUE_WEEKS
+                    reported, day = node.desk.days.begins_ms(since), (pregnancy.due - DAY_ZERO).days
                     due = Fact(
                         what=FactKind.PLANNED, record=record, day=day, told=reported, urgent=True
                     )

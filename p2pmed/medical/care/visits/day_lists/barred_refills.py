@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.medical.care.visits.day_lists.lists import Row
 from p2pmed.medical.care.visits.day_lists.patient_rows import rows_about
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.patient.chart import (
     BARRING,
@@ -76,7 +76,7 @@ def with_warnings(
 
     def is_barred(patient: bytes, row: Row) -> bool:
         records = [each for name in names[patient] for each in barring[name]]
-        chart = chart_of({}, records, today(node), catalogue=catalogue) if records else None
+        chart = chart_of({}, records, clinic_today(node), catalogue=catalogue) if records else None
         return any(
             bars(product_of(item, resolver()), resolver().with_groups(medicine))
             for item in (chart.must_not_have.items if chart else ())

@@ -14,11 +14,11 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.errors import InvalidArgument
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import ANYBODY
-from p2pmed.functions.typed_lookups import day_of, day_text, own_place
+from p2pmed.functions.roles import ALL_STAFF
+from p2pmed.functions.typed_lookups import day_number_of, day_text, own_place
 from p2pmed.functions.wide_parameters import IntOrDate
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.visits import formatters
@@ -40,7 +40,7 @@ from p2pmed.medical.record.access.people import Life, entries_in
 from p2pmed.medical.record.access.recall_contacts import Contact, contacts
 from p2pmed.medical.record.access.role_limit import role_limit
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.mesh.colleagues import is_at, places_of
+from p2pmed.mesh.colleagues import facility_places, is_at_facility
 from p2pmed.sentences import say
 from p2pmed.system.local_time import local_datetime
 from p2pmed.values import Moment, Redacted, asdict, replace
@@ -97,7 +97,7 @@ class DayLists:
         self._shown.clear()
         self.agenda.forget()
 
-    @act(ANYBODY, words=formatters.today, reads_to="list")
+    @act(ALL_STAFF, words=formatters.today, reads_to="list")
     async def today(
         self,
         *,
@@ -157,7 +157,11 @@ class DayLists:
         )
 
     @act(
-        ANYBODY, example="2027-03-01 2027-03-07", words=formatters.due, partly=True, reads_to="list"
+        ALL_STAFF,
+        example="2027-03-01 2027-03-07",
+        words=formatters.due,
+        partly=True,
+        reads_to="list",
     )
     async def due(
         self,
@@ -186,7 +190,7 @@ class DayLists:
                 **asdict(people[each.patient]),
                 record=each.record,
                 day=each.day,
-                late=max(today - (day_of(each.day) or today), 0),
+                late=max(today - (day_number_of(each.day) or today), 0),
             )
             for [each] in page.groups
             if each.patient in people
@@ -231,7 +235,7 @@ class DayLists:
         """The first patients with something unseen in their inbox, and how many there are."""
         node, place = self._node, own_place(self._node.desk)
         open_ones = node.referrals._not_closed()
-        sent = [each for each in open_ones if is_at(node.state(), place, each.row.place)]
+        sent = [each for each in open_ones if is_at_facility(node.state(), place, each.row.place)]
         came = [each.patient for each in open_ones if each.row.to == place]
         sent += await node.referrals._answered(place, await node.inbox.seen())
         return await node.inbox.unseen((each.patient for each in sent), limit, came)
@@ -372,7 +376,7 @@ class DayLists:
         return grants, lent, opener.opens_more(patient), [version for version, _ in history]
 
     def _today(self) -> date:
-        return EPOCH + timedelta(days=self._node.desk.days.this_day())
+        return DAY_ZERO + timedelta(days=self._node.desk.days.this_day())
 
     def _referred(self, today: int) -> tuple[list[Any], list[Any]]:
         """Referrals to this place that wait, and those from here without an answer."""
@@ -386,7 +390,7 @@ class DayLists:
             if row.to == place and not row.accepted:
                 came.append((each.patient, _referral_row(each, day, reported, row.place)))
             elif (
-                row.place in places_of(self._node.state(), place)
+                row.place in facility_places(self._node.state(), place)
                 and late
                 and not referrals._count_answers(each)
             ):
@@ -396,7 +400,7 @@ class DayLists:
     def _ended(self, seen: Set[str]) -> Iterator[tuple[bytes, Row]]:
         """Referrals from here whose end somebody must see. An answer to a routine one says it."""
         node = self._node
-        ours = places_of(node.state(), place) if (place := own_place(node.desk)) else ()
+        ours = facility_places(node.state(), place) if (place := own_place(node.desk)) else ()
         for each, end in node.referrals._ended(seen) if ours else ():
             if not end.is_by_us and each.row.place in ours:
                 is_served = not end.is_declined and node.referrals._count_answers(each) > 0
@@ -427,7 +431,7 @@ def _result_row(unseen: Unseen, is_hidden: Callable[[str], bool]) -> Row:
     return Row(
         on=DayList.RESULT,
         record=headlines[0].id,
-        day=(local_datetime(unseen.written_ms).date() - EPOCH).days,
+        day=(local_datetime(unseen.written_ms).date() - DAY_ZERO).days,
         told=unseen.written_ms,
         text=headlines[0].text,
         level=headlines[0].gravity.level,
@@ -445,7 +449,9 @@ def _referral_row(referral: Referral, day: int, reported: int, text: str) -> Row
 
 def _ended_row(referral: Referral, end: ReferralEnding, *, is_served: bool) -> Row:
     text = DECLINED if end.is_declined else CLOSED if is_served else UNANSWERED
-    row = _referral_row(referral, (local_datetime(end.at_ms).date() - EPOCH).days, end.at_ms, text)
+    row = _referral_row(
+        referral, (local_datetime(end.at_ms).date() - DAY_ZERO).days, end.at_ms, text
+    )
     return replace(row, level="first" if referral.row.urgency and not is_served else "")
 
 

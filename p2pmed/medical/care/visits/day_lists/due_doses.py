@@ -10,9 +10,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied, NotFound
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.typed_lookups import day_of
+from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.medical.care.visits.day_lists.lists import PLANNED, DayList, Row
 from p2pmed.medical.care.visits.orders.course_doses import courses_of, dose_count, is_given_by_staff
@@ -39,7 +39,7 @@ def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
     if not is_free_text(members := parse_json(record.raw, "record")):
         return
     order = order_in(members).order
-    first = day_of(max(occurred_day(members), order.start))
+    first = day_number_of(max(occurred_day(members), order.start))
     if first and is_given_by_staff(order) and dose_count(order) > 1:
         yield "day_course", first, first + order.days + max(order.days, _REFILL_DAYS)
 
@@ -51,7 +51,7 @@ async def rows(node: VisitsContext, view: View, today: int) -> dict[bytes, Row]:
         with suppress(Denied, NotFound), reads_to("select"):
             opened = await node.charts._open(patient)
             courses = courses_of(await node.charts._build(opened))
-            due = (((e.due - EPOCH).days, e.parts[0].record) for e in courses if e.due)
+            due = (((e.due - DAY_ZERO).days, e.parts[0].record) for e in courses if e.due)
             day, record = min(due, default=(today + 1, b""))
             if day <= today:
                 text = say("Next dose") if record in opened.unrestricted else PLANNED

@@ -13,7 +13,7 @@ from enum import IntEnum
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.functions.typed_lookups import day_of
+from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.medical.care.inbox import TASKS, seen_record
 from p2pmed.medical.care.visits.measurements.units import Measurement
 from p2pmed.medical.care.visits.privacy import is_private
@@ -242,7 +242,7 @@ def _shelf(fact: Fact) -> str:
 
 def _day(text: str) -> int:
     """Days since 1970 of a date as it is written; 0 if it is not whole."""
-    return day_of(text) or 0
+    return day_number_of(text) or 0
 
 
 def _at(value: Any) -> int:

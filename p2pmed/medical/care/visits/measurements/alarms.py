@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.typed_lookups import day_of
+from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits.day_lists.facts import SIGN
 from p2pmed.medical.care.visits.known_history import day_sent_on
@@ -40,7 +40,7 @@ from p2pmed.medical.fhir.display.record_status import is_of_another, stands_in_s
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.patient.chart import Pregnancy, SourceRecord
 from p2pmed.medical.record.access.record_batch import RecordBatch
-from p2pmed.medical.record.origins import VISIT_ID, event_in
+from p2pmed.medical.record.origins import VISIT_ID, origin_event_in
 from p2pmed.medical.record.records import later_versions, record_row
 from p2pmed.medical.supply.medicines import read_ahead
 from p2pmed.sentences import first_term, terms_of
@@ -100,7 +100,7 @@ async def _follow(
         return
     await read_ahead(node.desk)
     written = RecordBatch(node, patient)
-    for day in filter(None, {day_of(time_of(each)[:10]) for each in touched}):
+    for day in filter(None, {day_number_of(time_of(each)[:10]) for each in touched}):
         now = await patient_context_of(node, patient, node.desk.days.begins_ms(day))
         judge = _DayOfAlarms(node, now, await pregnancy_of(node, now, (), opened), after)
         judge.rewrite(written, [*before, *earlier.values()], after.values(), may_raise=may_raise)
@@ -123,7 +123,7 @@ def _apart(
 
 def _is_of_visit_or_form(members: Members) -> bool:
     """Whether it was judged when it was saved. What another program adds raises no flag."""
-    return bool(VISIT_ID.fullmatch(event_in(members))) or "derivedFrom" in members
+    return bool(VISIT_ID.fullmatch(origin_event_in(members))) or "derivedFrom" in members
 
 
 def _is_alarm(members: Members) -> bool:
@@ -207,11 +207,11 @@ class _DayOfAlarms:
     ) -> None:
         self._node, self._now, self._pregnancy = node, now, pregnancy
         self._day = now.about.at[:10]
-        self._visits = {event_in(e): e for e in current.values() if "class" in e}
+        self._visits = {origin_event_in(e): e for e in current.values() if "class" in e}
         self._flags: dict[Occasion, list[SourceRecord]] = {}
         for record, each in current.items():
             if _is_alarm(each) and (start := _period(each, "start"))[:10] == self._day:
-                self._flags.setdefault((start, event_in(each)), []).append((record, each))
+                self._flags.setdefault((start, origin_event_in(each)), []).append((record, each))
 
     def rewrite(
         self,
@@ -245,7 +245,7 @@ class _DayOfAlarms:
         found: dict[Occasion, list[Members]] = {}
         for each in resources:
             if time_of(each)[:10] == self._day and _counts(each):
-                found.setdefault((time_of(each), event_in(each)), []).append(each)
+                found.setdefault((time_of(each), origin_event_in(each)), []).append(each)
         return {occasion: self._read(some) for occasion, some in found.items()}
 
     def _read(self, observations: Sequence[Members]) -> _Observed:

@@ -7,7 +7,7 @@ from datetime import timedelta
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits.argument_types import Ended
@@ -30,7 +30,7 @@ from p2pmed.medical.fhir.common_elements import own_codes
 from p2pmed.medical.fhir.display.record import flag_texts
 from p2pmed.medical.patient.chart import FactState, OpenedChart, Pregnancy, could_bear
 from p2pmed.medical.record.access.record_batch import RecordBatch
-from p2pmed.medical.record.origins import event_in
+from p2pmed.medical.record.origins import origin_event_in
 from p2pmed.sentences import say, say_as
 from p2pmed.values import replace
 
@@ -52,7 +52,10 @@ async def pregnancy_of(
     """Work out the patient's pregnancy from her record and from resources not yet written."""
     if not could_bear(now.person.gender, now.age):
         return Pregnancy(state=FactState.NONE)
-    opened, day = opened or await node.charts._open(now.about.patient), EPOCH + timedelta(now.day)
+    opened, day = (
+        opened or await node.charts._open(now.about.patient),
+        DAY_ZERO + timedelta(now.day),
+    )
     return (await node.charts._build(opened, day=day, unwritten=unwritten)).pregnancy
 
 
@@ -124,7 +127,7 @@ async def measured_at_door(
         return []
     with reads_to("select"):
         opened = opened or await node.charts._open(now.about.patient)
-    own = [each for _, each in opened.records if event_in(each) == now.about.visit]
+    own = [each for _, each in opened.records if origin_event_in(each) == now.about.visit]
     # Ended flags too: what was answered is not raised again.
     flags = (e for e in own if e.get("resourceType") == "Flag" and Level.FIRST in own_codes(e))
     flagged = ", ".join(map(flag_texts, flags))

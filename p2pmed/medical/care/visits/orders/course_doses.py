@@ -15,7 +15,7 @@ from math import ceil
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import InvalidArgument
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.purposes import reads_to
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.catalogue.medicines import codes_of
@@ -33,7 +33,7 @@ from p2pmed.medical.patient.chart import (
     is_single_dose,
     moment_of,
 )
-from p2pmed.medical.record.origins import event_in, first_record, is_dose, origin_in
+from p2pmed.medical.record.origins import first_record, is_dose, origin_event_in, origin_in
 from p2pmed.medical.supply.medicines import (
     INSULIN,
     LIST,
@@ -207,7 +207,7 @@ def _doses_by_order(records: Sequence[SourceRecord]) -> dict[bytes, list[SourceR
 
 
 def _saved_with(item: ChartItem) -> str:
-    return event_in(item.resource) or text_or_empty(item.resource.get("whenHandedOver"))
+    return origin_event_in(item.resource) or text_or_empty(item.resource.get("whenHandedOver"))
 
 
 def _orders(items: Sequence[ChartItem]) -> Iterator[list[ChartItem]]:
@@ -400,7 +400,7 @@ async def read_with_doses(
         return node.medicines.read(orders)
     with reads_to("select"):
         opened = opened or await node.charts._open(now.about.patient)
-        chart = await node.charts._build(opened, day=EPOCH + timedelta(now.day))
+        chart = await node.charts._build(opened, day=DAY_ZERO + timedelta(now.day))
     return under_courses(node, chart, orders, moment_of({"effectiveDateTime": now.about.at}))
 
 
@@ -481,5 +481,5 @@ def _unfit_lots(
         for lot in (
             text_or_empty(each.get("value")) for each in numbers if each.get("system") == LOT
         ):
-            if why := unfit(node.desk, code, lot, (day - EPOCH).days):
+            if why := unfit(node.desk, code, lot, (day - DAY_ZERO).days):
                 yield FindingLevel.STOP, say("Lot {0}. {1}", lot, error_text(why))

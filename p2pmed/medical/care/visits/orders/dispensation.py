@@ -24,7 +24,7 @@ from p2pmed.medical.patient.chart import (
     treatments_by_day,
 )
 from p2pmed.medical.record.access.record_batch import RecordBatch
-from p2pmed.medical.record.origins import Origin, first_record
+from p2pmed.medical.record.origins import EntryOrigin, first_record
 from p2pmed.medical.supply.drugs import UnitStatus
 from p2pmed.medical.supply.medicines import (
     WAITS,
@@ -91,9 +91,9 @@ class Wanted(Redacted):
     is_new: bool = False
     """Whether it is no correction."""
 
-    def origin_of(self, ordered: ProductOrder) -> Origin:
+    def origin_of(self, ordered: ProductOrder) -> EntryOrigin:
         """What a medicine follows from, beside its visit."""
-        return Origin(
+        return EntryOrigin(
             order=ordered.under or self.follows.get(ordered.instead or ordered.medicine, b"")
         )
 

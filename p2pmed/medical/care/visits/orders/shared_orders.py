@@ -21,7 +21,7 @@ from p2pmed.functions.local import LocalTable, put_rows
 from p2pmed.medical.record.access.colleague_notes import PlainNote, new_notes
 from p2pmed.medical.record.access.medicine_names import medicine_keys, open_category_keys
 from p2pmed.medical.record.access.shared_rows import shares_rows
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.values import replace
@@ -88,7 +88,9 @@ def orders_of(node: Records, patient: bytes) -> Iterator[tuple[bytes, str]]:
     """Yield the id and text of each shared order of a patient that opens here, the oldest first."""
     _read_some_notes(node)
     for name, sealed in [*ORDERS.rows(node.desk.disk, patient)]:
-        opened = (Envelope().open_once(key, sealed) for key in _keys(node, patient, name[:-1]))
+        opened = (
+            ReaderEnvelope().open_once(key, sealed) for key in _keys(node, patient, name[:-1])
+        )
         with suppress(zlib.error, UnicodeError, IndexError):
             if packed := next(filter(None, opened), None):
                 unpacker = zlib.decompressobj(-zlib.MAX_WBITS, _dictionary(patient))
@@ -135,7 +137,7 @@ def forget(node: Records, patient: bytes, name: bytes) -> None:
 def _sealed(node: Records, patient: bytes, stem: bytes, texts: Sequence[str]) -> bytes:
     packer = zlib.compressobj(9, wbits=-zlib.MAX_WBITS, zdict=_dictionary(patient))
     packed = packer.compress("\n".join(texts).encode()) + packer.flush()
-    return Envelope().seal_once(next(_keys(node, patient, stem)), packed)
+    return ReaderEnvelope().seal_once(next(_keys(node, patient, stem)), packed)
 
 
 def _dictionary(patient: bytes) -> bytes:

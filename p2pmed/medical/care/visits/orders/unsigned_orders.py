@@ -27,7 +27,7 @@ from p2pmed.medical.care.visits.orders.signed_orders import signed_row
 from p2pmed.medical.care.visits.resources import VisitSubject
 from p2pmed.medical.care.visits.unfinished_forms import FORMS
 from p2pmed.medical.record.access.colleague_notes import PlainNote, seal_notes
-from p2pmed.medical.record.origins import Origin
+from p2pmed.medical.record.origins import EntryOrigin
 from p2pmed.medical.supply.medicines import (
     MedicationOrder,
     Part,
@@ -80,7 +80,7 @@ class Unsigned(Redacted, kw_only=True):
 
     def order(self, node: VisitsContext) -> VisitOrder:
         """To check or to sign."""
-        origin = Origin(event=self.encounter, order=self.follows)
+        origin = EntryOrigin(event=self.encounter, order=self.follows)
         ordered = self._read(node)
         return VisitOrder(
             node, ordered, renews=self.renews, stops=self.stops, origin=origin, is_saved=True

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.medical.record.origins import event_in
+from p2pmed.medical.record.origins import origin_event_in
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart.service import OpenedChart
@@ -34,7 +34,7 @@ def next_dates(opened: OpenedChart) -> dict[bytes, bytes]:
         if plan.author == visit.author and (plan.kind, visit.kind) == KINDS_OF_A_PLAN:
             period, said = members[visit.id].get("period", {}), members[plan.id]
             is_at_once = said.get("created") == (period.get("end") or period.get("start"))
-            if is_at_once and not event_in(said):
+            if is_at_once and not origin_event_in(said):
                 found[visit.id] = plan.id
     return found
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.functions.partly_saved import note_saved_so_far
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.pharmacies import is_only_pharmacy, pharmacies_beside_clinic
@@ -73,4 +73,4 @@ class PharmacyKeys:
     async def _searching(self) -> dict[bytes, bytes]:
         candidates = self._candidates()
         unasked = await self._node.search._keys.unnamed_readers() if candidates else ()
-        return {device: box for device, box in candidates.items() if box_id(box) in unasked}
+        return {device: box for device, box in candidates.items() if public_key_id(box) in unasked}

@@ -15,18 +15,18 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.identity.sealing import box_id
+from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.patient.consent.answers import UnsharedKeys
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.parties import shared_key
-from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.consent import patient_grants
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.facilities import facility_keys
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.patients import PATIENTS
-from p2pmed.medical.record.policy import SENSITIVE, Audience
-from p2pmed.mesh.successors import acts_as
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES, Audience
+from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -52,7 +52,9 @@ class RestrictedKeys:
         if stamp == self._none_at or stamp[0] is None or len(self._readers()) < 2:
             return False
         rows = PATIENTS.scan(state := self._node.state())
-        own = (patient for patient, row in rows if acts_as(state, self._node.key, row.author))
+        own = (
+            patient for patient, row in rows if acts_as_device(state, self._node.key, row.author)
+        )
         if any(self._missing_categories(each, stamp[1]) for each in islice(own, SAMPLE)):
             return True
         self._none_at = stamp
@@ -65,7 +67,7 @@ class RestrictedKeys:
             patients=len([each async for each in self._unshared(categories)]),
             devices=tuple(map(self._node.desk.describe, self._readers())),
             categories=categories,
-            kept_by_policy=tuple(sorted(SENSITIVE.difference(categories))),
+            kept_by_policy=tuple(sorted(RESTRICTED_CATEGORIES.difference(categories))),
         )
 
     async def share(self, *, is_asked: bool = True) -> UnsharedKeys:
@@ -121,8 +123,10 @@ class RestrictedKeys:
         opener, state = self._node.opener, self._node.state()
         if is_erased(state, patient):
             return set()
-        shared = {box_id(row.public) for row in facility_keys(state, own_place(self._node.desk))}
-        if any(e.row.revoked and e.row.grantee in shared for e in grants(state, patient)):
+        shared = {
+            public_key_id(row.public) for row in facility_keys(state, own_place(self._node.desk))
+        }
+        if any(e.row.revoked and e.row.grantee in shared for e in patient_grants(state, patient)):
             return set()
         held = {True: set[Category](), False: set[Category]()}
         with suppress(Denied, NotFound), opener.lasting():
@@ -134,9 +138,11 @@ class RestrictedKeys:
         policies = self._node.consent.facility.policies
         unasked = policies.shared_unasked()
         if not is_asked:
-            return tuple(sorted(SENSITIVE.intersection(unasked)))
+            return tuple(sorted(RESTRICTED_CATEGORIES.intersection(unasked)))
         given = (each for each, to in policies.of_clinic().items() if Audience.FACILITY in to)
-        return tuple(sorted(each for each in given if each in SENSITIVE or each not in unasked))
+        return tuple(
+            sorted(each for each in given if each in RESTRICTED_CATEGORIES or each not in unasked)
+        )
 
     def _readers(self) -> list[bytes]:
         return list(self._node.consent.facility.staff())

@@ -14,7 +14,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.registration.feed.stream import KEY_BYTES, own_places, shared_key
 from p2pmed.medical.patient.timelines import RECORDS, TimelineItem
 from p2pmed.medical.record.access.guests import kept_keys, past_days
-from p2pmed.medical.record.consent import grants as all_grants
+from p2pmed.medical.record.consent import patient_grants as all_grants
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
 from p2pmed.medical.record.records import reseals
 from p2pmed.medical.record.referrals import REFERRALS

@@ -29,7 +29,7 @@ from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.revisions import revision, revision_count
 from p2pmed.ledger.transaction import Entry, LogKey
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.patient.chart import CLINICAL_TABLES, first_day
 from p2pmed.medical.patient.registration.feed.current_records import CurrentRecords
 from p2pmed.medical.patient.registration.feed.events import (
@@ -52,7 +52,7 @@ from p2pmed.medical.record.keys.lost_keys import lost_keys
 from p2pmed.medical.record.typed.decoder import CLASSES
 from p2pmed.values import replace
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Count, Wire
+from p2pmed.wire.codec import NonNegativeInt, Wire
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.registration.context import RegistrationContext
@@ -76,12 +76,12 @@ class _Cursor(Wire):
     """A hash of what may change any patient's records. If the date may too, the day follows;
     and while all patients are read only because of a new day, the one before."""
     stored: bytes
-    provisional: tuple[tuple[bytes, Count], ...]
+    provisional: tuple[tuple[bytes, NonNegativeInt], ...]
     """By log, the first transaction that was not final when it was read."""
-    revisions: Count
+    revisions: NonNegativeInt
     unlogged: tuple[bytes, ...]
     """Short ids of the transactions that were read while they were in no log."""
-    timer: tuple[Count, bytes]
+    timer: tuple[NonNegativeInt, bytes]
     """The first moment at which a patient changes by the clock, and that patient."""
     swept: bytes | None
     """While all patients are read: the last one so far."""
@@ -287,7 +287,7 @@ class ChangeFeed(Stream[FeedEvent]):
         revoked = [*map(sorted, (lost.dead, lost.distrusted, lost.succeeded))]
         forked = [log.key.to_bytes() for log in node.desk.logs if log.frozen]
         trust = _hash(self._keys, shared_key(node), own_places(node), node.ledger, revoked, forked)
-        day = today(node) if self._records.is_dated else None
+        day = clinic_today(node) if self._records.is_dated else None
         if (trust, day) != (self._trust, self._day):
             self._sweep_all(self._day if trust == self._trust and self._swept is None else None)
             self._trust, self._day = trust, day

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.patient import chart
 from p2pmed.medical.patient.chart import OF_FILES, status_today
@@ -20,7 +20,7 @@ from p2pmed.medical.patient.registration.feed.stream import own_places
 from p2pmed.medical.patient.timelines import TimelineItem
 from p2pmed.medical.record.access.grant_times import grant_times
 from p2pmed.medical.record.access.medicine_list import is_list_awaited, is_list_closed
-from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.consent import patient_grants
 from p2pmed.medical.record.declines import DECLINE
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.links import linked_pseudonyms, links_of
@@ -102,7 +102,7 @@ class CurrentRecords:
     async def _with_statuses(
         self, items: Sequence[TimelineItem], opened: OpenedChart | None
     ) -> tuple[CurrentRecord, ...]:
-        node, day = self._node, today(self._node)
+        node, day = self._node, clinic_today(self._node)
         statuses = (
             await node.charts._record_statuses(opened) if opened and self._needs_chart else {}
         )
@@ -155,7 +155,7 @@ class CurrentRecords:
         node, state = self._node, self._node.state()
         keys, places = node.opener.secrets(), set(own_places(node))
         return (
-            any(each.row.grantee in keys for each in grants(state, patient))
+            any(each.row.grantee in keys for each in patient_grants(state, patient))
             or any(places & {row.place, row.to} for _, row in REFERRALS.scan(state, patient))
             or any(e.kind in node.timelines.apart.kinds for e in node.timelines.entries(patient))
         )

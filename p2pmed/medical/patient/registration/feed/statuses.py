@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.purposes import reads_to
 from p2pmed.kinds.traits import EffectOnReads
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.patient.chart import needs_chart, status_today
 from p2pmed.values import replace
 
@@ -30,7 +30,7 @@ class RecordStatusCache:
 
     async def added(self, item: TimelineItem) -> TimelineItem:
         """An open record with its standing."""
-        node, day = self._node, today(self._node)
+        node, day = self._node, clinic_today(self._node)
         if not needs_chart(item):
             return replace(item, standing=status_today(self._node.state(), item, day, {}))
         kinds = {entry.kind for entry in self._later} - node.desk.types.having(EffectOnReads.NONE)

@@ -13,7 +13,7 @@ from p2pmed.errors import Closed, DecodeError, Invalid, Locked
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.record.facilities import shared_wrap_entries
 from p2pmed.medical.record.typed.decoder import CLASSES
-from p2pmed.mesh.colleagues import places_of
+from p2pmed.mesh.colleagues import facility_places
 from p2pmed.request import changed_request, open_request
 from p2pmed.sentences import say
 from p2pmed.wire import codec
@@ -114,7 +114,7 @@ def own_keys(node: RegistrationContext) -> tuple[bytes, ...]:
 
 def own_places(node: RegistrationContext) -> list[str]:
     """This device's facility, and the places at which its laptops worked before they joined."""
-    return places_of(node.state(), own_place(node.desk))
+    return facility_places(node.state(), own_place(node.desk))
 
 
 def shared_key(node: RegistrationContext) -> bytes:

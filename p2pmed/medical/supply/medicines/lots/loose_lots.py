@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import date
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.supply.medicines import formulary, starter
 from p2pmed.medical.supply.medicines.checks import SafetyFinding
 from p2pmed.medical.supply.medicines.checks.findings import (
@@ -42,7 +42,7 @@ def chosen_lots(
         return one.ordered.given_lots, [], ()
     if one.row is None:
         return (), [], (_why_no_lot(medicines, one, source),)
-    choice = medicines.loose.choice(one.row.code, source, (day - EPOCH).days, returned)
+    choice = medicines.loose.choice(one.row.code, source, (day - DAY_ZERO).days, returned)
     amounts, lot = one.amounts, one.ordered.lot
     if choice.is_empty and not lot:
         return (), [], (_why_no_lot(medicines, one, source),)

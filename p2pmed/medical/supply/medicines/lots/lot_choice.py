@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import day_at
+from p2pmed.functions.typed_lookups import clinic_day_at
 from p2pmed.medical.supply.medicines.checks import SafetyFinding
 from p2pmed.medical.supply.medicines.earlier.old_items import is_counted_in
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
@@ -103,7 +103,9 @@ class LotChoice:
         arrivals = [e for e in entries if e and e.kind in ("drug.commission", "drug.receive")]
         if len(arrivals) < len(entries):
             return 0
-        return min((day_at(self._desk.days, each.envelope.wall) for each in arrivals), default=0)
+        return min(
+            (clinic_day_at(self._desk.days, each.envelope.wall) for each in arrivals), default=0
+        )
 
     def _unfit(self, name: str) -> str:
         lot = self._there.get(name)

@@ -9,7 +9,7 @@ from p2pmed.errors import NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import validated_body
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls, doubt_text
 from p2pmed.medical.supply.medicines.names import OTHER
@@ -23,14 +23,14 @@ from p2pmed.medical.supply.medicines.shared_answers import bodies_of, recalled_p
 from p2pmed.medical.supply.medicines.table_import.known_products import KnownProducts
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import (
-    SHELVES,
-    EndKind,
+    SHELF_ENDS,
     Held,
+    MovementEndKind,
     balances_at,
     find_goods,
     lot_number,
 )
-from p2pmed.medical.supply.typed_lots import typed_code
+from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.mesh.membership import member
 from p2pmed.request import running_call
 from p2pmed.sentences import join_sentences, say
@@ -44,7 +44,7 @@ async def recall_lot(desk: Desk, code: str, lot: str, reason: str, *, lifted: bo
 
     The warning goes into the running call's note ``no_match``.
     """
-    body = validated_body(lambda: MedicineRecall(code, typed_code(lot), reason, lifted))
+    body = validated_body(lambda: MedicineRecall(code, typed_lot_or_serial(lot), reason, lifted))
     if not lifted and (call := running_call()) and (warning := _unknown_lot(desk, body)):
         call.notes["no_match"] = join_sentences("; ", [warning, *_in_doubt(desk, body)])
     reported = [] if lifted else _what_it_is(desk, code)
@@ -105,7 +105,7 @@ def _balances(desk: Desk) -> list[Held]:
 
 def _oversees(desk: Desk) -> bool:
     me = member(desk.state(), desk.key)
-    return me is not None and not OVERSEERS.isdisjoint(me.roles)
+    return me is not None and not OVERSEER_ROLES.isdisjoint(me.roles)
 
 
 def _unknown_lot(desk: Desk, recall: MedicineRecall) -> str:
@@ -117,7 +117,9 @@ def _unknown_lot(desk: Desk, recall: MedicineRecall) -> str:
     if any((compared_lot(recall.lot) in known, recalls.packs_of_lot(recall.medicine, recall.lot))):
         return ""
     there = (
-        each for each in held if each.quantity > 0 and each.end.kind in (*SHELVES, EndKind.WAY)
+        each
+        for each in held
+        if each.quantity > 0 and each.end.kind in (*SHELF_ENDS, MovementEndKind.WAY)
     )
     lots = sorted({lot_number(each.lot) or "-" for each in there})
     if not lots:

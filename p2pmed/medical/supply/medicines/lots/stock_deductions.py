@@ -18,7 +18,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.aio.write_locks import WorkLock
-from p2pmed.functions.calendars import EPOCH, occurred_ms
+from p2pmed.functions.calendars import DAY_ZERO, occurred_ms
 from p2pmed.functions.local import put_rows
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access.colleague_notes import PlainNote, seal_notes
@@ -39,10 +39,10 @@ from p2pmed.medical.supply.stockbook import (
     BookRow,
     DispensedAt,
     Dispensing,
-    EndKind,
     LotOnShelf,
     LotPart,
     MovementEnd,
+    MovementEndKind,
     MovementReason,
     Return,
     StockMove,
@@ -113,7 +113,7 @@ class LooseGoods:
     @property
     def store(self) -> MovementEnd:
         """Where medicines lie, unless somebody names a ward or a team."""
-        return MovementEnd(place=store_place(self._node.desk), kind=EndKind.STORE)
+        return MovementEnd(place=store_place(self._node.desk), kind=MovementEndKind.STORE)
 
     async def refresh(self) -> None:
         """Take in the notes that have come, before a lot is picked or counted."""
@@ -231,7 +231,8 @@ class LooseGoods:
     def _moved(self, number: bytes, row: Dispensing) -> StockMove:
         desk, place = self._node.desk, row.source.place
         lost, patients = (
-            MovementEnd(place=place, kind=kind) for kind in (EndKind.LOSS, EndKind.PATIENT)
+            MovementEnd(place=place, kind=kind)
+            for kind in (MovementEndKind.LOSS, MovementEndKind.PATIENT)
         )
         moves = tuple(
             move
@@ -265,7 +266,9 @@ class LooseGoods:
                 if patient := sealed_patient(desk, row.told, desk.key):
                     yield patient, row.item, part.lot
         given = (
-            each for each in balances_at(desk.state(), place) if each.end.kind is EndKind.PATIENT
+            each
+            for each in balances_at(desk.state(), place)
+            if each.end.kind is MovementEndKind.PATIENT
         )
         for held in (each for each in given if is_recalled(each.item, each.lot)):
             for entry_id in self._given_since(held.item, held.lot, since):
@@ -333,7 +336,7 @@ class LooseGoods:
         if isinstance(returned, Returned) and item in returned.moments:
             return returned.moments[item]
         days = self._node.desk.days
-        if (day := (date.fromisoformat(at[:10]) - EPOCH).days) >= days.this_day():
+        if (day := (date.fromisoformat(at[:10]) - DAY_ZERO).days) >= days.this_day():
             return 0
         return max(occurred_ms(at, "at") if at[10:] else days.clock_ms(day, 12 * 60), 1) << 16
 

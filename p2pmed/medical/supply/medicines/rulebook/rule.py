@@ -14,12 +14,12 @@ import msgspec
 from msgspec import Meta
 
 from p2pmed.kinds.declarations import transaction
-from p2pmed.kinds.fields import Code, twice_fault
+from p2pmed.kinds.fields import CodeText, duplicate_fault
 from p2pmed.kinds.published_tables import PublishedTable
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.kinds.tables import Newest, put_newest
+from p2pmed.kinds.roles import OVERSEER_ROLES
+from p2pmed.kinds.tables import NewestWinsRow, put_newest
 from p2pmed.ledger.state import View
 from p2pmed.medical.supply.medicines.tables import FindingLevel, Grams, Line, Months
 from p2pmed.wire import codec
@@ -99,7 +99,7 @@ class PlainRule(Wire, kw_only=True):
 
     id: Annotated[str, Meta(pattern=ID_PATTERN)]
     kind: RuleKind
-    of: Code
+    of: CodeText
     """A substance, a class, a test or an illness."""
     others: Annotated[tuple[Word, ...], Meta(max_length=40)] = ()
     level: FindingLevel = FindingLevel.ASK
@@ -239,7 +239,7 @@ class MedicineRules(Wire):
     @property
     def fault(self) -> str:
         """An id that stands twice."""
-        return twice_fault("rules", [each.id for each in self.rules])
+        return duplicate_fault("rules", [each.id for each in self.rules])
 
 
 class DetailedRules(Wire):
@@ -253,10 +253,10 @@ class DetailedRules(Wire):
     @property
     def fault(self) -> str:
         """An id that stands twice."""
-        return twice_fault("rules", [each.id for each in self.rules])
+        return duplicate_fault("rules", [each.id for each in self.rules])
 
 
-class RuleRow(Newest):
+class RuleRow(NewestWinsRow):
     """The ledger row that stores a medication safety rule in the basic format.
 
     It has the rule's newest text from ``medicine.rules`` version 1.
@@ -265,7 +265,7 @@ class RuleRow(Newest):
     rule: PlainRule
 
 
-class DetailedRuleRow(Newest):
+class DetailedRuleRow(NewestWinsRow):
     """The ledger row that stores a medication safety rule in the extended format.
 
     It has the rule's newest text from ``medicine.rules`` version 2.
@@ -284,7 +284,7 @@ def _check(act: Act[MedicineRules] | Act[DetailedRules], view: View) -> Rejectio
     return Rejection.MALFORMED if act.entry.envelope.subject or act.body.fault else None
 
 
-@transaction("medicine.rules", MedicineRules, _check, ordered=False, roles=OVERSEERS, since=8)
+@transaction("medicine.rules", MedicineRules, _check, ordered=False, roles=OVERSEER_ROLES, since=8)
 def _rules(act: Act[MedicineRules], view: View) -> None:
     """Refused if an id stands twice in it, or it names a patient."""
     for each in act.body.rules:
@@ -293,7 +293,7 @@ def _rules(act: Act[MedicineRules], view: View) -> None:
 
 
 @transaction(
-    "medicine.rules", DetailedRules, _check, version=2, ordered=False, roles=OVERSEERS, since=9
+    "medicine.rules", DetailedRules, _check, version=2, ordered=False, roles=OVERSEER_ROLES, since=9
 )
 def _detailed_rules(act: Act[DetailedRules], view: View) -> None:
     """Refused if an id stands twice in it, or it names a patient."""

@@ -17,7 +17,7 @@ from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.roles import ADMINISTRATOR, PRESCRIBER, StaffRole
 from p2pmed.functions.sheet_files import file_of
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.medical.countries import country_at
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.answers import ListedRule, RulesFound, RulesLoaded, RulesSaved
@@ -57,7 +57,7 @@ from p2pmed.medical.supply.medicines.table_file import facts_in_transactions
 from p2pmed.medical.supply.medicines.tables import MedicineFacts, Substance, substances
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
-from p2pmed.storage.new_file import write_new
+from p2pmed.storage.new_file import write_new_file
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
@@ -85,7 +85,7 @@ class RuleKeeper:
     def oversees(self) -> bool:
         """Whether this device publishes for all places: an authority, a county or a regulator."""
         me = member(self._node.state(), self._node.key)
-        return me is not None and not OVERSEERS.isdisjoint(me.roles)
+        return me is not None and not OVERSEER_ROLES.isdisjoint(me.roles)
 
     @property
     def _owned(self) -> RuleBook:
@@ -116,7 +116,9 @@ class RuleKeeper:
     async def save(self, file: Path) -> RulesSaved:
         """Write the workbook to a new file."""
         table = self.rules_table()
-        await asyncio.to_thread(lambda: write_new(file, file_of(table, file.suffix[1:].lower())))
+        await asyncio.to_thread(
+            lambda: write_new_file(file, file_of(table, file.suffix[1:].lower()))
+        )
         return RulesSaved(file=str(file), rules=len(table) - 1)
 
     async def load(self, table: str) -> RulesLoaded:

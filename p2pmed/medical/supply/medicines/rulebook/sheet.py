@@ -11,7 +11,7 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.importing.cells import Cells
+from p2pmed.functions.importing.cells import RowCells
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.typed_numbers import typed_number
 from p2pmed.medical.supply.medicines.forms import MICROGRAMS, DoseUnit
@@ -118,7 +118,7 @@ SHEET: Final = Sheet(
 )
 
 
-def rule_in(row: Cells, of: str = "", others: tuple[str, ...] | None = None) -> SafetyRule:
+def rule_in(row: RowCells, of: str = "", others: tuple[str, ...] | None = None) -> SafetyRule:
     """The rule of a line; ``of`` and ``others`` are the codes that its words mean.
 
     Raises ``Invalid`` that names the cell. One that its kind does not read is refused, since
@@ -175,7 +175,7 @@ def rule_in(row: Cells, of: str = "", others: tuple[str, ...] | None = None) -> 
         ) from None
 
 
-def _illness_codes(row: Cells, name: str) -> tuple[str, ...]:
+def _illness_codes(row: RowCells, name: str) -> tuple[str, ...]:
     """Words in their place would match no illness, and so would switch the rule off."""
     codes = tuple(each.upper() for each in row.words(name)) if row[name] else ()
     for code in (each for each in codes if not _ICD_START.fullmatch(each)):
@@ -183,7 +183,7 @@ def _illness_codes(row: Cells, name: str) -> tuple[str, ...]:
     return codes
 
 
-def _number(row: Cells, name: str, scale: int) -> int:
+def _number(row: RowCells, name: str, scale: int) -> int:
     if not row[name]:
         return 0
     number = typed_number(row[name], name, row.mark)
@@ -221,7 +221,7 @@ def line_of(rule: SafetyRule) -> list[str]:
     return [str(cells.get(name, "")) for name in COLUMNS]
 
 
-def fill_from(row: Cells, rule: SafetyRule, columns: Iterable[str]) -> None:
+def fill_from(row: RowCells, rule: SafetyRule, columns: Iterable[str]) -> None:
     """Give a line the cells that ``rule`` has in ``columns``."""
     saved = dict(zip(COLUMNS, line_of(rule), strict=True))
     for name in columns:
@@ -243,7 +243,7 @@ def in_order(rules: Iterable[SafetyRule]) -> list[SafetyRule]:
 
 def shipped_rules(text: str) -> list[SafetyRule]:
     """The rules of a ``rules.csv`` that ships, which has codes and decimal points."""
-    rows = [Cells("", row) for row in csv.DictReader(text.splitlines())]
+    rows = [RowCells("", row) for row in csv.DictReader(text.splitlines())]
     for row in rows:
         row.mark = "."
     return [rule_in(row) for row in rows]

@@ -7,7 +7,7 @@ from functools import cache
 from typing import Final
 
 from p2pmed.functions.importing import vocabulary
-from p2pmed.functions.importing.cells import Cells
+from p2pmed.functions.importing.cells import RowCells
 from p2pmed.medical.catalogue import shipped_catalogue
 from p2pmed.medical.supply.medicines.formulary import name_in
 from p2pmed.medical.supply.medicines.rulebook.rule import RuleKind, SafetyRule
@@ -26,7 +26,7 @@ def translated_table(rules: Iterable[SafetyRule], language: str) -> list[list[st
     return SHEET.words(language).table(lines)
 
 
-def untranslate(row: Cells, rule: SafetyRule) -> None:
+def untranslate(row: RowCells, rule: SafetyRule) -> None:
     """Put ``rule``'s own words into the cells of its line that hold their translation."""
     if "".join(row.values()).isascii():
         return

@@ -11,7 +11,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.importing.cells import Cells
+from p2pmed.functions.importing.cells import RowCells
 from p2pmed.functions.importing.vocabulary import LANGUAGES
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.catalogue import PROBLEMS, Catalogue, ConceptRow
@@ -100,7 +100,7 @@ def _beside(new: SafetyRule, old: SafetyRule | None) -> SafetyRule:
     return replace(new, id=f"{new.id}.{new.seal}")
 
 
-def _rule(row: Cells, old: SafetyRule | None, words: _TermCoder) -> SafetyRule:
+def _rule(row: RowCells, old: SafetyRule | None, words: _TermCoder) -> SafetyRule:
     if old is not None:
         saved = dict(zip(COLUMNS, line_of(old), strict=True))
         if all(row[name] == saved[name] for name in COLUMNS):
@@ -184,7 +184,7 @@ class _TermCoder:
                 )
         return code, others
 
-    def illness(self, line: Cells) -> str:
+    def illness(self, line: RowCells) -> str:
         """The id of a notifiable illness. One that the catalogue lacks is named with its code."""
         text, catalogue = line.text("of", needed=True), self._catalogue
         coded = _CODED.fullmatch(text)

@@ -65,7 +65,7 @@ from p2pmed.medical.supply.stockbook import (
 )
 from p2pmed.medical.supply.stockbook import Unit as PackUnit
 from p2pmed.sentences import join_sentences, say, say_amount
-from p2pmed.values import Mutable, Value, replace
+from p2pmed.values import MutableStruct, Value, replace
 
 NEW: Final = "new"
 OTHER: Final = "other"
@@ -112,7 +112,7 @@ class Decided(Value):
     """The codes of the supplies whose packs were confirmed."""
 
 
-class LineKind(Mutable, kw_only=True):
+class LineKind(MutableStruct, kw_only=True):
     """The lines of a table that have the same words, and what they mean."""
 
     rows: list[Row]
