@@ -147,8 +147,8 @@ def must_be_safe(entries, *, has_secret=True):
     kinds, texts = {e[0] for e in entries}, {text: is_closed for _, text, is_closed in entries}
     if "Patient" in kinds and has_secret:
         assert texts.get("HIV ward") is True
-    if "Miscarriage" in texts:
-        assert texts["Miscarriage"]
+    assert texts.get("Miscarriage", True)
+    if any(is_closed for text, is_closed in texts.items() if text != "HIV ward"):
         assert texts.get("Pregnancy", True)
 
 
@@ -234,7 +234,14 @@ def added(document):
     )
 
 
-WRITES = {"medicine": one(ORDER), "end": one(LOSS), "transaction": together, "add": added(LOSS)}
+WRITES = {
+    "medicine": one(ORDER),
+    "end": one(LOSS),
+    "transaction": together,
+    "add": added(LOSS),
+    "loss": lambda node, patient, _: node.episodes.loss(patient, date.today(), "miscarriage"),
+    "visit": lambda node, patient, _: node.visits.record(patient, diagnoses=["Miscarriage"]),
+}
 
 
 @pytest.mark.parametrize("write", WRITES)

@@ -43,6 +43,7 @@ from p2pmed.medical.patient.chart import (
     medicines_named,
     origins_of,
 )
+from p2pmed.medical.patient.importing import restricting_after
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.unlinkable_records import note_drafts
@@ -233,8 +234,9 @@ class Episodes:
         _check_end((await self._mother(mother, day))[1], day)
         written = RecordBatch(self._node, mother)
         written.add(fhir.outcome(mother, day_text(day), str(clinic_today(self._node)), how))
-        receipt = (await written.write())[0]
-        stay = await self._node.closing.close_pregnancies(mother, written.filed)
+        with restricting_after(self._node.desk, mother, written):
+            receipt = (await written.write())[0]
+            stay = await self._node.closing.close_pregnancies(mother, written.filed)
         return EpisodeEnded(receipt=receipt, ended=("Pregnancy",), still_read=stay)
 
     @act(CARE, example="3f2a Cholera", partly=True, reads_to="decide")

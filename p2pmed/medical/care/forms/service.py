@@ -62,6 +62,7 @@ from p2pmed.medical.fhir.json import decode_json_as, encode_json
 from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.patient.chart import ANTENATAL_FORM
+from p2pmed.medical.patient.importing import restricting_after
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.manual_restrictions import by_hand
 from p2pmed.medical.record.access.record_batch import RecordBatch
@@ -326,8 +327,9 @@ class Forms:
             types.append(resource["resourceType"])
         warned = await self._given(together, patient, response)
         await self._node.visits._mark_urgent(together, patient, raws, danger_signs(filled), at_ms)
-        receipts = await together.write()
-        stay = await self._node.closing.close_pregnancies(patient, together.filed)
+        with restricting_after(self._node.desk, patient, together):
+            receipts = await together.write()
+            stay = await self._node.closing.close_pregnancies(patient, together.filed)
         *receipts, last = receipts[: len(types)]
         warned += await self._vaccinated(patient, response)
         made = zip(types, receipts, strict=False)

@@ -33,6 +33,7 @@ from p2pmed.medical.patient.chart import (
     warning_apart,
 )
 from p2pmed.medical.patient.closing import StillRead
+from p2pmed.medical.patient.importing import restricting_after
 from p2pmed.medical.record.access.ended_access import has_ended
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.record_batch import RecordBatch
@@ -139,11 +140,12 @@ class VisitRecords(RecordBatch):
 
     async def write(self) -> list[Receipt]:
         """As ``RecordBatch.write``; a closed end of a pregnancy closes that pregnancy."""
-        receipts = await self._write()
-        # Earlier prescriptions, and the complaints of the check-in or of an earlier version.
-        noted = {self._visit: self.noted} if self.noted else {}
-        await self._node.closing.close_visits(self._patient, self.filed, noted)
-        self.still_read = await self._node.closing.close_pregnancies(self._patient, self.filed)
+        with restricting_after(self._node.desk, self._patient, self):
+            receipts = await self._write()
+            # Earlier prescriptions, and the complaints of the check-in or of an earlier version.
+            noted = {self._visit: self.noted} if self.noted else {}
+            await self._node.closing.close_visits(self._patient, self.filed, noted)
+            self.still_read = await self._node.closing.close_pregnancies(self._patient, self.filed)
         return receipts
 
     async def _write(self) -> list[Receipt]:
@@ -205,9 +207,10 @@ class WithheldEntries:
                 if raw not in there:  # it is, if the power failed last time
                     written.add(raw)
             if written:
-                await written.write()
-                await self._node.closing.close_visits(patient, written.filed)
-                await self._node.closing.close_pregnancies(patient, written.filed)
+                with restricting_after(self._node.desk, patient, written):
+                    await written.write()
+                    await self._node.closing.close_visits(patient, written.filed)
+                    await self._node.closing.close_pregnancies(patient, written.filed)
         for form in forms:
             await self.unfinished.drop(patient, form)
         return AllWithheld(entries=_described(patient, raws))

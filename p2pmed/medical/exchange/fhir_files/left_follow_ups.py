@@ -54,6 +54,9 @@ async def _finish(node: _FollowingContext, left: FollowUp) -> int:
         written = await _written(node, left)
         patient, resources = left.patient, [*written.values()]
         await node.closing.close_pregnancies(patient, resources, only_recent=left.is_file)
+        if left.only_restricts:
+            await node.closing.close_visits(patient, resources)
+            return 0
         review = node.medicines.review_arrived if left.is_file else node.medicines.review_stored
         warned = await review(patient, resources, written)
         await node.hooks.follow_readings(left.gone)

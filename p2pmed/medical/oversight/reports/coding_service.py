@@ -28,7 +28,7 @@ from p2pmed.medical.oversight.reports import formatters, period_reader
 from p2pmed.medical.oversight.reports.answers import Coded, ToBeCoded, Uncoded
 from p2pmed.medical.oversight.reports.chosen_codes import CODED
 from p2pmed.medical.oversight.reports.facts import CODED_WITH, FACTS, IS_DIAGNOSED
-from p2pmed.medical.patient.importing import WayBack
+from p2pmed.medical.patient.importing import WayBack, restricting_after
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.returned_records import CORRECTED, returned_entry
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
@@ -294,9 +294,10 @@ class Coding:
         for each in more:
             each["meta"] = each.get("meta", {}) | origin
             written.add(encode_json(each), about=record if was_closed else b"")
-        receipts = await written.write()
-        WayBack(node).follow(patient, record, receipts[0].id)
-        await node.desk.flush()
-        await node.closing.close_pregnancies(patient, written.filed)
-        await node.closing.close_visits(patient, written.filed)
+        with restricting_after(node.desk, patient, written):
+            receipts = await written.write()
+            WayBack(node).follow(patient, record, receipts[0].id)
+            await node.desk.flush()
+            await node.closing.close_pregnancies(patient, written.filed)
+            await node.closing.close_visits(patient, written.filed)
         return list(receipts)

@@ -24,6 +24,7 @@ if TYPE_CHECKING:  # what other functions may import
         holding,
         if_restricted,
         left_behind,
+        restricting_after,
     )
     from p2pmed.medical.patient.importing.journal import (
         JOURNAL,
@@ -148,6 +149,7 @@ __all__ = [
     "read_file_record",
     "referred_names",
     "remember",
+    "restricting_after",
     "self_contained",
     "sent_person",
     "set_numbers",

@@ -9,7 +9,7 @@ those are what this device wrote about the patient in that time.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from itertools import count
 from typing import TYPE_CHECKING, Final
 
@@ -22,6 +22,7 @@ from p2pmed.values import Redacted, replace
 if TYPE_CHECKING:
     from p2pmed.functions.desk import Desk
     from p2pmed.medical.fhir.resources import Resource
+    from p2pmed.medical.record.access.record_batch import RecordBatch
 
 FOLLOW_UPS: Final = LocalTable(b"arrival.owed.", erased="patient")
 """Pseudonym, time and a number -> ``FollowUp``."""
@@ -44,11 +45,17 @@ class FollowUp(Redacted, kw_only=True):
     """The records that it replaces or withdraws."""
     is_file: bool = False
     """Files are mostly history, and lower no stock."""
+    only_restricts: bool = False
+    """Staff wrote it, so its medicines were checked before."""
 
 
 @contextmanager
 def following_up(
-    desk: Desk, gone: Mapping[bytes, Sequence[bytes]], *, is_file: bool = False
+    desk: Desk,
+    gone: Mapping[bytes, Sequence[bytes]],
+    *,
+    is_file: bool = False,
+    only_restricts: bool = False,
 ) -> Iterator[None]:
     """The block writes about the patients in ``gone``, and then draws the consequences.
 
@@ -57,7 +64,13 @@ def following_up(
     now = desk.now_ms()
     ending = now.to_bytes(8) + next(_numbers).to_bytes(8)
     rows = {
-        patient + ending: FollowUp(patient=patient, since_ms=now, gone=(*records,), is_file=is_file)
+        patient + ending: FollowUp(
+            patient=patient,
+            since_ms=now,
+            gone=(*records,),
+            is_file=is_file,
+            only_restricts=only_restricts,
+        )
         for patient, records in gone.items()
     }
     for key, each in rows.items():
@@ -71,6 +84,19 @@ def following_up(
             failed = replace(rows[key], until_ms=desk.now_ms() + LANDING_MS)
             FOLLOW_UPS.put(desk.disk, key, msgspec.msgpack.encode(failed))
         raise
+
+
+@contextmanager
+def restricting_after(desk: Desk, patient: bytes, batch: RecordBatch) -> Iterator[None]:
+    """The block writes ``batch``, and then restricts the stored entries that go with it."""
+    with ExitStack() as stack:
+
+        def remember() -> None:
+            if any(each.category in RESTRICTED_CATEGORIES for each in batch.filed):
+                stack.enter_context(following_up(desk, {patient: ()}, only_restricts=True))
+
+        batch.on_decided = remember
+        yield
 
 
 def if_restricted(patient: bytes, resource: Resource, *gone: bytes) -> dict[bytes, Sequence[bytes]]:

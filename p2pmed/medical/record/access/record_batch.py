@@ -94,6 +94,8 @@ class RecordBatch:
         """The FHIR resources, as they were given."""
         self.filed: list[Resource] = []
         """The same, each with the category in which it is kept."""
+        self.on_decided: Callable[[], None] = lambda: None
+        """Called when ``filed`` has the final categories, before anything is written."""
         self.local: list[tuple[bytes, bytes | None]] = []
         """Rows of ``Space.LOCAL`` that are stored with them."""
         self.notes: list[PlainNote] = []
@@ -195,6 +197,7 @@ class RecordBatch:
         sealed = [each.resource for each in self._steps if isinstance(each, _Sealing)]
         given = [Resource(**asdict(each)) for each in sealed]
         self.filed = await decide(self._node, self._patient, given, goes_back=self._way_back())
+        self.on_decided()
         if self.filed == sealed and self._keys_now() == self._keys:
             return
         decided, self._drafts, self._ends = iter(self.filed), [], []

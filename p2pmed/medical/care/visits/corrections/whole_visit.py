@@ -47,6 +47,7 @@ from p2pmed.medical.patient.chart import (
     orders_of,
     origins_of,
 )
+from p2pmed.medical.patient.importing import restricting_after
 from p2pmed.medical.patient.timelines import TimelineItem
 from p2pmed.medical.record.access.record_batch import RecordBatch, must_be_short
 from p2pmed.medical.record.access.refiled_categories import as_refiled
@@ -244,11 +245,12 @@ class WholeVisits:
         whole, void = await self._cancelled(opened, whole, MOVED)
         written.also(void.drafts)
         to_do = self._restage(written, wrong, [*names], patient, new)
-        async with node.drugs.undoing(_members(opened, whole), to=patient) as rows:
-            written.local += [*rows, *void.rows]
-            receipt = (await written.write())[-1]
-        moved = await self._undone(receipt, opened, whole, MOVED)
-        await node.closing.close_pregnancies(patient, written.filed)
+        with restricting_after(node.desk, patient, written):
+            async with node.drugs.undoing(_members(opened, whole), to=patient) as rows:
+                written.local += [*rows, *void.rows]
+                receipt = (await written.write())[-1]
+            moved = await self._undone(receipt, opened, whole, MOVED)
+            await node.closing.close_pregnancies(patient, written.filed)
         rewrite = _lines(opened, whole.prescriptions)
         moved = replace(moved, to_do=(*moved.to_do, *to_do))
         return replace(moved, moved_to=patient, danger=danger, against=against, rewrite=rewrite)
