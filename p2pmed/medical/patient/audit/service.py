@@ -24,7 +24,6 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.audit.answers import CardMade, ReadRow, ReadsOf
 from p2pmed.medical.patient.audit.formatters import reads_of_device
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.access.known_patients import must_be_known
 from p2pmed.medical.record.access.medicine_names import case_keys
 from p2pmed.medical.record.cards import CardKind, cards_of, fallback_number
 from p2pmed.medical.record.consent import Purpose
@@ -157,8 +156,10 @@ class Audit:
         keeps the key of a patient without one. It scans all audited searches and blocks meanwhile;
         ``all_of`` does not block. Raises ``NotFound`` for an unknown patient.
         """
-        must_be_known(self._node, patient)
-        return _in_order(filter(None, self._of(patient, self._patients_own(patient))))
+        events = _in_order(filter(None, self._of(patient, self._patients_own(patient))))
+        if not events:
+            self._node.desk.refuse_unknown(patient)
+        return events
 
     async def all_of(self, patient: bytes) -> list[ReadEvent]:
         """List who has read a patient's records, as ``of`` does, without blocking other tasks."""

@@ -86,7 +86,6 @@ from p2pmed.medical.record.access import lookups, visitor_records
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.ended_access import ended_for_good
 from p2pmed.medical.record.access.exposed_keys import exposed_keys
-from p2pmed.medical.record.access.known_patients import must_be_known
 from p2pmed.medical.record.access.link_grants import outlived
 from p2pmed.medical.record.access.parties import emergency_key, newest_key
 from p2pmed.medical.record.access.patient_keys import UnlockedKeys, at_hand
@@ -166,8 +165,9 @@ class Consent:
         With ``category``, only those who can read it, and those for whom this device cannot tell.
         Raises ``NotFound`` for an unknown patient.
         """
-        must_be_known(self._node, patient)
-        return self._readers.at(patient, category, at_ms)
+        if not (found := self._readers.at(patient, category, at_ms)):
+            self._node.desk.refuse_unknown(patient)
+        return found
 
     def known_readers(self, patient: bytes) -> list[Reader]:
         """Internal: as ``readers``, but empty for a patient of whom nothing has arrived yet."""

@@ -52,7 +52,6 @@ from p2pmed.medical.patient.timelines.timeline_cache import (
     ordered_branches,
 )
 from p2pmed.medical.record.access import visitor_records
-from p2pmed.medical.record.access.known_patients import must_be_known
 from p2pmed.medical.record.access.medicine_list import is_list_awaited, request_medicine_list
 from p2pmed.medical.record.access.pieces import is_erased, is_keyless
 from p2pmed.medical.record.access.rewritten import first_writings
@@ -246,7 +245,7 @@ class Timelines:
             purpose=purpose,
         )
         if not items:
-            must_be_known(self._node, patient)
+            self._node.desk.refuse_unknown(patient)
         return items
 
     async def held_items(
