@@ -118,7 +118,7 @@ def _one_is_enough(self: Any) -> tuple[list[Any], int]:
     "final means certified",
     _one_is_enough,
 )
-@around(_CHAINS + ":Chains", "_take")
+@around(_CHAINS + ":LedgerChains", "_take")
 def _loose_too(real: Any, self: Any, ledger: bytes, known: Any, raws: Any) -> Any:
     """What no certificate speaks of is handed out as if one did."""
     taken, loose = real(self, ledger, known, raws)

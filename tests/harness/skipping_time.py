@@ -114,6 +114,8 @@ def run(main, seed, *, slack_ms=0):
     with pytest.MonkeyPatch.context() as patch, asyncio.Runner(loop_factory=lambda: loop) as runner:
         patch.setattr(random, "_urandom", dice.randbytes)  # the source of ``secrets``
         patch.setattr(sealing.HpkeWrapper, "wrap", SeededWrapper(SystemEntropy()).wrap)
+        # Closing the loop waits for a real thread, which the jumping clock would outrun.
+        patch.setattr(asyncio.constants, "THREAD_JOIN_TIMEOUT", None)
         _replace_threads(patch)
         _replace_clocks(patch, selector)
         _share_work(patch)
