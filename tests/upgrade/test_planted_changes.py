@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 HARMLESS = {
-    "_without_type: self.edition < enclosing.SINCE -> true": "edition 12 has each enclosed type",
+    "_without_type: self.edition < enclosed_types.SINCE -> true": "edition 12 has each such type",
     "assumed: kind.since <= edition -> true": "no topic's type is newer than edition 7",
     "base_called: lot is not None -> true": "every pack has its lot's row",
     "base_recall: maker -> true": "nobody acts as an empty key",

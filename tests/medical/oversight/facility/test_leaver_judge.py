@@ -154,7 +154,7 @@ def every_grant(desk, clinic, patient, no):
 
 OF_A_NO = {
     "a no ends one registration": (
-        ("person_of", lambda state, patient: (patient,)),
+        ("linked_pseudonyms", lambda state, patient: (patient,)),
         [("link_or_undo", "second"), ("say_no", "first")],
     ),
     "any facility's grant lifts a no": (
