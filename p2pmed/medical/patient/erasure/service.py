@@ -309,8 +309,10 @@ class Erasure:
         await self._keep_later_changes(patient, chosen, named)
         await quoting.keep_remainders(self._node, patient)
         files = await self._node.attachments.of(patient)
-        status = (by.under,) if by and by.under else self._node.consent.standing(patient)
-        draft = Draft(body=body, subject=patient, refs=self._node.consent.refs(patient, *status))
+        rights = (by.under,) if by and by.under else self._node.consent.standing(patient)
+        key = by.custody if by and spoken else b""  # or a block could put the proof before its key
+        refs = self._node.consent.refs(patient, *rights, key)
+        draft = Draft(body=body, subject=patient, refs=refs)
         with with_card(self._node, by if spoken else None):
             secrets = b"" if named or keep_nameless else b"".join(secrets_used(self._node, patient))
         rows = [(NAMES, secrets)] if secrets else []
