@@ -301,7 +301,9 @@ class Erasure:
         if by is not None and spoken:
             message = signed_message("shred", self._node.network, patient, body.said_words)
             body = msgspec.structs.replace(body, proof=by.secrets.sign(message))
+            key = by.custody  # named, or a block could put the proof before its key
         else:
+            key = b""
             reported = shred_digest(patient, self._node.key, reason, named)
             words = tuple(e.countersign(self._node.network, SHRED_PURPOSE, reported) for e in staff)
             body = msgspec.structs.replace(body, words=words)
@@ -310,7 +312,6 @@ class Erasure:
         await quoting.keep_remainders(self._node, patient)
         files = await self._node.attachments.of(patient)
         rights = (by.under,) if by and by.under else self._node.consent.standing(patient)
-        key = by.custody if by and spoken else b""  # or a block could put the proof before its key
         refs = self._node.consent.refs(patient, *rights, key)
         draft = Draft(body=body, subject=patient, refs=refs)
         with with_card(self._node, by if spoken else None):
