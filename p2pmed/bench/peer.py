@@ -57,7 +57,7 @@ async def _cluster(folder: Path, *, synced: bool) -> AsyncIterator[list[Process]
     addresses = [f"127.0.0.1:{port}" for port in free_ports(NODES)]
     common = {"addresses": addresses, "folder": str(folder), "synced": synced}
     processes = await gather_all(
-        start("p2pmed.bench.peer", {"seat": validator, **common}) for validator in range(NODES)
+        start("p2pmed.bench.peer", {"validator_index": index, **common}) for index in range(NODES)
     )
     try:
         yield sorted(processes, key=lambda each: not each.ready["leads"])

@@ -178,7 +178,7 @@ async def _mesh(folder: Path, engine: str, nodes: int) -> AsyncIterator[list[Pro
             peers = [f"127.0.0.1:{each.ready['port']}" for each in validators]
             own = {"home": str(folder / str(number)), "peers": peers}
             validators.append(await start(__name__, common | own))
-        await asyncio.gather(*(each.ask("seated", seats=nodes) for each in validators))
+        await asyncio.gather(*(each.ask("seated", validator_count=nodes) for each in validators))
         yield validators
     finally:
         await asyncio.gather(*(each.end() for each in validators))
@@ -235,7 +235,10 @@ async def _loaded(
     made = share["calls"] * len(validators)
     before = [await each.ask("counters") for each in validators]
     done = await asyncio.gather(
-        *(each.ask("load", work=work, seat=at, **share) for at, each in enumerate(validators))
+        *(
+            each.ask("load", work=work, validator_index=at, **share)
+            for at, each in enumerate(validators)
+        )
     )
     after = [await each.ask("counters") for each in validators]
     cpu_s, written = (

@@ -36,7 +36,7 @@ PASSPHRASE_ON_INPUT: Final = ("--passphrase-file", "-" if sys.platform == "win32
 
 
 def start(
-    text: CommandLine,
+    command_line: CommandLine,
     *,
     given: str | None = None,
     log: IO[bytes] | None = None,
@@ -51,7 +51,7 @@ def start(
     pipe = None if given is None else _filled_pipe(given)
     streams: dict[str, Any] = {"stdin": pipe, "stdout": log or sys.__stdout__, "stderr": log}
     try:
-        child = subprocess.Popen(text, **_options(orphan, apart=apart) | streams | options)
+        child = subprocess.Popen(command_line, **_options(orphan, apart=apart) | streams | options)
     finally:
         if pipe is not None:
             os.close(pipe)
@@ -60,19 +60,19 @@ def start(
 
 
 async def start_in_loop(
-    text: CommandLine, *, orphan: Orphan = "stopped", **options: Any
+    command_line: CommandLine, *, orphan: Orphan = "stopped", **options: Any
 ) -> Process:
     """Start a program whose output and end the running loop awaits. Raises ``OSError``."""
     import asyncio
 
     how: dict[str, Any] = _options(orphan) | {"stdout": subprocess.PIPE} | options
-    child = await asyncio.create_subprocess_exec(*text, **how)
+    child = await asyncio.create_subprocess_exec(*command_line, **how)
     _tie(child.pid, orphan)
     return child
 
 
 def run(
-    text: CommandLine,
+    command_line: CommandLine,
     given: str = "",
     wait_s: float | None = 60,
     variables: dict[str, str] | None = None,
@@ -82,7 +82,7 @@ def run(
     ours = {name: each for name, each in os.environ.items() if not name.startswith("PYTHON")}
     try:
         return subprocess.run(
-            text,
+            command_line,
             env=ours | (variables or {}),
             input=given,
             capture_output=True,
@@ -93,7 +93,7 @@ def run(
             **_options("left") | options,
         )
     except FileNotFoundError as error:
-        return subprocess.CompletedProcess(text, 1, "", str(error))
+        return subprocess.CompletedProcess(command_line, 1, "", str(error))
 
 
 def run_each(commands: Sequence[Sequence[str]]) -> list[str]:
