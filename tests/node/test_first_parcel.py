@@ -1,16 +1,26 @@
 """A village that has only drives packs its first parcel for a neighbour."""
 
+from pathlib import Path
+
+import aiohttp
 import pytest
 
+from p2pmed import open_node
 from p2pmed.app.drives.bundle_export import export_bundle
 from p2pmed.app.drives.bundle_import import import_bundle
 from p2pmed.app.drives.parcel import Parcel
+from p2pmed.medical.exchange.couriers import formatters
+from p2pmed.medical.exchange.couriers.service import Couriers
 from p2pmed.node import county_questions
 from p2pmed.replica.county_sync.copies import need_mode
+from p2pmed.replica.county_sync.copies.copy_client import CopyClient
+from p2pmed.testing import PASSPHRASE
+from p2pmed.values import replace
 from tests.node.test_by_need import knows_of, register
 from tests.node.test_drive_rounds import county  # noqa: F401
 from tests.node.test_neighbour_lists import parcel
 from tests.node.test_sync_times import ask
+from tests.web.pages.test_two_places import signed_in
 
 LISTINGS_BYTES_MAX = 20_000
 
@@ -121,19 +131,136 @@ async def test_a_neighbour_with_an_older_edition_gets_whole_logs_at_once(
     assert has_stranger
 
 
-@pytest.mark.parametrize("holds_all", [True, False])
 async def test_a_neighbour_that_needs_logs_unknown_to_its_county_says_so_and_then_gets_them(
     county,  # noqa: F811
-    holds_all,
     monkeypatch,
     tmp_path,
 ):
-    mu, tam = await awaiting_its_first_list(county, knows_county=False, own_part=not holds_all)
-    if not holds_all:
-        monkeypatch.setattr(Parcel, "annex", lambda _: None)
+    mu, tam = await awaiting_its_first_list(county, knows_county=False)
+    monkeypatch.setattr(Parcel, "annex", lambda _: None)
     sent = await mu.referrals.send(await register(mu, "Sai"), "shan/tam", reason="A knee")
     first = await ask(mu, "courier.pack", to="shan/tam", file=str(tmp_path))
     assert not (await ask(tam, "courier.take", file=first["file"]))["whole"]
     await parcel(tam, mu, tmp_path)
+    assert await deliveries(mu) == ["unconfirmed"]
     await parcel(mu, tam, tmp_path)
     await ask(tam, "refer.accept", referral=sent.receipt.id.hex())
+
+
+async def changed_to_hold_all(county):  # noqa: F811
+    """Mu and Tam. The county has seen Tam sync by need, and both have met it since."""
+    drives, office = county.drives, county.office
+    mu, tam = [await county.open("clinic", place) for place in ("shan/mu", "shan/tam")]
+    await drives.visit(drive := drives.new(), *[mu, tam, office] * 3)
+    assert tam.desk.syncs_by_need
+    home, config = tam.sessions.folder, tam.desk.settings
+    await county.stacks["shan/tam"].aclose()
+    config = replace(config, mesh=replace(config.mesh, own_part=False))
+    opening = open_node(home, passphrase=PASSPHRASE, config=config)
+    tam = await county.stack.enter_async_context(opening)
+    await drives.visit(drive, *[tam, office] * 2, mu, office, mu)
+    return mu, tam
+
+
+@pytest.mark.parametrize("synced_by_need", [True, False])
+async def test_a_neighbour_that_holds_all_takes_its_part_and_later_the_logs(
+    county,  # noqa: F811
+    synced_by_need,
+    tmp_path,
+):
+    if synced_by_need:
+        mu, tam = await changed_to_hold_all(county)
+    else:
+        mu, tam = await awaiting_its_first_list(county, knows_county=False, own_part=False)
+    stranger, patient = await register(mu, "Stranger"), await register(mu, "Sai")
+    sent = await mu.referrals.send(patient, "shan/tam", reason="A knee")
+    await parcel(mu, tam, tmp_path)
+    assert not knows_of(tam, stranger)
+    assert not tam.desk.syncs_by_need
+    accepted = await tam.referrals.accept(sent.receipt.id)
+    await accepted.final(timeout=30)
+    assert [each["accepted"] for each in (await ask(tam, "refer.list"))["referrals"]] == [True]
+    await parcel(tam, mu, tmp_path)
+    assert mu.find(accepted.id)
+    await parcel(mu, tam, tmp_path)
+    assert knows_of(tam, stranger)
+    assert [each["accepted"] for each in (await ask(tam, "refer.list"))["referrals"]] == [True]
+
+
+@pytest.mark.parametrize("is_from_county", [True, False])
+async def test_a_village_that_holds_all_is_asked_to_erase_though_it_took_a_part(
+    county,  # noqa: F811
+    is_from_county,
+    tmp_path,
+):
+    mu, tam = await awaiting_its_first_list(county, knows_county=False, own_part=False)
+    sender = county.office if is_from_county else mu
+    await mu.referrals.send(await register(mu, "Sai"), "shan/tam", reason="A knee")
+    await county.drives.visit(county.drives.new(), mu, county.office)
+    await parcel(sender, tam, tmp_path)
+    assert tam.desk.logs.copies.log_key.next_seq
+    assert not tam.desk.sync_times.received_ms
+    await county.drives.visit(county.drives.new(), *[tam, county.office] * 2)
+    stranger = await register(county.office, "Stranger")
+    assert "shan/tam" not in county.office.desk.scope.without_entries_of({stranger})
+
+
+async def test_only_a_damaged_parcel_is_to_be_copied_again(
+    county,  # noqa: F811
+    monkeypatch,
+    tmp_path,
+):
+    mu, tam = await awaiting_its_first_list(county, knows_county=False)
+    await mu.referrals.send(await register(mu, "Sai"), "shan/tam", reason="A knee")
+    file = Path((await ask(mu, "courier.pack", to="shan/tam", file=str(tmp_path)))["file"])
+    (torn := tmp_path / "torn.parcel").write_bytes(file.read_bytes()[:-30])
+    monkeypatch.setattr(CopyClient, "can_take", False)  # as under older rules
+    for each, helps in ((torn, True), (file, False)):
+        told = " ".join(formatters.taken(await ask(tam, "courier.take", file=str(each))))
+        assert "INCOMPLETE" in told
+        assert "send a records file back" in told
+        assert ("copy the file again" in told) is helps
+    (form := aiohttp.FormData()).add_field("parcel", file.read_bytes(), filename=file.name)
+    async with signed_in(tam) as pages:
+        answer = await pages.client.post("/couriers", data=form, headers={"Origin": pages.origin})
+        page = await answer.text()
+    assert "is incomplete" in page
+    assert "Copy the file again" not in page
+
+
+async def deliveries(node):
+    return sorted(each["delivery"] for each in (await ask(node, "refer.list"))["referrals"])
+
+
+async def test_a_parcel_back_confirms_the_referrals_that_went_and_no_others(
+    county,  # noqa: F811
+    monkeypatch,
+    tmp_path,
+):
+    await county.drives.visit(
+        county.drives.new(), await county.open("clinic", "shan/hol"), county.office
+    )
+    mu, tam = await awaiting_its_first_list(county, knows_county=True)
+
+    async def refer(name, to="shan/tam"):
+        await mu.referrals.send(await register(mu, name), to, reason="A knee")
+
+    async def write_meanwhile(*given):
+        part = await own_part(*given)
+        await refer("Meanwhile")
+        return part
+
+    await refer("Elsewhere", "shan/hol")
+    await refer("Sai")
+    own_part = Couriers._own_part
+    with monkeypatch.context() as patch:
+        patch.setattr(Couriers, "_own_part", write_meanwhile)
+        await parcel(mu, tam, tmp_path)
+    await refer("Lost")
+    await ask(mu, "courier.pack", to="shan/tam", file=str(tmp_path))
+    assert await deliveries(mu) == ["unconfirmed"] * 4
+    await parcel(tam, mu, tmp_path)
+    assert await deliveries(mu) == ["received"] + ["unconfirmed"] * 3
+    await parcel(mu, tam, tmp_path)
+    await parcel(tam, mu, tmp_path)
+    assert await deliveries(mu) == ["received"] * 3 + ["unconfirmed"]

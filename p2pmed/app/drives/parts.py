@@ -255,6 +255,11 @@ class OwnPart:
         return not COUNTY_ROLES.isdisjoint(self._by.roles)
 
     @property
+    def is_vouched(self) -> bool:
+        """Whether its listings are a county's word here. Who holds all awaits the logs for that."""
+        return self.is_countys and self._node.inner.core.by_need.is_wanted
+
+    @property
     def author_logs(self) -> set[LogKey]:
         """The logs that concern this device's place."""
         return {*self._marks, *self._for_all}
@@ -276,7 +281,7 @@ class OwnPart:
         await self._node.inner.ask(lambda request: events.FromDrive(request, self._take))
         for extracts in self._listings:
             self.is_whole &= await copies.take_listed(
-                self._node, extracts, is_county=self.is_countys
+                self._node, extracts, is_county=self.is_vouched
             )
 
     def _take(self, effects: StepEffects) -> None:
@@ -285,7 +290,7 @@ class OwnPart:
             core.component(Urgent).take(effects, each)
         proofs = core.component(AnchorProofClient)
         missing = list(proofs.lacking())
-        for part in self._parts:
+        for part in self._parts if core.scope.limited else ():  # else it holds the anchor logs
             for answer in (each for each in part.anchors if each.county in core.watches):
                 begin = _ask_in(self._anchors_from, answer.county, answer.village)
                 here = _ask_in(missing, answer.county, answer.village)
@@ -306,11 +311,18 @@ async def own_part(node: OperatorPort, bundle: Path, note: Note | None) -> OwnPa
     return None if raw is None else await own_part_in(node, raw, note)
 
 
+def _is_colleague(node: OperatorPort, by: Member) -> bool:
+    """A village that holds all has a part too: a parcel may bring it nothing else."""
+    scope = node.desk.scope
+    place = scope.own_place if scope.is_village and not scope.limited else scope.place
+    return place_covers(place, by.place)
+
+
 async def own_part_in(node: OperatorPort, raw: bytes, note: Note | None) -> OwnPart | None:
     """As ``own_part``, from the bytes of the list."""
     core, signed = node.inner.core, signed_file.opened(node, DOMAIN, raw)
     by, contents = signed.by, signed.contents
-    if by is not None and place_covers(core.scope.place, by.place):
+    if by is not None and _is_colleague(node, by):
         return None
     # Only a county's list is believed. A neighbour's last drive still brings what it wrote in time.
     is_county = by is not None and not COUNTY_ROLES.isdisjoint(by.roles)

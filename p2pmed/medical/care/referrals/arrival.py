@@ -18,7 +18,7 @@ async def patient_of_arrived(node: Records, referral: Entry) -> bytes:
     A ledger that takes copies does not wait for the referral, and would refuse the answer for good.
     """
     patient = referral.envelope.subject
-    if node.desk.syncs_by_need:
+    if node.desk.syncs_by_need or referral.id in node.desk.logs.copies:
         await node.catch_up()
         if referral_row(node.state(), patient, referral.id) is None:
             raise NotFound("no such case is here")

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.access.refused_work import is_unknown_at_county
+from p2pmed.medical.record.deliveries import is_delivered
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.referrals import ReferralRow
 from p2pmed.sentences import say
@@ -43,7 +44,10 @@ def delivery_of(
         return ReferralDelivery.RECEIVED
     if desk.is_refused_by_county(referral) or is_unknown_at_county(node, patient):
         return ReferralDelivery.REFUSED
-    if (entry := node.find(referral)) is None or not desk.is_taken_by_county(entry):
+    entry = node.find(referral)
+    if entry is not None and is_delivered(desk.disk, row.to, entry):
+        return ReferralDelivery.RECEIVED
+    if entry is None or not desk.is_taken_by_county(entry):
         return ReferralDelivery.UNCONFIRMED
     return (
         ReferralDelivery.RECEIVED if row.to in desk.county_places() else ReferralDelivery.AT_COUNTY

@@ -40,6 +40,8 @@ class TakenParcel(Value, kw_only=True):
     """As ``bundle import`` says them."""
     no_room: int = 0
     """Attachments in it for which this disk had no room."""
+    needs_answer: bool = False
+    """Whether it is incomplete though undamaged: only a parcel back brings the rest."""
 
 
 class TakenParcels(Value, kw_only=True):

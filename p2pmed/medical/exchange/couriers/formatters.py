@@ -42,11 +42,14 @@ def _taken(each: Mapping[str, Any]) -> Iterator[str]:
     )
     if each["no_room"]:
         yield _no_space(each["no_room"])
-    if not each["whole"]:
+    if each.get("needs_answer"):
+        yield say_check("INCOMPLETE: send a records file back; their next file will bring the rest")
+    elif not each["whole"]:
         yield say_check(
             "INCOMPLETE: copy the file again, or send a records file back; their next "
             "file will bring the rest"
         )
+    if not each["whole"]:
         yield from each["details"]
 
 

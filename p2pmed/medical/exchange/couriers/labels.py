@@ -6,7 +6,7 @@ replacement, and one that came whole settles all before it.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Mapping
 from functools import lru_cache
 from typing import Annotated, Final
 
@@ -20,6 +20,7 @@ from p2pmed.app.drives.parcel import LABEL_BYTES_MAX
 from p2pmed.functions.local import LocalTable
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import AUTHOR_LOGS_MAX
+from p2pmed.medical.record.deliveries import note_delivered
 from p2pmed.wire import codec
 from p2pmed.wire.codec import (
     Bytes16,
@@ -38,6 +39,8 @@ PARCELS_MAX: Final = 64
 FILES_MAX: Final = 65_536
 _PLACE: Final = LocalTable(b"courier place ", erased="never")
 """Row of ``Space.LOCAL``, before a place: a ``Route``."""
+_SENT: Final = LocalTable(b"courier sent ", erased="never")
+"""Before a place: a ``_Sent`` for each of the last parcels that it has not confirmed."""
 
 
 class Reach(Wire):
@@ -119,6 +122,36 @@ class Route(Wire):
     """From the annex of its last parcel that had one."""
     lacking: MissingFiles = ()
     """Likewise."""
+
+
+class _Sent(Wire):
+    id: Bytes16
+    written: Reaches
+    """How far the parcel has what this place wrote for the receiver."""
+
+
+def note_sent(disk: Disk, place: str, label: Label, written: Mapping[LogKey, int]) -> None:
+    """Stage how far a parcel covers this place's logs, which ended at ``written`` before it."""
+    carried = {label.logs[at].log_key for at in label.carried}
+    is_listed = LISTINGS.log_key in carried
+    ends = tuple(Reach(*at, end) for at, end in written.items() if is_listed or at in carried)
+    sent = (*_sent_to(disk, place), _Sent(label.id, ends))
+    _SENT.put(disk, place.encode(), codec.encode(sent[-PARCELS_MAX:]))
+
+
+def note_confirmed(disk: Disk, place: str, took: Collection[bytes]) -> None:
+    """Stage what has arrived at a place with the parcels that it took whole."""
+    sent = _sent_to(disk, place)
+    if arrived := [each for each in sent if each.id in took]:
+        for reach in (reach for each in arrived for reach in each.written):
+            note_delivered(disk, place, reach.log_key, reach.end)
+        left = sent[sent.index(arrived[-1]) + 1 :]
+        _SENT.put(disk, place.encode(), codec.encode(left) if left else None)
+
+
+def _sent_to(disk: Disk, place: str) -> tuple[_Sent, ...]:
+    raw = _SENT.get(disk, place.encode())
+    return codec.decode(raw, tuple[_Sent, ...], limit=len(raw)) if raw else ()
 
 
 def routes(disk: Disk) -> Iterator[tuple[str, Route]]:

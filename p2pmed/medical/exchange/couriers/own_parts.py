@@ -200,7 +200,7 @@ async def take_own_part(node: OperatorPort, label: Label, annex: Annex) -> bool:
         return False
     await part.finish()
     times = node.desk.sync_times
-    if part.is_whole and part.is_countys and label.ledger in times.counties():
+    if part.is_whole and part.is_vouched and label.ledger in times.counties():
         note = partial(times.note, time_ms=annex.received_ms)
         await node.inner.ask(partial(FromDrive, take=note))
     return part.is_whole

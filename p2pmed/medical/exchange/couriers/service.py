@@ -32,7 +32,7 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
-from p2pmed.ledger.author_log import is_anchor_log
+from p2pmed.ledger.author_log import is_anchor_log, is_side_log
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.exchange.couriers import formatters
 from p2pmed.medical.exchange.couriers.answers import (
@@ -52,6 +52,8 @@ from p2pmed.medical.exchange.couriers.labels import (
     Reach,
     Route,
     keep,
+    note_confirmed,
+    note_sent,
     read_ahead,
     route_to,
     routes,
@@ -148,6 +150,7 @@ class Couriers:
         free = await in_thread(free_disk_bytes, path.parent)
         size_max = min(size or SHARE_MAX, free - free // SPARE) - END_BYTES
         is_abroad = self._is_in_another_county(to)  # it would execute and anchor our blocks
+        written = self._written_here()  # what is written from now on may miss the parcel
         part = None if is_abroad else await self._own_part(to, theirs, size_max)
         known, first_only, files = await self._left_behind(to, theirs, part, is_abroad=is_abroad)
         label = self._label(name, to, known, first_only, files)
@@ -174,6 +177,7 @@ class Couriers:
             raise Invalid("the file is too large", hint="use `p2pmed courier pack`")
         route = replace(route_to(node.desk.disk, to), sent=label.logs if is_abroad else ())
         out = (*route.out, Packed(label.id, label.made_ms, reported["entries"], own))
+        note_sent(node.desk.disk, to, label, written)
         await self._keep(to, replace(route, out=out[-PARCELS_MAX:], is_answered=True))
         return PackedParcel(
             file=str(path),
@@ -183,6 +187,17 @@ class Couriers:
             size=reported["bytes"],
             left_behind=len(due) - reported["attachments"],
         )
+
+    def _written_here(self) -> dict[LogKey, int]:
+        """The ends of this place's logs; a colleague's entry may wait for what it names."""
+        node, desk = self._node, self._node.desk
+        home, ends = desk.local_ledger, dict[LogKey, int]()
+        for log in (each for each in desk.logs if not is_side_log(each.key)):
+            if log.key.author == node.key:
+                ends[log.key] = log.durable_next
+            elif home and desk.describe(log.key.author).place == desk.scope.own_place:
+                ends[log.key] = min(log.durable_next, home.chain.ordered_next(log.key))
+        return ends
 
     async def _own_part(self, to: str, theirs: Label | None, size: int) -> OwnPartParcel | None:
         """What is packed for ``to``, if it syncs by need."""
@@ -433,6 +448,7 @@ class Couriers:
         route = replace(route, out=route.out[max(arrived, default=0) :], took=took[-PARCELS_MAX:])
         if missing := self._missing((*unfit, *route.unfit)):
             route = replace(route, is_answered=route.is_answered and not (is_new and unfit))
+        note_confirmed(node.desk.disk, sender.place, label.took)
         await self._keep(sender.place, replace(route, unfit=missing))
         return TakenParcel(
             number=_number(label.id),
@@ -442,6 +458,7 @@ class Couriers:
             lacking=absent,
             details=tuple(imported(reported)[1:]),
             no_room=len(unfit),
+            needs_answer=_needs_answer(label, annex, reported),
         )
 
     async def _import(
@@ -572,6 +589,11 @@ class Couriers:
 
 def _with_listings(label: Label) -> Label:
     return replace(label, logs=(*label.logs, LISTINGS), carried=(*label.carried, len(label.logs)))
+
+
+def _needs_answer(label: Label, annex: Annex | None, reported: Mapping[str, Any]) -> bool:
+    """Whether all of the file could be read, and its listings were still not all taken."""
+    return annex is not None and reported["complete"] and LISTINGS in label.logs
 
 
 def _of_other_ledgers(known: Known, theirs: Label) -> Known:

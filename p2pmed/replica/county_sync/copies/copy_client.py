@@ -139,7 +139,7 @@ class CopyClient(Component):
         # A laptop that is about to join its village's ledger does not know yet what that has.
         home, known = self._ledgers.home, self._chains.ledgers
         is_joining = home is None and any(each not in self._watches for each in known)
-        return self._by_need.is_possible and not is_joining and not self._trust.is_revoked(self._me)
+        return self._by_need.can_copy and not is_joining and not self._trust.is_revoked(self._me)
 
     def positions(self) -> tuple[ExtractsFrom, ...]:
         """From where this device lacks each list."""
@@ -264,7 +264,10 @@ class CopyClient(Component):
         for each in listing.entries:
             self._copy_keeper.arrived.pop(each.id, None)
         self._positions[series] = end = max(known, listing.end)
-        self._disk.stage(Space.LOCAL, _POSITION + series.to_bytes(), end.to_bytes(8))
+        # One that holds all has passed over what only a county vouches for. Should it start
+        # with its own part again, it needs that listed.
+        if self._by_need.is_wanted:
+            self._disk.stage(Space.LOCAL, _POSITION + series.to_bytes(), end.to_bytes(8))
         effects.staged = True
         return True
 

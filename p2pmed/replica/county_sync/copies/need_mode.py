@@ -24,15 +24,15 @@ from p2pmed.gossip.scopes import NO_END
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.author_log import is_copy_log
-from p2pmed.ledger.transaction import LogKey
-from p2pmed.mesh.copies import TAKE, has_copies
+from p2pmed.ledger.transaction import Entry, LogKey
+from p2pmed.mesh.copies import TAKE, has_copies, named_by
 from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.questions import Lookup
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES, VillageBlocks
-from p2pmed.replica.county_sync.copies.copy_messages import NEIGHBOURS_LIST
+from p2pmed.replica.county_sync.copies.copy_messages import FROM_NEIGHBOUR, NEIGHBOURS_LIST
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
 from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, county_servers
@@ -64,6 +64,10 @@ _CHANGED_OVER: Final = b"syncs by need"
 def listings_thing() -> Thing:
     """The question which places take listings. A result stands under the name of each."""
     return Thing(topic=LISTINGS_TOPIC)
+
+
+def _is_vouched(take: Entry) -> bool:
+    return any(each.note != FROM_NEIGHBOUR for each in named_by(take))
 
 
 class ByNeed:
@@ -101,10 +105,20 @@ class ByNeed:
         """When a county last said on a line that it lists."""
 
     @property
+    def is_wanted(self) -> bool:
+        """Whether this device holds only its own part."""
+        return self._policy.own_part and self._scope.limited
+
+    @property
     def is_possible(self) -> bool:
         """Whether this device holds only its own part, and its ledger can execute copies."""
+        return self.is_wanted and self.can_copy
+
+    @property
+    def can_copy(self) -> bool:
+        """Whether its ledger can execute copies. A village that holds all takes a parcel's."""
         home = self._ledgers.home
-        if not (self._policy.own_part and self._scope.limited):
+        if not (self.is_wanted or self._scope.is_village):
             return False
         if home is not None and self._ledger[0] is not home.epoch:
             state, rules = home.chain.state, registry_for_rules(self._registry, home.chain.rules)
@@ -139,13 +153,16 @@ class ByNeed:
         return not any(each.lacks_lists for each in self._filter_client.neighbours.values())
 
     def places(self) -> set[str]:
-        """The places that this device has seen take single entries."""
+        """The places that this device has seen take single entries on a county's word.
+
+        One that holds all takes a parcel's entries too, but only as a neighbour's.
+        """
         logs, home = self._logs, self._shared_logs.home
         author_logs = (log.key for log in logs if is_copy_log(log.key))
         return {
             home(e.author)
             for e in author_logs
-            if any(logs.of_kinds(e, 0, logs.next_seq(e), (TAKE,)))
+            if any(map(_is_vouched, logs.of_kinds(e, 0, logs.next_seq(e), (TAKE,))))
         }
 
     def look_up_listings(self, lookup: Lookup, arguments: Sequence[bytes]) -> None:
