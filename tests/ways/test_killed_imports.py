@@ -274,6 +274,25 @@ async def test_an_alarm_follows_a_reading_whose_deletion_was_killed(started):
         assert not (await node.visits.before(patient)).danger
 
 
+async def test_a_killed_visit_restricts_the_complaint_of_its_check_in(started):
+    async with started("first") as node:
+        patient, _ = await node.patients.register(json.dumps(PERSON).encode())
+        await node.visits.arrive(patient, reasons=["Night sweats"])
+
+    def save(node):
+        return node.visits.record(patient, diagnoses=["HIV infection"])
+
+    saved = []
+    async for home, was_killed in kills(started, save):
+        async with started(home, with_tasks=True) as node:
+            await caught_up(node)
+            items = [e for e in await node.timelines.of(patient) if e.resource and not e.superseded]
+        if any(b"HIV infection" in each.resource for each in items):
+            saved.append(was_killed)
+            assert {e.is_restricted for e in items if b"Night sweats" in e.resource} == {True}
+    assert any(saved)
+
+
 RAW = json.dumps(PERSON | SECRET).encode()
 REGISTRATIONS = {
     "call": lambda node: node.patients.register(RAW),
