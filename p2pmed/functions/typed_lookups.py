@@ -45,6 +45,7 @@ DIGITS_MIN: Final = 4
 PLACE_NOT_HERE: Final = "place-not-here"
 """The code of a name that the county lists as a place, whose devices have not come here."""
 _SPELLED: Final = re.compile("[0-9a-f]{8}[a-z]")
+_SPELLED_CHARS: Final = 9
 
 
 def find_one(found: Iterable[bytes], text: str, what: str, hint: str, field: str = "") -> bytes:
@@ -52,9 +53,8 @@ def find_one(found: Iterable[bytes], text: str, what: str, hint: str, field: str
 
     Raises ``Invalid`` or ``NotFound``.
     """
-    wanted = read_number(text)
+    wanted, wrong = read_number(text), say("{0}: one character of the number is wrong", what)
     if wanted is None and _SPELLED.fullmatch(read_hex(text)):
-        wrong = say("{0}: one character of the number is wrong", what)
         raise Invalid(wrong, hint=hint, field=field)
     wanted = wanted or ""
     if len(wanted) < DIGITS_MIN or not set(wanted) <= set("0123456789abcdef"):
@@ -64,6 +64,8 @@ def find_one(found: Iterable[bytes], text: str, what: str, hint: str, field: str
             field=field,
         )
     matching = [item for item in found if item.hex().startswith(wanted)]
+    if not matching and len(wanted) == _SPELLED_CHARS:  # its letter was typed as a hex digit
+        raise Invalid(wrong, hint=hint, field=field)
     if len(matching) != 1:
         template = f"{{0}} {several(what)} have a number that begins with {{1}}"
         said = say(template, len(matching), wanted[:64])

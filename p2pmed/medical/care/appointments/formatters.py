@@ -13,6 +13,7 @@ from p2pmed.functions.columns import (
     verdict_lines,
 )
 from p2pmed.sentences import say, say_check, say_code, say_count
+from p2pmed.wire.typed_codes import spell_number
 
 SENTENCES: Final = {
     "withdrawn": "The hospital withdrew this time. Tell the patient, and choose the next one.",
@@ -111,7 +112,7 @@ def printed(answer: Mapping[str, Any]) -> list[str]:
     return [
         _time(answer["time"]),
         *([say("bring: {0}", bring)] if bring else []),
-        say("number {0}, booked by {1}", answer["booking"][:8], answer["clinic"]),
+        say("number {0}, booked by {1}", spell_number(answer["booking"][:8]), answer["clinic"]),
         "",
         answer["code"],
     ]

@@ -7,6 +7,8 @@ from typing import Any
 
 from served_pages import LAPTOP, PHONE, faults, signed_in
 
+from p2pmed.functions.answers import plain
+from p2pmed.medical.care.appointments import formatters
 from tests.medical.care.prescriptions.test_pages import _patient
 
 
@@ -52,6 +54,25 @@ async def test_a_number_without_its_letter_is_found_and_a_slip_is_not(clinic: An
     old = number[:-1].replace(" ", "")
     _, _, page = await clinic.post("/appointments", typed="1", which=old, act="arrive")
     assert "The patient has arrived." in page
+
+
+async def test_a_check_letter_that_was_typed_as_a_digit_is_a_wrong_character(clinic: Any) -> None:
+    """Nine digits that begin a booking's id still find it."""
+    number, appointments = await _booked(clinic), clinic.node.appointments
+    slip = appointments.slip(number)
+    nine = slip.booking.hex()[:9]
+    assert appointments.slip(nine) == slip
+    for last in {"a", "b", "5"} - {nine[-1]}:
+        wrong = number[:-1] + last.upper()
+        status, _, page = await clinic.post("/appointments", typed="1", which=wrong, act="arrive")
+        assert (status, "one character of the number is wrong" in page) == (400, True)
+
+
+async def test_the_commands_slip_has_the_check_letter(clinic: Any) -> None:
+    """It is the number of the page's slip."""
+    number = await _booked(clinic)
+    lines = formatters.printed(plain(clinic.node.appointments.slip(number)))
+    assert f"number {number}, booked by" in " ".join(lines)
 
 
 async def test_what_the_ledger_refuses_is_said(clinic: Any) -> None:
