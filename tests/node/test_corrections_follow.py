@@ -98,6 +98,10 @@ async def referred_onward(refer=refer_with_warfarin):
         yield tam, mu, town, patient, prescription
 
 
+async def headlines(node):
+    return [each.text for row in (await node.visits.today()).results for each in row.headlines]
+
+
 def test_an_onward_letter_says_who_comes():
     async def story(move_wall):
         async with referred_onward() as (tam, _, town, patient, _):
@@ -127,6 +131,9 @@ def test_a_change_follows_an_onward_letter(change):
                 assert await medicines(node, patient) == ["Warfarin"] * (change == "filled")
                 assert len((await node.inbox.of(patient)).items) == (change != "filled")
                 assert len((await node.visits.today()).results) == (change != "filled")
+                lines = " ".join(await headlines(node))
+                assert ("Warfarin" in lines) == (change in ("cancelled", "stopped"))
+                assert lines.startswith("Withdrawn") == (change == "cancelled")
 
     skipping_time.run(story, 1)
 
@@ -155,5 +162,8 @@ def test_the_end_of_an_illness_or_of_a_reported_medicine_follows_an_onward_lette
             await tam.episodes.stop(patient, "Warfarin")
             await rest()
             assert [await counts(each, patient) for each in (mu, town)] == [(0, 0)] * 2
+            for node in (mu, town):
+                cure, stop = sorted(await headlines(node), key=lambda line: "Warfarin" in line)
+                assert ("Asthma" in cure, "Warfarin" in stop) == (True, True)
 
     skipping_time.run(story, 1)

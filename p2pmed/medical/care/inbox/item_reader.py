@@ -10,7 +10,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.inbox.answers import Change, Gravity, Headline, InboxItem
 from p2pmed.medical.care.inbox.changes import Found, Versions, changes_in, warning_marks
 from p2pmed.medical.care.inbox.gravity import depends_on_age, gravest, is_grave
-from p2pmed.medical.care.inbox.referral_changes import SentChanges, notice_in_full
+from p2pmed.medical.care.inbox.referral_changes import SentChanges, notice_in_full, notice_line
 from p2pmed.medical.care.inbox.reports import former_lines, report_line, report_rows, with_reports
 from p2pmed.medical.care.inbox.resources import (
     answer_text,
@@ -345,6 +345,13 @@ class Received:
         return (
             say("Corrected: {0}", now) if now == before else say("{0} (before: {1})", now, before)
         )
+
+    async def notice_headline(self, found: Found) -> Headline:
+        """As ``headline``, of a notice about an entry that came with a referral."""
+        shown = [self.items[found.before]] if found.before in self.members else []
+        is_secret = shown and await self._node.timelines.closed_among(shown)
+        text = "" if is_secret else await notice_line(self._node, found, self._line(found.before))
+        return Headline(id=found.id, text=text, gravity=found.gravity, is_complete=False)
 
     async def headline(self, found: Found) -> Headline:
         """An item as a line for a screen that others may see; without text if it is a secret."""

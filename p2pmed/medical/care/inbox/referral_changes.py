@@ -11,8 +11,9 @@ from collections.abc import Container, Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import Denied, NotFound
-from p2pmed.medical.care.inbox.answers import Change, Gravity, Headline, InboxItem
+from p2pmed.errors import DecodeError, Denied, NotFound
+from p2pmed.functions.purposes import reads_to
+from p2pmed.medical.care.inbox.answers import Change, Gravity, InboxItem
 from p2pmed.medical.care.inbox.changes import Found, Versions, changes_in
 from p2pmed.medical.care.inbox.views import CHANGES
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
@@ -135,10 +136,30 @@ def _says_what_was_sent(found: Found, sent: bytes, versions: Versions) -> bool:
     return is_visit and all(old.get(each) == new.get(each) for each in ("period", "reasonCode"))
 
 
-def notice_headline(found: Found) -> Headline:
-    """A notice as a line of the day's list, for which no letter is opened."""
-    text = say("Changes to the record since the letter was sent")
-    return Headline(id=found.id, text=text, gravity=found.gravity, is_complete=False)
+async def notice_line(node: InboxContext, found: Found, before: str) -> str:
+    """A notice as a line for a screen that others may see; empty if its entry is restricted.
+
+    ``before`` is as for ``notice_in_full``. Whoever shows the line audits that.
+    """
+    if _is_restricted(node, found):
+        return ""
+    # A letter that cannot be read must not cost the whole day's list.
+    with reads_to("select"), suppress(DecodeError):
+        item = await notice_in_full(node, found, before)
+        if item.text and found.change is Change.WITHDRAWN:
+            return say("Withdrawn: {0}", item.text)
+        if item.text:
+            return say("{0} (before: {1})", item.text, item.before) if item.before else item.text
+    return say("Changes to the record since the letter was sent")
+
+
+def _is_restricted(node: InboxContext, found: Found) -> bool:
+    """Whether a notice would name an entry that was restricted when the letter quoted it."""
+    fate, letter = found.fate, node.find(found.record)
+    if fate is None or letter is None or fate.outcome is EntryOutcome.WITHHELD:
+        return False
+    quotes = node.opener.lent_records.quotes(letter.envelope.subject, letter.id)
+    return any(each.was_restricted for each in quotes if each.record == fate.record)
 
 
 def _unshown(node: InboxContext, letter: Entry, outcome: EntryOutcome) -> str:

@@ -21,11 +21,7 @@ from p2pmed.medical.care.inbox.answers import Change, Gravity, Headline, InboxIt
 from p2pmed.medical.care.inbox.changes import NEVER, Found
 from p2pmed.medical.care.inbox.gravity import is_grave
 from p2pmed.medical.care.inbox.item_reader import Received
-from p2pmed.medical.care.inbox.referral_changes import (
-    SentChanges,
-    changing_entries,
-    notice_headline,
-)
+from p2pmed.medical.care.inbox.referral_changes import SentChanges, changing_entries
 from p2pmed.medical.care.inbox.views import CHANGES, INBOX, NOTICES
 from p2pmed.medical.fhir.common_elements import own_codes
 from p2pmed.medical.fhir.json import json_members_of
@@ -488,5 +484,5 @@ class Inbox:
 
 
 async def _headline(received: Received, found: Found) -> Headline:
-    line = notice_headline(found) if found.fate else await received.headline(found)
+    line = await (received.notice_headline(found) if found.fate else received.headline(found))
     return replace(line, was_sent=found.was_sent, is_after_no=received.is_after_no)

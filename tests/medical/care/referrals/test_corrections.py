@@ -390,6 +390,20 @@ async def test_a_prescription_that_the_letter_quotes_follows(at, how):
     assert (await hospital.referrals.show(referral)).changes[0].seen
 
 
+async def test_today_does_not_name_a_restricted_prescription_that_was_cancelled(at):
+    mu, hospital, patient = at.mu, at.hospital, at.patient
+    await mu.prescriptions.issue(patient, "Amlodipine 5 mg", "1", days=30, because="known")
+    [issued] = [e.id for e in await mu.timelines.of(patient) if e.kind == "MedicationRequest"]
+    await mu.closing.close(patient, issued)
+    referral = await refer(mu, patient)
+    await mu.prescriptions.cancel(issued, "typing-error")
+    await at.sync()
+    assert "Amlodipine" in str(await changes(hospital, referral))
+    assert [each.text for each in (await hospital.visits.today()).results] == [
+        "Read it in the record"
+    ]
+
+
 @pytest.mark.parametrize("then", ["stopped", "new dose", "stop withdrawn", "another stopped"])
 @pytest.mark.parametrize("goes", ["with its key", "quoted"])
 async def test_a_later_stop_of_a_medicine_follows(at, goes, then):
