@@ -67,7 +67,7 @@ from p2pmed.values import Redacted
 ALARMS_SHOWN: Final = 10
 """As ``home-parts.html`` has it."""
 LISTS: Final = (
-    "ended",
+    *("ended", "cancelled"),
     *("waiting", "open", "apart", "clashes", "twice", "missed", "results"),
     *("calls", "asked", "confirm", "came", "sent"),
 )

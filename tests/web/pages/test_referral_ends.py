@@ -159,3 +159,40 @@ async def test_the_hospital_keeps_its_own_entries_until_the_patient_ends_that(pl
     async with asyncio.timeout(20):
         while "Potassium" in await hospital.get(letter):
             await asyncio.sleep(0.2)
+
+
+async def test_the_hospital_is_told_when_the_sender_ends_a_referral(places):
+    village, hospital = places
+    mu, node = village.node, hospital.node
+    patient, referral = await refer(village, hospital, "Wang", "emergency")
+    _, routine = await refer(village, hospital, "Gao", "routine")
+    assert "Wang" in await hospital.get("/today")
+    for each in (referral, routine):
+        await mu.referrals.close(each, reason="cancelled")
+        await closed(node, each)
+    today = await hospital.get("/today")
+    first = today.partition('id="first"')[2].partition("</section>")[0]
+    assert re.search(
+        r"Emergency referral closed Name hidden.* its referral of", words("<main" + first)
+    )
+    assert "Referrals closed by the sender 1" in words(today)
+    assert not re.search("Wang|Gao|Pale|1975", words(today))
+    told = [(e.record, e.name, e.text, e.level) for e in (await node.visits.today()).cancelled]
+    assert told == [(referral, "", "shan/mu", "first"), (routine, "", "shan/mu", "")]
+    assert "Pale" not in await hospital.get(re.search(r'href="(/refer/\w+)"', first)[1])
+    [(who, seen)] = re.findall(r'name="who" value="(\w+)">\s*<[^>]*"seen" value="(.+?)"', first)
+    await hospital.post("/today", who=who, seen=seen)
+    assert [each.record for each in (await node.visits.today()).cancelled] == [routine]
+    assert not node.referrals.all(patient=patient)[0].results  # seeing it is no answer
+    assert not (await mu.visits.today()).cancelled
+
+
+@pytest.mark.parametrize(("reason", "notices"), [("done", 0), ("cancelled", 1)])
+async def test_the_ordinary_end_of_an_answered_referral_is_no_news(places, reason, notices):
+    village, hospital = places
+    patient, referral = await refer(village, hospital, "Wang", "emergency")
+    await hospital.node.referrals.accept(referral)
+    await hospital.node.referrals.return_result(referral, potassium_of(patient, 4))
+    await village.node.referrals.close(referral, reason=reason)
+    await closed(hospital.node, referral)
+    assert len((await hospital.node.visits.today()).cancelled) == notices

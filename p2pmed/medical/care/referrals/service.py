@@ -60,7 +60,13 @@ from p2pmed.medical.care.referrals.arrival import patient_of_arrived
 from p2pmed.medical.care.referrals.contents import choose_contents, omitted_names
 from p2pmed.medical.care.referrals.delivery import ReferralDelivery, delivery_of, remedy_for
 from p2pmed.medical.care.referrals.denials import without_denials
-from p2pmed.medical.care.referrals.endings import CLOSING, ReferralEnding, closed_keys, ending_of
+from p2pmed.medical.care.referrals.endings import (
+    CLOSING,
+    ReferralEnding,
+    SendersEndings,
+    closed_keys,
+    ending_of,
+)
 from p2pmed.medical.care.referrals.exam_windows import CODES_MAX, DAYS_MAX, ExamWindows
 from p2pmed.medical.care.referrals.examinations import Examinations, examinations, windows_here
 from p2pmed.medical.care.referrals.exams import Warned
@@ -166,6 +172,7 @@ class Referrals:
     def __init__(self, node: ReferralsContext) -> None:
         self._node = node
         self._island = Islands(node, REFERRAL_PURPOSE)
+        self._senders_endings = SendersEndings(node)
 
     def all(self, *, patient: bytes = b"", place: str | None = None) -> list[Referral]:
         """Referrals known here: of one patient, or to one ``place``; the urgent ones first."""

@@ -332,6 +332,11 @@ class ClinicDay(NotedAnswer, Redacted, kw_only=True):
     ended: tuple[Listed, ...] = ()
     """Referrals from here that their receiver has closed: urgent, declined or unanswered ones.
     Marking the ``record`` as seen takes one off; a routine one also goes after 30 days."""
+    cancelled: tuple[Listed, ...] = ()
+    """Referrals to here that their sender has cancelled, or closed without an answer. The name is
+    empty unless the record is still open here; ``day`` is the letter's, and ``since`` the end.
+    Marking the ``record`` as seen takes one off; a routine one that nobody had accepted also goes
+    after 30 days."""
 
 
 class BeforeVisit(Person, NotedAnswer, kw_only=True):

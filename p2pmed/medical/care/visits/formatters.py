@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any, Final
 
 from p2pmed.functions.columns import (
@@ -32,12 +33,17 @@ LISTS: Final = {
     "came": say("Referrals received"),
     "sent": say("Referrals sent, no answer yet"),
     "ended": say("Referrals closed by the hospital"),
+    "cancelled": say("Referrals closed by the sender"),
     "results": say("New results"),
     "calls": say("To call about a result"),
     "asked": say("Questions from patients"),
     "confirm": say("Reported to have died: please confirm"),
 }
 SOON: Final = {"first": say("See first"), "next": say("See this patient next")}
+CLOSED_URGENCY: Final = {
+    "first": say("Emergency referral closed"),
+    "next": say("Urgent referral closed"),
+}
 
 
 def today(answer: Mapping[str, Any]) -> list[str]:
@@ -46,9 +52,10 @@ def today(answer: Mapping[str, Any]) -> list[str]:
     for name, title in LISTS.items():
         rows = answer.get(name, ())
         count = answer["counts"].get(name, len(rows))
+        row = _cancelled_row if name == "cancelled" else partial(_row, name)
         if count:
             lines += ["", say("{0}: {1}", title, count)]
-            lines += column_lines([_row(name, each) for each in rows], empty="")
+            lines += column_lines([row(each) for each in rows], empty="")
     if answer["unread"]:
         lines += [
             "",
@@ -73,6 +80,13 @@ def due(answer: Mapping[str, Any]) -> list[str]:
         for row in answer["patients"]
     ]
     return column_lines(rows, empty=say("no patient was found")) + page_lines(answer)
+
+
+def _cancelled_row(row: Mapping[str, Any]) -> Sequence[str]:
+    """Nobody is to be seen first, so the level is worded as the referral's urgency."""
+    name = row["name"] or say("Name hidden: you have no access")
+    urgency = CLOSED_URGENCY.get(row["level"], "")
+    return (row["patient"][:8], name, row["text"], row["day"], urgency, row["record"][:8])
 
 
 def _row(name: str, row: Mapping[str, Any]) -> Sequence[str]:

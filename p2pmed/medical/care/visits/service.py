@@ -385,9 +385,18 @@ class Visits:
             is_first = whose[0] not in (b"", *node.linking.person(patient))
             field, hint = "record" if is_first else "also", "`p2pmed visits inbox`"
             raise InvalidArgument("that record belongs to another patient", hint=hint, field=field)
-        if is_closed_by_no(node, patient):
-            return await self._seen_after_no(patient, items, then)
-        return await self._seen_in_record(patient, items, then)
+        return await self._mark_seen(patient, items, then)
+
+    async def _mark_seen(self, patient: bytes, items: list[bytes], then: Then) -> Receipt:
+        """The end of a referral that its sender has closed has a mark of its own."""
+        node = self._node
+        ends = {e: draft for e in items if (draft := node.referrals._senders_endings.seen_draft(e))}
+        mark = self._seen_after_no if is_closed_by_no(node, patient) else self._seen_in_record
+        if others := [each for each in items if each not in ends]:
+            receipt = await mark(patient, others, then)
+        elif then is not Then.NOTHING:
+            raise Invalid.of("then", "only the patient’s own clinic can plan this next step")
+        return (await node.submit_drafts([*ends.values()]))[-1] if ends else receipt
 
     async def _seen_in_record(self, patient: bytes, items: list[bytes], then: Then) -> Receipt:
         node = self._node

@@ -1,7 +1,7 @@
 """The clinic's day as its people see it: the lists of ``agenda.py`` with names and telephones.
 
 Rule of this file: a row that cannot name its person is not shown, except a late answer about a
-patient who has ended the access. Who somebody is is told of as a
+patient who has ended the access, and the end of a referral to here. Who somebody is is told of as a
 search is, once in a session, and read again when anything about them changes, or the leave to
 read them. ``node.visits``.
 """
@@ -18,7 +18,7 @@ from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ALL_STAFF
-from p2pmed.functions.typed_lookups import day_number_of, day_text, own_place
+from p2pmed.functions.typed_lookups import clinic_day_at, day_number_of, day_text, own_place
 from p2pmed.functions.wide_parameters import IntOrDate
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.visits import formatters
@@ -111,6 +111,7 @@ class DayLists:
         lists = await self._by_list(today)
         lists["came"], lists["sent"] = self._referred(today)
         lists["ended"] = [*self._ended(await self._node.inbox.seen())]
+        lists["cancelled"] = self._cancelled()
         missed = dict(lists["missed"])
         lists["missed"] = [*(missed | await self.agenda.overdue_births(today)).items()]
         lists["apart"] = self.agenda.changed_apart(today)
@@ -148,6 +149,7 @@ class DayLists:
             came=reported["came"],
             sent=reported["sent"],
             ended=reported["ended"],
+            cancelled=_named_or_not(shown["cancelled"], people),
             apart=reported["apart"],
             clashes=reported["clashes"],
             twice=reported["twice"],
@@ -406,6 +408,21 @@ class DayLists:
                 is_served = not end.is_declined and node.referrals._count_answers(each) > 0
                 if each.row.urgency or (end.is_recent and not is_served):
                     yield each.patient, _ended_row(each, end, is_served=is_served)
+
+    def _cancelled(self) -> list[tuple[bytes, Row]]:
+        """Referrals to this place whose end somebody must see, each with the day of its letter."""
+        rows = []
+        for each, end in self._node.referrals._senders_endings.unseen():
+            letter = self._node.find(each.id)
+            day = clinic_day_at(self._node.desk.days, letter.envelope.wall if letter else end.at_ms)
+            rows.append((each.patient, _referral_row(each, day, end.at_ms, each.row.place)))
+        return rows
+
+
+def _named_or_not(rows: Listing, people: Mapping[bytes, Person]) -> tuple[Listed, ...]:
+    """As ``_listed``, but no row is left out: a closed referral no longer says who it was for."""
+    shown = [(who, replace(row, on=DayList.RESULT)) for who, row in rows]  # the dead too
+    return _listed(shown, {who: people.get(who) or _contact_person(who, None) for who, _ in rows})
 
 
 def _without_findings(line: Listed) -> Listed:
