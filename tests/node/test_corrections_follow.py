@@ -167,3 +167,17 @@ def test_the_end_of_an_illness_or_of_a_reported_medicine_follows_an_onward_lette
                 assert ("Asthma" in cure, "Warfarin" in stop) == (True, True)
 
     skipping_time.run(story, 1)
+
+
+def test_the_receiver_of_an_onward_letter_is_told_that_it_was_cancelled():
+    async def story(move_wall):
+        async with referred_onward() as (_, mu, town, patient, _):
+            [referral] = mu.referrals.all(patient=patient, place="shan/town")
+            await mu.referrals.close(referral.id, reason="cancelled")
+            await rest()
+            [row] = (await town.visits.today()).cancelled
+            assert (row.record, row.name, row.birth_date) == (referral.id, "", "")
+            await town.visits.seen(row.record)
+            assert not (await town.visits.today()).cancelled
+
+    skipping_time.run(story, 1)
