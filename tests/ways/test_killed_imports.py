@@ -12,13 +12,14 @@ import pytest
 from ways_in import http_way
 
 from p2pmed.errors import DiskFull
-from p2pmed.medical import AllergyIntolerance
+from p2pmed.medical import AllergyIntolerance, ClinicVisit, MedicationOrder, VisitDiagnosis
 from p2pmed.medical.exchange.fhir_files import import_writer
 from p2pmed.medical.patient.importing.follow_ups import FOLLOW_UPS, following_up
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.retractions import retraction
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import open_node
+from p2pmed.values import replace
 
 PASSPHRASE = "for these tests only"
 
@@ -274,23 +275,27 @@ async def test_an_alarm_follows_a_reading_whose_deletion_was_killed(started):
         assert not (await node.visits.before(patient)).danger
 
 
-async def test_a_killed_visit_restricts_the_complaint_of_its_check_in(started):
+async def test_a_killed_correction_restricts_the_earlier_entries_of_its_visit(started):
+    zinc = MedicationOrder(medicine="Zinc 20 mg tablet", dose=1, times=1, days=5)
+    visit = ClinicVisit(complaints=("Night sweats",), orders=(zinc,))
     async with started("first") as node:
         patient, _ = await node.patients.register(json.dumps(PERSON).encode())
         await node.visits.arrive(patient, reasons=["Night sweats"])
+        record = (await node.visits.save(patient, visit)).receipt.id
 
-    def save(node):
-        return node.visits.record(patient, diagnoses=["HIV infection"])
+    def correct(node):
+        return node.visits.amend(record, replace(visit, diagnoses=(VisitDiagnosis("HIV"),)))
 
-    saved = []
-    async for home, was_killed in kills(started, save):
+    stored = 0
+    async for home, _ in kills(started, correct):
         async with started(home, with_tasks=True) as node:
             await caught_up(node)
-            items = [e for e in await node.timelines.of(patient) if e.resource and not e.superseded]
-        if any(b"HIV infection" in each.resource for each in items):
-            saved.append(was_killed)
-            assert {e.is_restricted for e in items if b"Night sweats" in e.resource} == {True}
-    assert any(saved)
+            items = [e for e in await node.timelines.of(patient) if not e.superseded]
+        if any(each.kind == "Condition" for each in items):
+            stored += 1
+            for marker in (b"Night sweats", b"Zinc"):
+                assert {e.is_restricted for e in items if marker in e.resource} == {True}
+    assert stored > 1
 
 
 RAW = json.dumps(PERSON | SECRET).encode()
