@@ -39,7 +39,7 @@ from p2pmed.errors import (
     StorageError,
     Unavailable,
 )
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 
 if TYPE_CHECKING:
     from p2pmed._bundle import Application, Node, NodeThread, connect, join, open_node
@@ -179,7 +179,7 @@ __all__ = [
 ]
 
 if not TYPE_CHECKING:  # or type checkers would accept every misspelt name
-    __getattr__ = on_demand(
+    __getattr__ = lazy_exports(
         globals(),
         Application="p2pmed.node.application",
         Node="p2pmed.node.node",

@@ -84,7 +84,7 @@ def _imports_in(code: CodeType) -> dict[str, tuple[str, str]]:
     return found
 
 
-def on_demand(package: dict[str, Any], **modules: str) -> Callable[[str], Any]:
+def lazy_exports(package: dict[str, Any], **modules: str) -> Callable[[str], Any]:
     """A ``__getattr__`` for the package with these globals.
 
     It provides each name of ``__all__`` as the package imports it under ``if TYPE_CHECKING``, so

@@ -74,7 +74,7 @@ PROGRAMS = frozenset({"KeyError", "RuntimeError", "TypeError", "ValueError", "No
 """What people never read."""
 SAYS = ("say", "say_check", "say_stop")
 TOO_LONG = "expected text of at most \\1 characters"
-FINDERS = {"find_one": 2, "find_row": 2, "find_by_digits": 1}
+FINDERS = {"find_by_id_prefix": 2, "find_row": 2, "find_by_digits": 1}
 """Functions that raise what they are given as a hint, and from which argument on."""
 
 

@@ -28,7 +28,7 @@ from p2pmed.medical.insurance.scheme.family_claims import promise
 from p2pmed.medical.insurance.scheme.rules import (
     CLAIMS,
     POLICIES,
-    SETTLED,
+    SETTLEMENT_TABLE,
     SchemeClaim,
     SchemePolicy,
 )
@@ -102,7 +102,7 @@ class _Scheme:
     async def copy(self, count: int) -> None:
         """A long history: copies of one policy, claim and decision under new families' numbers."""
         desk, state = self._node.desk, self._node.state()
-        tables: tuple[Table[Any], ...] = POLICIES, CLAIMS, SETTLED
+        tables: tuple[Table[Any], ...] = POLICIES, CLAIMS, SETTLEMENT_TABLE
         policy, claim, decision = (next(table.scan(state))[1].body for table in tables)
         while self.count < count:
             families = [desk.entropy.token(16) for _ in range(BATCH // EACH)]

@@ -26,7 +26,7 @@ from p2pmed.bench.worker import PASSPHRASE
 from p2pmed.errors import P2pmedError
 from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.insurance.scheme.rules import SETTLED, SchemeSettle
+from p2pmed.medical.insurance.scheme.rules import SETTLEMENT_TABLE, SchemeSettle
 from p2pmed.node.home.setup import load_issuer, new_network
 from p2pmed.replica.events import Submit
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
@@ -176,7 +176,7 @@ def village_among(others: int, *, own_part: bool = True, insured: bool = False) 
         road.run_for(ROUND_MS, [county, village])
     node = village.replica
     last = node.logs.entry(node.own_log, node.logs.next_seq(node.own_log) - 1)
-    if insured and len(list(SETTLED.scan(node.overlay.state()))) < TRAFFIC_ROUNDS:
+    if insured and len(list(SETTLEMENT_TABLE.scan(node.overlay.state()))) < TRAFFIC_ROUNDS:
         raise P2pmedError("the village that was measured lacks its insurer's decisions")
     if last is None or not node.is_anchored(last):
         raise P2pmedError("the village that was measured is not anchored")

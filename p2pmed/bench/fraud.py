@@ -16,7 +16,7 @@ from typing import Any, Final
 from p2pmed.bench.machine import BenchMachine
 from p2pmed.bench.results import CPU, BenchResult
 from p2pmed.bench.size import SuiteSize
-from p2pmed.medical.insurance.fraud.facts import Care, Fact, Facts, Line, Sort
+from p2pmed.medical.insurance.fraud.facts import Care, Fact, Facts, FraudFactKind, Line
 from p2pmed.medical.insurance.fraud.patterns import patterns
 from p2pmed.medical.insurance.fraud.signs import Rule, signs
 from p2pmed.values import replace
@@ -54,8 +54,8 @@ class Year:
     def __init__(self, seed: int, claims: int = CLAIMS) -> None:
         self.dice = dice = Random(seed)
         self.cares: list[Care] = []
-        self.facts = [Fact(Sort.PACKAGE, "panel", each) for each in PANEL]
-        self.facts += [Fact(Sort.BEDS, each, str(BEDS), START) for each in HOSPITALS]
+        self.facts = [Fact(FraudFactKind.PACKAGE, "panel", each) for each in PANEL]
+        self.facts += [Fact(FraudFactKind.BEDS, each, str(BEDS), START) for each in HOSPITALS]
         self.cases: dict[tuple[Rule, bool], list[set[bytes]]] = defaultdict(list)
         """By rule, and by whether it is fraud."""
         self.sizes = {each: dice.lognormvariate(0, 0.6) for each in CLINICS}
@@ -91,7 +91,7 @@ class Year:
         self.member = self._members.to_bytes(16, "big")
         return self.member
 
-    def tell(self, sort: Sort, about: str | bytes, value: str = "", *days: int) -> None:
+    def tell(self, sort: FraudFactKind, about: str | bytes, value: str = "", *days: int) -> None:
         """A fact, which may never reach the insurer."""
         if self.dice.random() >= UNREPORTED:
             name = about.hex() if isinstance(about, bytes) else about
@@ -125,7 +125,7 @@ class Year:
     def _ordinary(self, member: bytes) -> None:
         """Honest care with its slips: forgotten entries, typing errors, visits that fall close."""
         dice = self.dice
-        self.tell(Sort.PHONE, member, self.family.hex())
+        self.tell(FraudFactKind.PHONE, member, self.family.hex())
         for _ in range(1 + int(dice.expovariate(0.4))):
             day, chance = dice.randrange(START, START + 365), dice.random()
             place = self.home if chance < 0.8 else dice.choice((*CLINICS[:10], *HOSPITALS))
@@ -152,7 +152,7 @@ class Year:
 
 
 def _after_death(year: Year, day: int, is_fraud: bool) -> None:
-    year.tell(Sort.DIED, year.member, "", day)
+    year.tell(FraudFactKind.DIED, year.member, "", day)
     if is_fraud:
         year.add(year.home, day + year.dice.randint(1, 60), CONSULTATION, year.drug())
     else:  # died in hospital; the stay is closed that day or the next, and claimed afterwards
@@ -179,7 +179,7 @@ def _stay_twice(year: Year, day: int, is_fraud: bool) -> None:
 def _never_there(year: Year, day: int, is_fraud: bool) -> None:
     is_forged = year.dice.random() < 0.5  # the record was made up as well
     if is_forged or not is_fraud:
-        year.tell(Sort.AWAY, year.member, "", day, day + 2)
+        year.tell(FraudFactKind.AWAY, year.member, "", day, day + 2)
     lines = (CONSULTATION, year.drug()) if is_fraud else (year.drug(),)
     year.add(year.home, day, *(replace(each, recorded=is_forged) for each in lines))
 
@@ -187,7 +187,7 @@ def _never_there(year: Year, day: int, is_fraud: bool) -> None:
 def _other_drug(year: Year, day: int, is_fraud: bool) -> None:
     drug = year.drug(recorded=is_fraud and year.dice.random() < 0.2)  # a forged record
     if not is_fraud:
-        year.tell(Sort.STOCK_OUT, year.home, drug.item, day - 5, day + 5)
+        year.tell(FraudFactKind.STOCK_OUT, year.home, drug.item, day - 5, day + 5)
     year.add(year.home, day, CONSULTATION, drug)
 
 
@@ -195,7 +195,7 @@ def _changing(year: Year, day: int, is_fraud: bool) -> str:
     """A place; eight of them have changed their class when honest claims look wrong."""
     if is_fraud:
         return year.home
-    year.tell(Sort.CLASS, place := year.dice.choice(CLINICS[-8:]), "", day - 10)
+    year.tell(FraudFactKind.CLASS, place := year.dice.choice(CLINICS[-8:]), "", day - 10)
     return place
 
 
@@ -212,7 +212,7 @@ def _overcharged(year: Year, day: int, is_fraud: bool) -> None:
 def _beds(year: Year, day: int, is_fraud: bool) -> None:
     place = year.dice.choice(HOSPITALS)
     if not is_fraud:
-        year.tell(Sort.OUTBREAK, place, "", day, day + 7)
+        year.tell(FraudFactKind.OUTBREAK, place, "", day, day + 7)
     for _ in range(year.dice.randint(6, 14)):
         year.new_member()
         year.stay(place, day + year.dice.randint(0, 1), 3)
@@ -221,10 +221,10 @@ def _beds(year: Year, day: int, is_fraud: bool) -> None:
 def _one_phone(year: Year, day: int, is_fraud: bool) -> None:
     phone = year.family.hex()
     if not is_fraud:
-        year.tell(Sort.COMMON_PHONE, phone)
+        year.tell(FraudFactKind.COMMON_PHONE, phone)
     for number in range(year.dice.randint(4, 14)):
         year.family = year.new_member()
-        year.tell(Sort.PHONE, year.member, phone)
+        year.tell(FraudFactKind.PHONE, year.member, phone)
         year.add(year.home, day + number, CONSULTATION, year.drug())
 
 

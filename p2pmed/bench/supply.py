@@ -16,9 +16,14 @@ from p2pmed.bench.machine import BenchMachine
 from p2pmed.bench.results import BenchResult, median_of
 from p2pmed.bench.size import SuiteSize
 from p2pmed.bench.worker import PASSPHRASE
-from p2pmed.medical.supply.drugs.custody import UNITS_MAX
+from p2pmed.medical.supply.drugs.custody import PACKS_PER_ENTRY_MAX
 from p2pmed.medical.supply.drugs.packs import Commission
-from p2pmed.medical.supply.drugs.rows import LOT_UNITS, PEDIGREE, STOCK, UNITS
+from p2pmed.medical.supply.drugs.rows import (
+    LOT_UNITS,
+    PACK_HISTORY_TABLE,
+    PACK_STOCK_TABLE,
+    PACK_TABLE,
+)
 from p2pmed.node.home.config import Config
 
 GTIN: Final = "09506000134352"
@@ -69,8 +74,8 @@ async def _fill(node: Node, packs: int) -> None:
     await node.found_mesh()
     written = []
     for lot in range(LOTS):
-        for at in range(0, packs // LOTS, UNITS_MAX):
-            numbers = range(at, min(at + UNITS_MAX, packs // LOTS))
+        for at in range(0, packs // LOTS, PACKS_PER_ENTRY_MAX):
+            numbers = range(at, min(at + PACKS_PER_ENTRY_MAX, packs // LOTS))
             body = Commission(
                 gtin=GTIN,
                 lot=f"L{lot}",
@@ -96,5 +101,5 @@ def _median_ms(query: Callable[[], Any], times: int = QUERY_COUNT) -> float:
 def _bytes(node: Node) -> int:
     """Keys and rows of all packs."""
     state = node.state()
-    tables = (UNITS, STOCK, LOT_UNITS, PEDIGREE)
+    tables = (PACK_TABLE, PACK_STOCK_TABLE, LOT_UNITS, PACK_HISTORY_TABLE)
     return sum(len(key) + len(raw) for each in tables for key, raw in state.scan(each.prefix))

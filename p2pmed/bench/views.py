@@ -25,7 +25,7 @@ from p2pmed.bench.village import printed_by
 from p2pmed.bench.worker import PASSPHRASE, resident_mb
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical.record.erasure_rules import ShredReason
-from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.patients import PATIENT_TABLE
 from p2pmed.medical.record.records import RECORDS
 from p2pmed.node.home.config import Config
 
@@ -114,7 +114,9 @@ async def _build(node: Node, name: str, figures: dict[str, float]) -> None:
     views = node.views.declared()
     async with _timed(figures, "build"):
         await node.views.refresh(*views)
-    prefixes = [table.key(bytes([first])) for table in (PATIENTS, RECORDS) for first in range(256)]
+    prefixes = [
+        table.key(bytes([first])) for table in (PATIENT_TABLE, RECORDS) for first in range(256)
+    ]
     records = sum(1 for prefix in prefixes for _ in node.state().scan(prefix))
     figures["build"] /= records
     figures["build_wall"] /= records

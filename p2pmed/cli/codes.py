@@ -19,7 +19,7 @@ from p2pmed.cli.session import can_type, type_secret
 from p2pmed.errors import ConfigError
 from p2pmed.sentences import say
 from p2pmed.storage.new_file import write_new_file
-from p2pmed.wire.saved_text import saved_text
+from p2pmed.wire.saved_text import decode_text_file
 
 __all__ = [
     "add_card",
@@ -67,7 +67,7 @@ def read_code(path: Path) -> str:
         text = sys.stdin.readline(TEXT_CHARS_MAX + 1)
     else:
         with path.open("rb") as file:
-            text = saved_text(file.read(2 * TEXT_CHARS_MAX + 2), str(path))
+            text = decode_text_file(file.read(2 * TEXT_CHARS_MAX + 2), str(path))
     if len(text) > TEXT_CHARS_MAX:
         raise ConfigError("that is longer than any code", hint="scan or copy it again")
     return text.strip("\r\n\t ")

@@ -344,11 +344,11 @@ def _run[T](parsed: argparse.Namespace, work: Callable[[Sql], Awaitable[T]]) -> 
     url, _, network = _settings(parsed)
     line = own_ledger(parsed)
     from p2pmed.county.database import Database
-    from p2pmed.county.schema import check
+    from p2pmed.county.schema import check_county_schema
 
     async def run() -> T:
         async with Database(url) as database:
-            await database.run(partial(check, network=network, line=line))
+            await database.run(partial(check_county_schema, network=network, line=line))
             return await database.run(work, patience_s=None)
 
     return run_async(run())

@@ -27,8 +27,8 @@ from p2pmed.cli.session import (
 )
 from p2pmed.errors import INPUT_ERRORS, ConfigError
 from p2pmed.sentences import say
-from p2pmed.storage.named_files import read_given
-from p2pmed.wire.saved_text import saved_text
+from p2pmed.storage.named_files import read_named_file
+from p2pmed.wire.saved_text import decode_text_file
 
 FILE_BYTES_MAX: Final = 256 * 1024
 _APPEND: Final = {"action": "append"}
@@ -280,7 +280,7 @@ def _given(parsed: argparse.Namespace, row: Mapping[str, Any]) -> Any:
         case "code":
             return read_code(Path(value))
         case "bytes":
-            return read_given(Path(value), FILE_BYTES_MAX, "such file").hex()
+            return read_named_file(Path(value), FILE_BYTES_MAX, "such file").hex()
         case "json" if "sheet" not in row or value.lstrip().startswith("{"):
             return _json(value)
         case "table" | "json":
@@ -294,7 +294,7 @@ def _table(parsed: argparse.Namespace, row: Mapping[str, Any], path: str) -> Any
     from p2pmed.functions.saved_tables import TABLE_BYTES_MAX, json_or_sheet
 
     named = getattr(parsed, _ENCODING, None) or getattr(parsed, "encoding", None)
-    file = table_file(read_given(Path(path), TABLE_BYTES_MAX, "such file"), path, named or "")
+    file = table_file(read_named_file(Path(path), TABLE_BYTES_MAX, "such file"), path, named or "")
     parsed.table_files = [*getattr(parsed, "table_files", ()), file]
     return json_or_sheet(file.text, path) if "sheet" in row else file.text
 
@@ -305,7 +305,9 @@ def _json(typed: str) -> Any:
 
     if typed.lstrip().startswith("{"):
         return read_json(typed, "JSON")
-    return read_json(saved_text(read_given(Path(typed), FILE_BYTES_MAX, "such file"), typed), typed)
+    return read_json(
+        decode_text_file(read_named_file(Path(typed), FILE_BYTES_MAX, "such file"), typed), typed
+    )
 
 
 def _lines(text: str) -> Callable[[Mapping[str, Any]], list[str]] | None:

@@ -14,8 +14,8 @@ from p2pmed.cli.session import add_flag, add_home_option, call_node, command, pr
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError, counted_noun
 from p2pmed.sentences import say
-from p2pmed.storage.named_files import read_given
-from p2pmed.wire.saved_text import saved_text
+from p2pmed.storage.named_files import read_named_file
+from p2pmed.wire.saved_text import decode_text_file
 
 FILE_BYTES_MAX: Final = 256 * 1024
 
@@ -62,7 +62,7 @@ def _take(parsed: argparse.Namespace) -> int:
 def _text(given: str) -> str:
     """A code that was typed, or the text of a file."""
     is_code = given[:5].lower() == "shc:/" or given[:4].upper() == "HC1:"
-    return given if is_code else saved_text(_read(Path(given)), given)
+    return given if is_code else decode_text_file(_read(Path(given)), given)
 
 
 def _file(given: str) -> Path:
@@ -77,14 +77,14 @@ def _named(given: str) -> str:
 
 
 def _read(path: Path) -> bytes:
-    return read_given(path, FILE_BYTES_MAX, "card or key")
+    return read_named_file(path, FILE_BYTES_MAX, "card or key")
 
 
 def _revoked(path: Path | None) -> list[str]:
     if path is None:
         return []
     try:
-        revoked = json.loads(saved_text(_read(path), str(path)))
+        revoked = json.loads(decode_text_file(_read(path), str(path)))
         owner = f"{revoked['kid']}/" if "kid" in revoked else ""
         return [f"{owner}{line}" for line in revoked["rids"]]
     except ValueError, KeyError, TypeError, RecursionError:

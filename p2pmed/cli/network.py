@@ -14,9 +14,9 @@ from p2pmed.cli.roots import add_retired, add_verbs
 from p2pmed.cli.session import add_json_option, add_passphrase, command, passphrase_of, print_answer
 from p2pmed.errors import INPUT_ERRORS, Locked
 from p2pmed.identity.roles import Role
-from p2pmed.storage.named_files import read_given
+from p2pmed.storage.named_files import read_named_file
 from p2pmed.system import advice
-from p2pmed.wire.saved_text import saved_text
+from p2pmed.wire.saved_text import decode_text_file
 
 if TYPE_CHECKING:
     from p2pmed.identity.credentials import Credential
@@ -224,5 +224,7 @@ def _set_up_safeguards(home: Path, device: bytes, passphrase: str) -> None:
 def _armour(source: str) -> str:
     """The text of a request or answer, from a file or standard input."""
     if source == "-":
-        return saved_text(sys.stdin.buffer.read(ARMOUR_BYTES_MAX), source)
-    return saved_text(read_given(Path(source), ARMOUR_BYTES_MAX, "request or answer"), source)
+        return decode_text_file(sys.stdin.buffer.read(ARMOUR_BYTES_MAX), source)
+    return decode_text_file(
+        read_named_file(Path(source), ARMOUR_BYTES_MAX, "request or answer"), source
+    )

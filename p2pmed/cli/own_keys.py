@@ -47,13 +47,13 @@ def make_own_keys(path: Path) -> PersonKeys:
     Raises ``ConfigError`` for a passphrase that is easy to guess, or a file that exists.
     """
     from p2pmed.aio.clock import SystemEntropy
-    from p2pmed.identity.chosen_secrets import check
+    from p2pmed.identity.chosen_secrets import check_chosen_secret
     from p2pmed.identity.keystore import seal_keystore
     from p2pmed.identity.persons import PersonKeys
     from p2pmed.storage.new_file import write_new_file
 
     passphrase = ask_pin("a passphrase for these keys: ", new=True)
-    check(passphrase)
+    check_chosen_secret(passphrase)
     keys = PersonKeys.generate(SystemEntropy())
     sealed = seal_keystore(keys.to_secret_bytes(), passphrase, entropy=SystemEntropy())
     write_new_file(path, sealed)

@@ -11,7 +11,7 @@ from p2pmed.cli.session import add_json_option, add_passphrase, command, passphr
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
 from p2pmed.storage.files import replace_file
-from p2pmed.storage.named_files import read_given
+from p2pmed.storage.named_files import read_named_file
 
 STATEMENT_BYTES_MAX: Final = 64 * 1024
 
@@ -86,7 +86,7 @@ def _sign(parsed: argparse.Namespace) -> int:
     """Sign a statement with a root key."""
     from p2pmed.node.home.setup import sign_retirement
 
-    statement = read_given(parsed.statement, STATEMENT_BYTES_MAX, "statement")
+    statement = read_named_file(parsed.statement, STATEMENT_BYTES_MAX, "statement")
     signed, words = sign_retirement(parsed.folder, statement, passphrase_of(parsed))
     replace_file(parsed.statement, signed)
     return print_answer(parsed, {"statement": str(parsed.statement), "signed_by": words})

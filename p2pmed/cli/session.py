@@ -21,8 +21,8 @@ from p2pmed.cli.parser import machine_language
 from p2pmed.errors import ConfigError, InUse, Locked
 from p2pmed.functions.columns import answer_lines, field_lines, lines_in, verdict_lines
 from p2pmed.sentences import say
-from p2pmed.storage.named_files import read_given
-from p2pmed.wire.saved_text import marked_encoding, saved_text
+from p2pmed.storage.named_files import read_named_file
+from p2pmed.wire.saved_text import decode_text_file, marked_encoding
 
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
@@ -163,7 +163,7 @@ def secret_in(path: Path) -> str:
     if str(path) == "-":
         raw = sys.stdin.buffer.read(PASSPHRASE_BYTES_MAX)
     else:
-        raw = read_given(path, PASSPHRASE_BYTES_MAX, "passphrase")
+        raw = read_named_file(path, PASSPHRASE_BYTES_MAX, "passphrase")
     try:
         text = raw.decode(_secrets_encoding(raw))
     except UnicodeDecodeError:  # in a code page, which homes were locked with all the same
@@ -392,9 +392,9 @@ def show_written(
 
 def read_resource(path: Path) -> str:
     """One FHIR resource from a file, as text. Raises ``ConfigError``."""
-    raw = read_given(path, RESOURCE_BYTES_MAX, "single resource", "use import fhir")
+    raw = read_named_file(path, RESOURCE_BYTES_MAX, "single resource", "use import fhir")
     if raw.startswith(GZIP_MAGIC):
         from p2pmed.medical.fhir.json import gunzip_bounded
 
         raw = gunzip_bounded(raw, RESOURCE_BYTES_MAX)
-    return saved_text(raw, str(path))
+    return decode_text_file(raw, str(path))

@@ -35,7 +35,7 @@ from p2pmed.engine import DeadlineReached, Instant, Rng, earliest_deadline
 from p2pmed.errors import ConfigError, InvalidTransaction, LocalProtocolError
 from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.values import replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 __all__ = ["Member", "Progress", "Ready", "Recovery", "public_key"]
 
@@ -76,7 +76,7 @@ class Member:
         _check_arguments(engine, keys, secret, applied, heartbeat_ms)
         signer, group = (
             MemberSigner(secret),
-            digest("consensus group", engine.encode() + b"".join(keys)),
+            labelled_digest("consensus group", engine.encode() + b"".join(keys)),
         )
         run = last_run(stored, group, engine, signer.key)
         dice = HashRng(secret + repr((run, now, rng and rng.randint(0, 2**64))).encode())
@@ -304,7 +304,9 @@ class Member:
         Commands that only the lost members had are gone.
         """
         tip = self._log.position.digest + repr((self._now, self.index)).encode()
-        secret = digest("group founder", self._signer.sign(digest("group recovery", tip)))
+        secret = labelled_digest(
+            "group founder", self._signer.sign(labelled_digest("group recovery", tip))
+        )
         founder = Member(self._engine, [public_key(secret)], secret, stored={}, now=0)
         founding = Founding(founder, founder._log)
         if (stable := self._snapshots.stable) is not None:

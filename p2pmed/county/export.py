@@ -32,7 +32,7 @@ async def export(
     """
     await sql.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY")
     await sql.execute("SET LOCAL idle_in_transaction_session_timeout = 0")
-    await schema.check(sql, network)
+    await schema.check_county_schema(sql, network)
     if month is not None:
         await must_be_closed(sql, month)
     external = bundle_external(network)

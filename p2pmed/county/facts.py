@@ -23,7 +23,7 @@ from p2pmed.functions.hooks import load
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.stored_blocks import StoredRows
 from p2pmed.mesh.discrepancies import Discrepancy
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.node.functions import all_functions
 from p2pmed.wire.hashing import hash_bytes
 
@@ -42,7 +42,7 @@ class Facts:
     def __init__(self, node: Node, database: Database) -> None:
         self._node, self._database = node, database
         self._sources: dict[str, Table[Any]] = {
-            "devices": MEMBERS,
+            "devices": MEMBER_TABLE,
             "discrepancies": Table("discrepancy", Discrepancy),
         }
         functions = (*all_functions(medicine=node.has_medicine), *node.functions)

@@ -28,7 +28,7 @@ from p2pmed.county import entries, schema
 from p2pmed.county.database import Database, DatabaseError, Sql, as_trouble, fetch_rows
 from p2pmed.county.entries import NOWHERE, End, Place
 from p2pmed.county.months import month_of, open_months
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LogKey, open_entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.mesh.county import absorbing_ledger, anchored_height
@@ -168,7 +168,7 @@ class Feeder:
     async def _check(self, sql: Sql) -> None:
         """Another county's dump may have been restored, or this county has a new ledger."""
         line = county_line(self._node)
-        if await schema.check(sql, self._node.network, line, kin=True) != line[0]:
+        if await schema.check_county_schema(sql, self._node.network, line, kin=True) != line[0]:
             await self.prepare(sql)
 
     async def _compare(self, sql: Sql) -> None:
@@ -302,7 +302,9 @@ class Feeder:
             for at in range(self._ledgers.get(ledger, (0, 0))[0] + 1, height + 1):
                 if (stored := self._core.chains.block_at(ledger, at)) is None:
                     break
-                summary = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary
+                summary = decode_block_body(
+                    stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX
+                ).summary
                 yield ledger, (at, summary.time, summary.count, codec.encode(stored))
 
     async def _found(self, sql: Sql, ledgers: list[bytes]) -> None:

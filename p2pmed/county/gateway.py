@@ -277,7 +277,7 @@ class Gateway:
         return isinstance(body, LogOpen) and self._opener(body.chain, entry.author) is not None
 
     async def _append(self, runs: dict[LogKey, list[Place]], sql: Sql) -> None:
-        await schema.check(sql, self.network)
+        await schema.check_county_schema(sql, self.network)
         await entries.append(sql, runs)
 
     # --- seats --------------------------------------------------------------------------------

@@ -51,7 +51,7 @@ from p2pmed.county.store_pieces import Holds, put_piece, read_piece
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.traits import TransactionTrait
-from p2pmed.ledger.author_log import AuthorLog, place_of
+from p2pmed.ledger.author_log import AuthorLog, entry_row_key
 from p2pmed.ledger.history import RUN, Run, key_in, run_at, run_name, runs_of
 from p2pmed.ledger.spans import rows_in, spans_of
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock, newest_time_ms, next_epoch
@@ -177,7 +177,7 @@ class HistoryKeeper:
             return None
         if min(author_log.durable_next, home.chain.ordered_next(author_log.key)) <= end:
             return None
-        raw = self._near.get(Space.ENTRY, place_of(author_log.number, end - 1))
+        raw = self._near.get(Space.ENTRY, entry_row_key(author_log.number, end - 1))
         if raw is not None and stub_id(raw) is None:
             last = open_entry(raw, network=self._node.network)
             if (ledger := last.envelope.ledger) not in (b"", *self._line(home)):

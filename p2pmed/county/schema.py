@@ -48,7 +48,8 @@ async def prepare(
 ) -> bool:
     """Make the tables if there are none. Raises ``DatabaseError`` if they are another county's.
 
-    ``line`` and ``kin`` are those of ``check``. Returns whether the database was at another ledger.
+    ``line`` and ``kin`` are those of ``check_county_schema``. Returns whether the database was
+    at another ledger.
     """
     ledger = next(iter(line))
     if (
@@ -67,13 +68,13 @@ async def prepare(
             " VALUES (%s, %s, %s, %s)",
             (VERSION, network, ledger, month_of(created_ms)),
         )
-    if has_moved := await check(sql, network, line, kin=kin) != ledger:
+    if has_moved := await check_county_schema(sql, network, line, kin=kin) != ledger:
         await sql.execute("UPDATE p2pmed.county SET ledger = %s", (ledger,))
     await _must_have_keys(sql)
     return has_moved
 
 
-async def check(
+async def check_county_schema(
     sql: Sql, network: bytes, line: Collection[bytes] = (), *, kin: bool = False
 ) -> bytes:
     """The county's ledger. Raises ``DatabaseError`` unless it is of ``network`` and ``line``.
@@ -107,7 +108,7 @@ async def examine(sql: Sql, network: bytes, line: Collection[bytes] = ()) -> boo
     Raises ``DatabaseError`` if it would fail. Returns whether the user also owns the tables, as it
     must to begin a month.
     """
-    await check(sql, network, line, kin=True)
+    await check_county_schema(sql, network, line, kin=True)
     await must_take_writes(sql)
     await _must_have_keys(sql)
     [(may_write, owns)] = await fetch_rows(sql, _RIGHTS)

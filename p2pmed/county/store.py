@@ -43,7 +43,7 @@ from p2pmed.sentences import say
 from p2pmed.storage.files import disk_error, read_file
 from p2pmed.values import Value, replace
 from p2pmed.wire.faults import in_words
-from p2pmed.wire.saved_text import saved_text
+from p2pmed.wire.saved_text import decode_text_file
 
 if TYPE_CHECKING:
     from obstore import GetOptions, PutResult
@@ -183,7 +183,7 @@ def read_access(path: Path) -> Access:
     if len(raw) > ACCESS_BYTES_MAX:
         raise ConfigError(say("{0}: more than {1}", path, f"{ACCESS_BYTES_MAX} B"))
     try:
-        access = msgspec.convert(tomllib.loads(saved_text(raw, path.name)), Access)
+        access = msgspec.convert(tomllib.loads(decode_text_file(raw, path.name)), Access)
     except (tomllib.TOMLDecodeError, RecursionError) as error:
         raise ConfigError(say("{0}: {1}", path, error)) from None
     except msgspec.ValidationError as error:

@@ -39,7 +39,7 @@ from p2pmed.county.store_backups import (
 )
 from p2pmed.county.store_shelf import StoreShelf
 from p2pmed.errors import P2pmedError
-from p2pmed.mesh.files import FILES
+from p2pmed.mesh.files import FILE_TABLE
 from p2pmed.node.home.last_backup import backed_up
 from p2pmed.replica.attachments import events
 from p2pmed.replica.logs.erasure_hooks import erasure_mark
@@ -184,7 +184,7 @@ class Keeper:
         return 0.0 if done else LOOK_S
 
     def _is_dropped(self, file: bytes) -> bool:
-        rows = [row for _, row in FILES.scan(self._desk.state(), file)]
+        rows = [row for _, row in FILE_TABLE.scan(self._desk.state(), file)]
         return bool(rows) and all(row.dropped for row in rows)
 
     async def back_up(self) -> float:

@@ -34,7 +34,7 @@ from p2pmed.county.store import Store, StoreError, Unreadable
 from p2pmed.county.store_backups import damaged_months, seat_of
 from p2pmed.county.store_pieces import Holds, catalogue, read_index, read_piece, write_index
 from p2pmed.errors import ConfigError
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, Proof, StoredBlock
 from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
@@ -77,7 +77,9 @@ async def archive(
     Raises ``ConfigError``, ``DatabaseError`` or ``StorageError``; the database then keeps it, and
     the next try goes on where this one stopped.
     """
-    folder = _folder(await database.run(lambda sql: schema.check(sql, network)), month)
+    folder = _folder(
+        await database.run(lambda sql: schema.check_county_schema(sql, network)), month
+    )
     await database.run(must_be_whole, patience_s=None)
     await database.run(lambda sql: must_be_closed(sql, month))
     name, noted = f"{folder}/{time.time_ns()}", home / f".month-{month}"
@@ -139,7 +141,7 @@ async def bring_back(
     Raises ``ConfigError`` or ``StoreError``; the next try keeps what was downloaded.
     """
     folder, cache = (
-        _folder(await schema.check(sql, network), month),
+        _folder(await schema.check_county_schema(sql, network), month),
         home / f".month-{month}-pieces",
     )
     await sql.execute("SET LOCAL idle_in_transaction_session_timeout = 0")
@@ -204,7 +206,7 @@ def _block_row(frame: BlockFrame) -> tuple[bytes, int, int, int, bytes]:
     if frame.certificate:
         proof = codec.decode(frame.certificate, Proof, limit=STORED_BYTES_MAX)
         stored = StoredBlock(block, proof.tail, proof.certificate)
-    summary = decode_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary
+    summary = decode_block_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary
     return frame.ledger, frame.height, summary.time, summary.count, codec.encode(stored)
 
 

@@ -69,7 +69,7 @@ def _rows(node: Node) -> list[tuple[Any, ...]]:
 async def write_tokens(node: Node, sql: Sql) -> None:
     """Make the database's copy equal to this seat's tokens, and delete those of revoked seats."""
     server = node.key
-    await schema.check(sql, node.network, county_line(node))
+    await schema.check_county_schema(sql, node.network, county_line(node))
     # The tokens are read under the lock, so that an older list never replaces a newer one.
     await sql.execute("SELECT pg_advisory_xact_lock(%s)", (int.from_bytes(server[:7]),))
     there = sorted(await fetch_rows(sql, _OWN, (RENEW_S, server)))

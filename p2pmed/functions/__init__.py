@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 
 if TYPE_CHECKING:
     from p2pmed.functions.answers import Written
@@ -48,4 +48,4 @@ __all__ = [
     "say_stop",
 ]
 if not TYPE_CHECKING:  # or type checkers would accept every misspelt name
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())

@@ -17,7 +17,7 @@ from typing import Annotated, Any, ClassVar, Final, TypeAlias
 
 from msgspec.structs import fields
 
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.columns import moment_text
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.receipts import Receipt
@@ -65,7 +65,7 @@ def outcome(receipt: Receipt) -> Json:
 
 def notes_of(as_of: AsOf) -> Json:
     """What an operation adds to an answer that has no field for its source and date."""
-    dated = {} if as_of == OWN else {"as_of": plain(as_of)}
+    dated = {} if as_of == AS_OF_OWN_VIEW else {"as_of": plain(as_of)}
     return dated if as_of.is_current else {**dated, "record_incomplete": True}
 
 

@@ -10,7 +10,7 @@ from typing import Annotated, Any, Final, TypeAlias
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says
-from p2pmed.functions.typed_lookups import DIGITS_MIN, calendar_day, moment_ms
+from p2pmed.functions.typed_lookups import DIGITS_MIN, parse_clinic_date, parse_clinic_time
 from p2pmed.functions.wide_parameters import IdOrHex, IntOrDate
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.limits import RECORD_BYTES_MAX
@@ -67,7 +67,7 @@ def _device(desk: Desk, text: str) -> bytes:
 
 
 def _day(desk: Desk, text: str) -> int:
-    return calendar_day(desk.days, text, "date")
+    return parse_clinic_date(desk.days, text, "date")
 
 
 def _reason(desk: Desk, text: str) -> str:
@@ -103,7 +103,7 @@ def _record(desk: Desk, text: str, patient: bytes = b"") -> bytes:
 
 
 def _moment(desk: Desk, text: str) -> int:
-    return moment_ms(desk.days, text, "at")
+    return parse_clinic_time(desk.days, text, "at")
 
 
 def _facility(desk: Desk, text: str) -> str:
@@ -113,7 +113,7 @@ def _facility(desk: Desk, text: str) -> str:
 def _leave_end(desk: Desk, text: str) -> int:
     if text.strip() == "0":
         return 0
-    until = moment_ms(desk.days, text, "until", end_of_day=True)
+    until = parse_clinic_time(desk.days, text, "until", end_of_day=True)
     if until <= desk.now_ms():
         raise Invalid.of(
             "until", "that date is in the past", hint="give a later day, or 0 for no end"
@@ -122,7 +122,7 @@ def _leave_end(desk: Desk, text: str) -> int:
 
 
 def _until(desk: Desk, text: str) -> int:
-    return moment_ms(desk.days, text, "date", end_of_day=True)
+    return parse_clinic_time(desk.days, text, "date", end_of_day=True)
 
 
 Hidden: TypeAlias = Annotated[bytes, Says(hidden=True)]

@@ -107,5 +107,5 @@ class AsOf(Value, kw_only=True):
         return merged
 
 
-OWN: Final = AsOf()
+AS_OF_OWN_VIEW: Final = AsOf()
 NOT_CHECKED: Final = AsOf(source="none", checked=False, recent=False)

@@ -48,7 +48,7 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.parameters import Parameter, Says, parameters_of
 from p2pmed.functions.purposes import ReadsTo, as_operation
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE, StaffRole, StaffRoles
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, CARE, StaffRole, StaffRoles
 from p2pmed.identity.roles import Role
 from p2pmed.request import PAGE, OpenRequest, opening, way_in
 from p2pmed.sentences import field_and_fault, say, values_of
@@ -59,8 +59,8 @@ if TYPE_CHECKING:
     from p2pmed.kinds.shown_things import Thing
 
 __all__ = [
-    "CLINICS",
-    "GOODS",
+    "CLINIC_DEVICE_ROLES",
+    "GOODS_DEVICE_ROLES",
     "MEDICINES",
     "DeclaredOperation",
     "Function",
@@ -74,11 +74,17 @@ Lines: TypeAlias = Callable[[Mapping[str, Any]], list[str]]
 Report: TypeAlias = Callable[[dict[str, Any]], None]
 MethodT = TypeVar("MethodT", bound=Callable[..., Any])
 
-CLINICS: Final = (Role.CLINIC, Role.HOSPITAL)
+CLINIC_DEVICE_ROLES: Final = (Role.CLINIC, Role.HOSPITAL)
 """Who treats patients."""
-MEDICINES: Final = (*CLINICS, Role.PHARMACY, Role.COUNTY, Role.AUTHORITY, Role.REGULATOR)
+MEDICINES: Final = (
+    *CLINIC_DEVICE_ROLES,
+    Role.PHARMACY,
+    Role.COUNTY,
+    Role.AUTHORITY,
+    Role.REGULATOR,
+)
 """Who gives medicines and vaccines, or says by which rules."""
-GOODS: Final = (*MEDICINES, Role.MANUFACTURER)
+GOODS_DEVICE_ROLES: Final = (*MEDICINES, Role.MANUFACTURER)
 """Who handles goods, or oversees them."""
 
 _MARK: Final = "__p2pmed_act__"
@@ -163,7 +169,9 @@ def mark_of(method: object) -> act | None:
     return getattr(method, _MARK, None)
 
 
-def counts_as(sibling: str, *, turn: TurnMode | None = None) -> Callable[[MethodT], MethodT]:
+def counts_as_operation(
+    sibling: str, *, turn: TurnMode | None = None
+) -> Callable[[MethodT], MethodT]:
     """Decorate a method so that plugins treat each call of it as the operation ``sibling``.
 
     Applications' hooks see its calls as that operation, and its answer gets the notes.
@@ -549,5 +557,5 @@ def _declared(function: Function, method: str, value: Any, marked: act) -> Decla
     if marked.roles is not None:
         return made
     if made.changes:
-        return replace(made, roles=ADMINISTRATOR.union(map(StaffRole, function.staff)))
+        return replace(made, roles=ADMIN_ROLES.union(map(StaffRole, function.staff)))
     return replace(made, roles=CARE if any(each.name == "patient" for each in given) else ALL_STAFF)

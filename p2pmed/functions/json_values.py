@@ -20,7 +20,7 @@ from msgspec.structs import asdict, fields
 
 from p2pmed.errors import InvalidArgument, P2pmedError
 from p2pmed.functions.answers import outcome, plain, written_choice
-from p2pmed.functions.as_of import OWN
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW
 from p2pmed.functions.checked_values import CheckedValue
 from p2pmed.functions.notes import RequestNotes
 from p2pmed.functions.program_arguments import wrong_type
@@ -73,7 +73,9 @@ def _other(value: Any) -> Any:
 
 
 def _notes(notes: RequestNotes) -> Any:
-    reported = {name: each for name, each in asdict(notes).items() if each and each != OWN}
+    reported = {
+        name: each for name, each in asdict(notes).items() if each and each != AS_OF_OWN_VIEW
+    }
     return to_json(reported.pop("others", {}) | reported)
 
 

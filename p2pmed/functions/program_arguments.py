@@ -38,7 +38,7 @@ from p2pmed.errors import Invalid, InvalidArgument
 from p2pmed.functions.calendars import DAY_ZERO, GregorianDate
 from p2pmed.functions.parameters import Says, chosen, is_optional, says_in
 from p2pmed.sentences import say
-from p2pmed.wire.saved_text import saved_text, without_mark
+from p2pmed.wire.saved_text import decode_text_file, without_mark
 
 Convert: TypeAlias = partial[Any]
 """A converter: one of the functions below, with all arguments bound but the value."""
@@ -310,7 +310,7 @@ def _taken(says: Says, value: Any) -> Any:
 def _decoded(name: str, says: Says, value: Any) -> Any:
     """A table's bytes are read as a feed's are: nobody would see a wrong guess."""
     if says.form == "table" and isinstance(value, bytes):
-        return saved_text(value, name)
+        return decode_text_file(value, name)
     is_marked = says.form in ("table", "code") and isinstance(value, str)
     return without_mark(value) if is_marked else value
 

@@ -29,17 +29,17 @@ class StaffRole(StrEnum):
 StaffRoles: TypeAlias = frozenset[StaffRole]
 
 ALL_STAFF: Final = frozenset(StaffRole)
-ADMINISTRATOR: Final = frozenset({StaffRole.ADMINISTRATOR})
-PRESCRIBER: Final = frozenset({StaffRole.PRESCRIBER})
-CARE: Final = PRESCRIBER | {StaffRole.NURSE}
+ADMIN_ROLES: Final = frozenset({StaffRole.ADMINISTRATOR})
+PRESCRIBER_ROLES: Final = frozenset({StaffRole.PRESCRIBER})
+CARE: Final = PRESCRIBER_ROLES | {StaffRole.NURSE}
 """Who treats patients and reads their records."""
 FRONT_DESK_ROLES: Final = CARE | {StaffRole.RECEPTION}
 """Who registers and books patients."""
-COUNTER: Final = CARE | {StaffRole.PHARMACIST}
+DISPENSING_ROLES: Final = CARE | {StaffRole.PHARMACIST}
 """Who hands medicines to patients."""
-BILLING: Final = FRONT_DESK_ROLES | COUNTER | ADMINISTRATOR
+BILL_ROLES: Final = FRONT_DESK_ROLES | DISPENSING_ROLES | ADMIN_ROLES
 """Who takes payments and files claims."""
-STOCK_ROLES: Final = COUNTER | ADMINISTRATOR | {StaffRole.STOREKEEPER}
+STOCK_ROLES: Final = DISPENSING_ROLES | ADMIN_ROLES | {StaffRole.STOREKEEPER}
 """Who handles goods."""
 
 HeldRoles: TypeAlias = tuple[str, ...]
@@ -49,7 +49,7 @@ NO_ROLE: Final[HeldRoles] = ("none",)
 """Held by a person who can sign in, and do nothing else."""
 _INCLUDED: Final[dict[str, set[StaffRole]]] = {
     StaffRole.NURSE: {StaffRole.RECEPTION, StaffRole.STOREKEEPER},
-    StaffRole.PRESCRIBER: set(ALL_STAFF - ADMINISTRATOR - PRESCRIBER),
+    StaffRole.PRESCRIBER: set(ALL_STAFF - ADMIN_ROLES - PRESCRIBER_ROLES),
     StaffRole.PHARMACIST: {StaffRole.STOREKEEPER},
     StaffRole.ADMINISTRATOR: {StaffRole.STOREKEEPER},
 }

@@ -12,7 +12,7 @@ from typing import Final, TypeAlias
 
 from p2pmed.errors import Conflict, P2pmedError
 from p2pmed.functions.importing.cells import RowCells, lines_refused
-from p2pmed.functions.importing.column_mapping import MappedSheet, Row
+from p2pmed.functions.importing.column_mapping import MappedSheet, SheetRow
 from p2pmed.functions.importing.unread import Fault, ask_about_unread, is_optional
 from p2pmed.functions.table_files import Table, cells_of
 from p2pmed.values import replace
@@ -66,7 +66,7 @@ class _Search:
     async def _is_same(self, rows: Sequence[RowCells]) -> bool:
         return str(await self._rehearse(replace(self._found, rows=tuple(rows)))) == self._said
 
-    async def line(self) -> Row | None:
+    async def line(self) -> SheetRow | None:
         """The line with which the refusal begins, if it ends without that line."""
         rows = self._found.rows
         low, high = 0, len(rows) - 1
@@ -78,7 +78,7 @@ class _Search:
         others = (*rows[:low], *rows[low + 1 :])
         return None if others and await self._is_same(others) else self._table.rows[low]
 
-    async def cells(self, row: Row) -> list[int]:
+    async def cells(self, row: SheetRow) -> list[int]:
         """The optional cells without which the line is no longer refused."""
         table, blamed, whole = self._table, [], []
         for at in (e for e in table.columns(*table.fields.fields) if is_optional(table, row, e)):
@@ -92,7 +92,7 @@ class _Search:
         return whole or blamed
 
 
-def _named(table: MappedSheet, row: Row, why: str) -> list[int]:
+def _named(table: MappedSheet, row: SheetRow, why: str) -> list[int]:
     """The cells of a line that a refusal quotes or names; failing that, all of them."""
     words, places = re.findall(r"\w+", why), {e: table.columns(e) for e in table.fields.fields}
     named = [at for name, some in places.items() for at in some if name in words]

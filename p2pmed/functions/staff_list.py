@@ -24,7 +24,7 @@ from p2pmed.functions.roles import (
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.wire.text import nfc_text
 
 _LEAST: Final = (StaffRole.STOREKEEPER,)
@@ -86,7 +86,7 @@ class Decision(Wire, tag=1):
     @property
     def id(self) -> bytes:
         """A digest of the contents, so that equal decisions are stored once."""
-        return digest("staff decision", codec.encode(self))[:16]
+        return labelled_digest("staff decision", codec.encode(self))[:16]
 
 
 class Applied(Wire):
@@ -155,7 +155,7 @@ class StaffList:
 
     def digest(self) -> bytes:
         """A digest of the list; it is equal on two laptops that have the same decisions."""
-        return digest("staff list", b"".join(sorted(self.decisions)))
+        return labelled_digest("staff list", b"".join(sorted(self.decisions)))
 
     def names(self) -> list[str]:
         """The name of everybody about whom there is a decision, in its newest spelling."""

@@ -21,7 +21,7 @@ from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.importing.cells import RowCells, line_named
 from p2pmed.functions.importing.choices import ImportChoices
 from p2pmed.functions.importing.column_mapping import MappedSheet, table_in
-from p2pmed.functions.importing.fields import SKIP, Field, Fields, Layout, folded_name
+from p2pmed.functions.importing.fields import SKIP_COLUMN, Field, ImportFields, Layout, folded_name
 from p2pmed.functions.importing.grids import TITLES_MAX
 from p2pmed.functions.importing.spellings import read_blanks, read_thousands
 from p2pmed.functions.importing.vocabulary import Vocabulary
@@ -136,7 +136,9 @@ def table_lines(answer: Mapping[str, Any]) -> list[str]:
 
 def left_out_of(table: MappedSheet, **more: Any) -> IgnoredContent:
     """What was not read of a table."""
-    columns = tuple(table.keys[at] for at in table.places[SKIP] if not table.is_numbering(at))
+    columns = tuple(
+        table.keys[at] for at in table.places[SKIP_COLUMN] if not table.is_numbering(at)
+    )
     return IgnoredContent(
         taken=len(table.rows), lines=tuple(sorted(table.skipped)), columns=columns, **more
     )
@@ -179,7 +181,7 @@ def find_table(
     declared = {e: _field(e, words, usual, counts, is_shown=choices.is_shown) for e in columns}
     needs = _needs(needed, instead, choices)
     kind = ",".join(columns).removesuffix(",per_units")  # layouts from before that column hold
-    fields = Fields(
+    fields = ImportFields(
         kind=kind,
         fields=declared,
         needs=needs,
@@ -238,7 +240,9 @@ def _read_max(lines_max: int) -> int:
     return 2 * lines_max + TITLES_MAX if lines_max else LINES_MAX
 
 
-def _table_within(text: str, fields: Fields, choices: ImportChoices, lines_max: int) -> MappedSheet:
+def _table_within(
+    text: str, fields: ImportFields, choices: ImportChoices, lines_max: int
+) -> MappedSheet:
     try:
         return table_in(text, fields, choices)
     except Invalid as error:

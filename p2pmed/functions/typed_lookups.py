@@ -28,13 +28,13 @@ from p2pmed.wire.typed_codes import read_hex, read_number
 
 __all__ = [
     "DIGITS_MIN",
-    "calendar_day",
     "day_number_of",
     "day_text",
-    "find_one",
+    "find_by_id_prefix",
     "find_row",
-    "moment_ms",
     "moment_text",
+    "parse_clinic_date",
+    "parse_clinic_time",
     "several",
     "validated_body",
 ]
@@ -48,7 +48,9 @@ _SPELLED: Final = re.compile("[0-9a-f]{8}[a-z]")
 _SPELLED_CHARS: Final = 9
 
 
-def find_one(found: Iterable[bytes], text: str, what: str, hint: str, field: str = "") -> bytes:
+def find_by_id_prefix(
+    found: Iterable[bytes], text: str, what: str, hint: str, field: str = ""
+) -> bytes:
     """The one of ``found`` whose hex digits begin with ``text``, which may have a check letter.
 
     Raises ``Invalid`` or ``NotFound``.
@@ -92,7 +94,7 @@ def find_row(
     """
     digits = text.strip()[: len(text.strip()) & ~1]
     start = bytes.fromhex(digits) if set(digits) <= set(hexdigits) else b""
-    return find_one((start + key for key, _ in table.scan(state, start)), text, what, hint)
+    return find_by_id_prefix((start + key for key, _ in table.scan(state, start)), text, what, hint)
 
 
 def find_by_digits(
@@ -103,12 +105,14 @@ def find_by_digits(
     def find(desk: Desk, text: str) -> bytes:
         if not after:
             return find_row(desk.state(), table, text, what, hint)
-        return find_one((key[after:] for key, _ in table.scan(desk.state())), text, what, hint)
+        return find_by_id_prefix(
+            (key[after:] for key, _ in table.scan(desk.state())), text, what, hint
+        )
 
     return find
 
 
-def calendar_day(days: Days, text: str, name: str) -> int:
+def parse_clinic_date(days: Days, text: str, name: str) -> int:
     """A date such as 2027-03-31, in the clinic's calendar, as days since 1970. ``Invalid``.
 
     A time is refused: its day depends on the reader's time zone.
@@ -121,7 +125,7 @@ def calendar_day(days: Days, text: str, name: str) -> int:
     return (date.fromisoformat(found) - DAY_ZERO).days
 
 
-def moment_ms(days: Days, text: str, name: str, *, end_of_day: bool = False) -> int:
+def parse_clinic_time(days: Days, text: str, name: str, *, end_of_day: bool = False) -> int:
     """A date in the clinic's calendar, or a time, in milliseconds since 1970.
 
     A day begins and ends at the clinic's midnight, and a time without a zone is that of its clocks;
@@ -131,7 +135,7 @@ def moment_ms(days: Days, text: str, name: str, *, end_of_day: bool = False) -> 
 
     stamp = read_stamp(text.strip())
     if stamp is not None and stamp.zone_s is None and stamp.second < HOURS * MINUTES * 60:
-        day = calendar_day(days, stamp.date, name) if stamp.date else days.this_day()
+        day = parse_clinic_date(days, stamp.date, name) if stamp.date else days.this_day()
         return days.clock_ms(day, stamp.second // 60) + stamp.second % 60 * 1_000
     found = typed_date(text, days.calendar, DAY_ZERO + timedelta(days=days.this_day()), name)
     if found:

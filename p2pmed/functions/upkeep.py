@@ -25,7 +25,7 @@ BUSY_S_MAX: Final = 55.0
 LOOK_S_MAX: Final = 3_600.0
 
 
-class Upkeep:
+class JobWaker:
     """Wakes a background job when transactions of certain types arrive.
 
     ``kinds`` are prefixes of those types' names.

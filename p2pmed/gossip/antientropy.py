@@ -33,7 +33,7 @@ from typing import Final
 from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.gossip.duty import Duty
 from p2pmed.gossip.events import DropPeer, GossipEffect, Holds, LogStore, SendMessage
-from p2pmed.gossip.frontier import LogTable, Mirror
+from p2pmed.gossip.frontier import LogTable, PeerFrontier
 from p2pmed.gossip.messages import (
     BUCKET_PREFIX_BYTES,
     BUCKETS,
@@ -111,7 +111,7 @@ class AntiEntropy:
     ) -> None:
         self._store = store
         self.table = LogTable(store.frontier())
-        self.mirrors: dict[bytes, Mirror] = {}
+        self.mirrors: dict[bytes, PeerFrontier] = {}
         self._talks: dict[bytes, _Talk] = {}
         self._requests: dict[bytes, _FrontierExchange] = {}
         self.wants = Wants(self.table, self.mirrors, arriving)
@@ -123,7 +123,7 @@ class AntiEntropy:
 
     def up(self, peer: bytes, *, is_far: bool = False) -> list[GossipEffect]:
         """A channel opened. What the peer said on an earlier one may be lost: forget it."""
-        self.mirrors[peer] = Mirror(self.table)
+        self.mirrors[peer] = PeerFrontier(self.table)
         self._talks[peer] = _Talk(patience_ms=REQUEST_MS_MAX // 2 if is_far else REQUEST_MS)
         self.wants.up(peer)
         return self.scopes.up(peer)

@@ -1,4 +1,4 @@
-"""How far each author log reaches: here (``LogTable``) and at a peer (``Mirror``).
+"""How far each author log reaches: here (``LogTable``) and at a peer (``PeerFrontier``).
 
 The digest is two levels of BLAKE2b, so that a change costs one bucket and not the table, and
 so that two tables that differ find out where. Bucket ``b`` holds the lanes whose author key
@@ -19,13 +19,13 @@ from typing import Final
 
 from p2pmed.gossip.messages import BUCKET_PREFIX_BYTES, BUCKETS
 from p2pmed.ledger.transaction import LogKey
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 FOREIGN_LOGS_MAX: Final = 1_024
 """Lanes that a peer names and we do not hold, per peer: one page. The rest waits its turn."""
 
 
-_EMPTY_BUCKET = digest("p2pmed lanes", b"")
+_EMPTY_BUCKET = labelled_digest("p2pmed lanes", b"")
 
 
 class _Digests:
@@ -43,7 +43,7 @@ class _Digests:
     def digest(self) -> bytes:
         """The frontier's digest (32 bytes)."""
         if self._whole is None:
-            self._whole = digest("p2pmed frontier", b"".join(self.bucket_digests()))
+            self._whole = labelled_digest("p2pmed frontier", b"".join(self.bucket_digests()))
         return self._whole
 
     def bucket_digests(self) -> Sequence[bytes]:
@@ -58,7 +58,7 @@ class _Digests:
         return b"".join(each[:BUCKET_PREFIX_BYTES] for each in self.bucket_digests())
 
     def _bucket_digest(self, number: int) -> bytes:
-        return digest(
+        return labelled_digest(
             "p2pmed lanes",
             b"".join(
                 b"".join((log_key.author, log_key.incarnation, next_seq.to_bytes(8, "big")))
@@ -208,7 +208,7 @@ class Clipped(_Digests):
         return ends
 
 
-class Mirror(_Digests):
+class PeerFrontier(_Digests):
     """What one peer said it holds, since its channel opened."""
 
     def __init__(self, table: LogTable) -> None:

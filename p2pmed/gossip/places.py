@@ -33,7 +33,7 @@ from p2pmed.gossip.messages import (
     mark,
 )
 from p2pmed.ledger.transaction import LogKey
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 Grown: TypeAlias = Sequence[tuple[LogKey, int]]
 GrowthEncoder: TypeAlias = Callable[[Grown], Sequence[Have | HaveAt]]
@@ -151,4 +151,6 @@ def _is_in(bucket: int, same: int, groups: int) -> bool:
 
 
 def _name(author_logs: Iterable[LogKey]) -> bytes:
-    return digest("p2pmed lane set", b"".join(map(LogKey.to_bytes, author_logs)))[:SET_NAME_BYTES]
+    return labelled_digest("p2pmed lane set", b"".join(map(LogKey.to_bytes, author_logs)))[
+        :SET_NAME_BYTES
+    ]

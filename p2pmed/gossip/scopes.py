@@ -29,7 +29,7 @@ from typing import Final
 
 from p2pmed.engine import Instant
 from p2pmed.gossip.events import GossipEffect, LeavesOut, SendMessage
-from p2pmed.gossip.frontier import Clipped, LogTable, Mirror
+from p2pmed.gossip.frontier import Clipped, LogTable, PeerFrontier
 from p2pmed.gossip.messages import BUCKETS, PAGE_LOGS_MAX, Frontier, mark
 from p2pmed.gossip.places import named
 from p2pmed.gossip.sources import REQUEST_NOTHING, SCOPE_MS
@@ -113,7 +113,7 @@ class Scopes:
         return self.views[peer].authors if self.is_partial(peer) else None
 
     def show(
-        self, peer: bytes, author_logs: Sequence[LogKey] | None, mirror: Mirror
+        self, peer: bytes, author_logs: Sequence[LogKey] | None, mirror: PeerFrontier
     ) -> list[GossipEffect]:
         """Tell ``peer`` of these logs from now on, and of those it holds; ``None``: of all."""
         view = self.views.get(peer) or self.views.setdefault(peer, Clipped(self._table))
@@ -152,7 +152,7 @@ class Scopes:
         """Whether a peer says that this log holds what was opened to this node's place."""
         return any(log_key in author_logs for author_logs in self.opened.values())
 
-    def heard(self, peer: bytes, page: Frontier, mirror: Mirror) -> list[GossipEffect]:
+    def heard(self, peer: bytes, page: Frontier, mirror: PeerFrontier) -> list[GossipEffect]:
         """A page with number 0."""
         if page.more:
             self.opened[peer] = {each.log_key: each.next_seq for each in page.author_logs}

@@ -20,7 +20,7 @@ from typing import Final
 
 from p2pmed.engine import Instant
 from p2pmed.gossip.events import DropPeer, GossipEffect, Ingest, SendMessage
-from p2pmed.gossip.frontier import LogTable, Mirror
+from p2pmed.gossip.frontier import LogTable, PeerFrontier
 from p2pmed.gossip.messages import (
     WANT_RANGES_MAX,
     Entries,
@@ -78,7 +78,7 @@ class Wants:
     def __init__(
         self,
         table: LogTable,
-        mirrors: Mapping[bytes, Mirror],
+        mirrors: Mapping[bytes, PeerFrontier],
         arriving: Callable[[LogKey], int] = lambda log_key: 0,
     ) -> None:
         self._table = table

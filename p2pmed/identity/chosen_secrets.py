@@ -42,7 +42,7 @@ zxcvbn's lists are English. The choice is model-made."""
 _PINYIN: Final = ("woaini", "woaini1314", "woaini520", "5201314", "1314520", "mima", "weishengshi")
 
 
-def check(
+def check_chosen_secret(
     secret: str, *, is_pin: bool = False, names: Iterable[str] = (), field: str = "words"
 ) -> None:
     """Raise ``Invalid`` for a new secret that breaks the rule; ``field`` is its argument."""

@@ -34,7 +34,7 @@ class Cost(Wire):
     memory_mib: Annotated[int, msgspec.Meta(ge=19, le=255)]
 
 
-USUAL: Final = Cost(3, 64)
+USUAL_STRETCH_COST: Final = Cost(3, 64)
 """About 0.1 s on the clinic's laptop."""
 CHEAP: Final = Cost(2, 19)
 """For tests and demonstrations."""

@@ -32,7 +32,7 @@ from p2pmed.errors import ConfigError, CredentialError, DecodeError, LocalProtoc
 from p2pmed.sentences import say
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 SEED_BYTES: Final = 32
 
@@ -82,7 +82,7 @@ def short_id(key: bytes) -> str:
 
     For reading aloud and comparing, never for looking anything up.
     """
-    text = b32encode(digest("short-id", key)[:10]).decode("ascii")
+    text = b32encode(labelled_digest("short-id", key)[:10]).decode("ascii")
     return "-".join(text[start : start + 4] for start in range(0, 16, 4))
 
 

@@ -29,7 +29,7 @@ from p2pmed.identity.key_stretching import argon2id, spellings
 from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.wire.text import nfc_text
 
 MIB: Final = 1024 * 1024
@@ -107,7 +107,7 @@ def seal_keystore(
     sealed = bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
         secret, associated, header.nonce, key
     )
-    return codec.encode(_File(header, sealed, digest("keystore", associated + sealed)))
+    return codec.encode(_File(header, sealed, labelled_digest("keystore", associated + sealed)))
 
 
 def open_keystore(raw: bytes, passphrase: str, *, exact: bool = False) -> bytes:
@@ -125,7 +125,7 @@ def open_keystore(raw: bytes, passphrase: str, *, exact: bool = False) -> bytes:
             code="damaged",
         ) from None
     associated = codec.encode(file.header)
-    if file.checksum != digest("keystore", associated + file.sealed):
+    if file.checksum != labelled_digest("keystore", associated + file.sealed):
         raise ConfigError(
             "this computer's key file is damaged",
             hint="restore it from the backup, or set this computer up again",

@@ -20,7 +20,7 @@ from p2pmed.errors import CredentialError
 from p2pmed.identity.persons import Countersignature, PersonKeys, check_countersignature
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.identity.authority import CredentialIssuer
@@ -86,4 +86,4 @@ def check_release(
 
 
 def _digest(says: Release) -> bytes:
-    return digest(PURPOSE, codec.encode(says))
+    return labelled_digest(PURPOSE, codec.encode(says))

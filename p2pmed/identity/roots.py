@@ -25,7 +25,7 @@ from p2pmed.identity.persons import Countersignature, PersonKeys, check_counters
 from p2pmed.sentences import say
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
-from p2pmed.wire.hashing import digest, hash_bytes
+from p2pmed.wire.hashing import hash_bytes, labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.identity.authority import CredentialIssuer
@@ -79,7 +79,7 @@ def top_of(chain: Sequence[bytes]) -> Top:
 
 def with_statement(statement: SignedRootStatement, issuer: CredentialIssuer) -> SignedRootStatement:
     """The statement with the word of ``issuer``'s first key, once."""
-    says = digest(PURPOSE, codec.encode(statement.says))
+    says = labelled_digest(PURPOSE, codec.encode(statement.says))
     signer = PersonKeys(issuer.seeds[0], issuer.seeds[0])
     word = signer.countersign(statement.says.network, PURPOSE, says)
     others = [each for each in statement.words if each.signer != word.signer]
@@ -125,7 +125,7 @@ def check_retirement(
     if list(says.kept) != sorted(set(says.kept)):
         raise CredentialError("kept credentials that are not distinct and ascending")
     successor_of(says, voters, verify)
-    said = digest(PURPOSE, codec.encode(says))
+    said = labelled_digest(PURPOSE, codec.encode(says))
     signers = [word.signer for word in statement.words]
     if signers != sorted(set(signers)) or not set(signers) <= set(voters):
         raise CredentialError("words that are not of distinct roots, in the order of their keys")

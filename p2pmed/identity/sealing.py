@@ -231,7 +231,7 @@ def mask(key: bytes, data: bytes) -> bytes:
     return seal(key, bytes(NONCE_BYTES), data, b"")[: len(data)]
 
 
-def derive(key: bytes, *, salt: bytes, info: bytes) -> bytes:
+def derive_hkdf(key: bytes, *, salt: bytes, info: bytes) -> bytes:
     """64 bytes by HKDF-SHA256 from ``key``; other ``salt`` or ``info``, other bytes."""
     extracted = hmac.digest(salt, key, "sha256")
     first = hmac.digest(extracted, info + b"\x01", "sha256")

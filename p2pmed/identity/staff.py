@@ -22,7 +22,7 @@ import msgspec
 from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, DecodeError, Denied, Locked
 from p2pmed.identity import sealing
-from p2pmed.identity.key_stretching import CHARS_MAX, USUAL, Cost, spellings, stretch
+from p2pmed.identity.key_stretching import CHARS_MAX, USUAL_STRETCH_COST, Cost, spellings, stretch
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
@@ -110,7 +110,7 @@ def make_staff(
     pepper: bytes,
     created_ms: int,
     entropy: Entropy,
-    cost: Cost = USUAL,
+    cost: Cost = USUAL_STRETCH_COST,
     anonymous: bool = False,
     salt: bytes = b"",
     seed: bytes = b"",
@@ -263,7 +263,7 @@ def _label(by_pin: bool, person: bytes) -> bytes:
 
 def _key(passphrase: str, way: _Way, pepper: bytes, label: bytes) -> bytes:
     stretched = stretch(passphrase, salt=way.salt, cost=way.cost)
-    return sealing.derive(stretched, salt=pepper, info=label)[:32]
+    return sealing.derive_hkdf(stretched, salt=pepper, info=label)[:32]
 
 
 def _wrap_boxes(boxes: Sequence[bytes], box_key: bytes, person: bytes, device: bytes) -> bytes:

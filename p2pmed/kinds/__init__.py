@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 
 if TYPE_CHECKING:
     from p2pmed.kinds.concerns import Concerns, EntryReach
@@ -44,4 +44,4 @@ __all__ = [
     "transaction",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())

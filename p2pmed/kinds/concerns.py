@@ -20,13 +20,13 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.ledger.state import Readable, View
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.kinds.registry import Act
 
 
-class Opening(Value):
+class RecordOpening(Value):
     """That a patient's record was opened by somebody to somebody, at another place perhaps.
 
     Each is a place, or a key: a device's, or the ``box_id`` of one that reads. A request to
@@ -43,7 +43,7 @@ class Opening(Value):
     name her, so a village that gets whole logs needs that reader's."""
 
 
-Opens = Callable[[Readable, bytes, int | None], Iterable[Opening]]
+Opens = Callable[[Readable, bytes, int | None], Iterable[RecordOpening]]
 """From the state: what stands there of patients that begin with these bytes, and whether it holds
 at a moment (``None``: nobody asks)."""
 PlacePairs = Callable[[Readable, int], Iterable[tuple[str, str]]]
@@ -118,16 +118,16 @@ TOPIC_BYTES: Final = 16
 
 def topic_of(key: bytes) -> bytes:
     """The name (16 bytes) of a topic. A subject stands for itself, so it can be one too."""
-    return key if len(key) == TOPIC_BYTES else digest("topic", key)[:TOPIC_BYTES]
+    return key if len(key) == TOPIC_BYTES else labelled_digest("topic", key)[:TOPIC_BYTES]
 
 
 def inbox_topic(place: str) -> bytes:
     """The topic that only this place follows, and with it the subject of what is cited there."""
-    return digest("inbox topic", place.encode())[:TOPIC_BYTES]
+    return labelled_digest("inbox topic", place.encode())[:TOPIC_BYTES]
 
 
-INVOLVED: Final = Concerns(reach=EntryReach.INVOLVED)
-LOCAL: Final = Concerns(reach=EntryReach.LOCAL)
+CONCERNS_INVOLVED: Final = Concerns(reach=EntryReach.INVOLVED)
+CONCERNS_LOCAL: Final = Concerns(reach=EntryReach.LOCAL)
 AWAITED: Final = Concerns(is_awaited=True)
 COUNTED: Final = Concerns(is_counted=True)
 ENDING: Final = Concerns(ends=True)

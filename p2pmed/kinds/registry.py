@@ -21,7 +21,7 @@ from typing import Any, Final, TypeVar
 
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.kinds.class_names import warn_of_class_names
-from p2pmed.kinds.concerns import Concerns, Opening, PlacePairs
+from p2pmed.kinds.concerns import Concerns, PlacePairs, RecordOpening
 from p2pmed.kinds.editions import editions_of, own_edition
 from p2pmed.kinds.erasable import masked
 from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -32,9 +32,18 @@ from p2pmed.sentences import say, say_as
 from p2pmed.values import Redacted, Value, field, replace
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
-__all__ = ["Act", "Kind", "Member", "Opening", "Refusal", "Registry", "always_urgent", "nothing"]
+__all__ = [
+    "Act",
+    "Kind",
+    "Member",
+    "RecordOpening",
+    "Refusal",
+    "Registry",
+    "always_urgent",
+    "nothing",
+]
 
 TraitT = TypeVar("TraitT")
 
@@ -374,13 +383,15 @@ class Registry:
         """Transaction types that end somebody's access to a patient's record."""
         return frozenset(kind.name for kind in self if kind.concerns.ends)
 
-    def openings(self, state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
+    def openings(self, state: Readable, first: bytes, at_ms: int | None) -> Iterator[RecordOpening]:
         """Iterate over all access ever given to patients with the pseudonym prefix ``first``."""
         for opens in self._opens:
             yield from opens(state, first, at_ms)
 
     @cached_property
-    def _opens(self) -> tuple[Callable[[Readable, bytes, int | None], Iterable[Opening]], ...]:
+    def _opens(
+        self,
+    ) -> tuple[Callable[[Readable, bytes, int | None], Iterable[RecordOpening]], ...]:
         return tuple(dict.fromkeys(filter(None, (kind.concerns.opens for kind in self))))
 
     def linked_places(self, state: Readable, since_ms: int) -> Iterator[tuple[str, str]]:
@@ -460,7 +471,7 @@ class Registry:
             ]
             for kind in self
         ]
-        return digest("rules", cbor.encode_trusted(described))
+        return labelled_digest("rules", cbor.encode_trusted(described))
 
 
 _recent: Final = deque[tuple[tuple[Kind[Any], ...], list[Registry]]](maxlen=4)

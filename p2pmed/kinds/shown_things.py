@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from p2pmed.values import Redacted
 from p2pmed.wire import cbor
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 
 class Thing(Redacted, kw_only=True):
@@ -30,4 +30,7 @@ class Thing(Redacted, kw_only=True):
 
     def name(self, place: str) -> bytes:
         """The subject of a place's asks about it; those who ask alike do not get each other."""
-        return self.subject or digest("thing", cbor.encode([place, self.signer, *self.keys]))[:16]
+        return (
+            self.subject
+            or labelled_digest("thing", cbor.encode([place, self.signer, *self.keys]))[:16]
+        )

@@ -11,7 +11,7 @@ from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LogKey, open_entry
 from p2pmed.values import MutableStruct
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.world import Disk, Space
 
 READ_AHEAD: Final = 32
@@ -53,7 +53,7 @@ def is_anchor_log(log_key: LogKey) -> bool:
 
 def anchor_log_of(log_key: LogKey) -> LogKey:
     """The anchor log beside a device's log: a restored home begins both again."""
-    return LogKey(log_key.author, _ANCHORS + digest("anchor log", log_key.incarnation)[:8])
+    return LogKey(log_key.author, _ANCHORS + labelled_digest("anchor log", log_key.incarnation)[:8])
 
 
 def is_accounts_log(log_key: LogKey) -> bool:
@@ -63,7 +63,9 @@ def is_accounts_log(log_key: LogKey) -> bool:
 
 def accounts_log_of(log_key: LogKey) -> LogKey:
     """The accounts log beside a device's log: a restored home begins both again."""
-    return LogKey(log_key.author, _ACCOUNTS + digest("accounts log", log_key.incarnation)[:8])
+    return LogKey(
+        log_key.author, _ACCOUNTS + labelled_digest("accounts log", log_key.incarnation)[:8]
+    )
 
 
 def is_copy_log(log_key: LogKey) -> bool:
@@ -73,7 +75,7 @@ def is_copy_log(log_key: LogKey) -> bool:
 
 def copy_log_of(log_key: LogKey) -> LogKey:
     """The copy log beside a device's log: a restored home begins both again."""
-    return LogKey(log_key.author, _COPIES + digest("copy log", log_key.incarnation)[:8])
+    return LogKey(log_key.author, _COPIES + labelled_digest("copy log", log_key.incarnation)[:8])
 
 
 def is_side_log(log_key: LogKey) -> bool:
@@ -91,7 +93,7 @@ def fork_key(key: LogKey, seq: int, entry_id: bytes) -> bytes:
     return key.to_bytes() + seq.to_bytes(8, "big") + entry_id
 
 
-def place_of(number: int, seq: int) -> bytes:
+def entry_row_key(number: int, seq: int) -> bytes:
     """Row of ``Space.ENTRY``: of the log with this number."""
     return (number << 64 | seq).to_bytes(12, "big")
 
@@ -100,7 +102,8 @@ def rows_of(disk: Disk, author_log: AuthorLog, start: int, end: int) -> Iterator
     """Rows ``start <= seq < end`` of a log, ``None`` where one lacks; read some at a time."""
     for first in range(start, end, READ_AHEAD):
         places = [
-            place_of(author_log.number, seq) for seq in range(first, min(first + READ_AHEAD, end))
+            entry_row_key(author_log.number, seq)
+            for seq in range(first, min(first + READ_AHEAD, end))
         ]
         found = disk.scan(Space.ENTRY, places[0], places[-1] + b"\x00", limit=READ_AHEAD)
         rows = dict(found)
@@ -113,7 +116,7 @@ def first_entry(disk: Disk, key: LogKey, network: bytes) -> Entry | None:
     if row is None:
         return None
     try:
-        raw = disk.get(Space.ENTRY, place_of(codec.decode(row, AuthorLogRow).number, 0))
+        raw = disk.get(Space.ENTRY, entry_row_key(codec.decode(row, AuthorLogRow).number, 0))
     except CorruptRow:  # it is fetched again (``replica/maintenance/scrubber.py``)
         return None
     return None if raw is None or stub_id(raw) is not None else open_entry(raw, network=network)
@@ -124,7 +127,10 @@ def cut_back(disk: Disk, author_log: AuthorLog, network: bytes) -> bool:
 
     Version 0.1.0 let a snapshot lengthen one by entries that only another branch holds.
     """
-    start, end = place_of(author_log.number, 0), place_of(author_log.number, author_log.next_seq)
+    start, end = (
+        entry_row_key(author_log.number, 0),
+        entry_row_key(author_log.number, author_log.next_seq),
+    )
     try:
         rows = disk.scan(Space.ENTRY, start, end, limit=1, reverse=True)
     except CorruptRow:  # it is there, and is fetched again

@@ -68,7 +68,7 @@ class Summary(Wire):
     tail above the seal); empty otherwise."""
 
 
-class Body(Wire):
+class BlockBody(Wire):
     """The content of a block."""
 
     summary: Summary
@@ -122,12 +122,12 @@ def verdict_leaf(entry_id: bytes, verdict: Verdict) -> bytes:
     return entry_id + verdict.other.ljust(32, b"\x00") + verdict.code.encode("ascii")
 
 
-def decode_body(raw: bytes, *, limit: int) -> Body:
+def decode_block_body(raw: bytes, *, limit: int) -> BlockBody:
     """The content of a block; tips must stand in the order of their logs.
 
     Raises ``DecodeError``.
     """
-    body = codec.decode_cached(raw, Body, limit=limit)
+    body = codec.decode_cached(raw, BlockBody, limit=limit)
     named = b"" if body.next_epoch is None else epoch_digest(body.next_epoch)
     if named != body.summary.next_epoch:
         raise DecodeError("Body: the next epoch is not the one whose hash the summary names")

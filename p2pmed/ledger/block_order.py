@@ -16,8 +16,8 @@ import msgspec
 
 from p2pmed.errors import CredentialError
 from p2pmed.ledger.author_log import fork_key
-from p2pmed.ledger.block import Body, Tip, order_entries, verdict_leaf
-from p2pmed.ledger.execution import tip_in
+from p2pmed.ledger.block import BlockBody, Tip, order_entries, verdict_leaf
+from p2pmed.ledger.execution import ordered_log_tip
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import APPLIED, Readable, Verdict
@@ -102,7 +102,7 @@ def is_ordered(disk: Disk, logs: AuthorLogs, entry_id: bytes, state: Readable) -
     if place is None:
         return False
     log_key, seq = place
-    next_seq, last = tip_in(state, log_key)
+    next_seq, last = ordered_log_tip(state, log_key)
     if seq >= next_seq:
         return False
     log = logs.author_log(log_key)
@@ -115,7 +115,7 @@ def bodies_of(
     disk: Disk,
     logs: AuthorLogs,
     ledger: bytes,
-    body: Body,
+    body: BlockBody,
     *,
     lost: bool = False,
     inherited: Callable[[Tip], int] = lambda tip: 0,
@@ -142,7 +142,7 @@ def bodies_of(
 
 
 def ordering_of(
-    disk: Disk, logs: AuthorLogs, ledger: bytes, height: int, body: Body
+    disk: Disk, logs: AuthorLogs, ledger: bytes, height: int, body: BlockBody
 ) -> Ordering | None:
     """What the home ledger's block at ``height`` orders; ``None`` if that is not known here."""
     raw = disk.get(Space.ORDER, ledger + height.to_bytes(8, "big"))
@@ -167,7 +167,7 @@ def ordering_of(
 
 
 def check_ordering(
-    ordering: Ordering, body: Body, starts: Sequence[int]
+    ordering: Ordering, body: BlockBody, starts: Sequence[int]
 ) -> Iterator[tuple[Tip, int, bytes]]:
     """Each entry's log, seq and id. ``starts``: the first seq of each tip's log in this block.
 
@@ -194,7 +194,7 @@ def check_ordering(
 
 
 def _placed(
-    ordering: Ordering, ids: Sequence[bytes], body: Body, starts: Sequence[int]
+    ordering: Ordering, ids: Sequence[bytes], body: BlockBody, starts: Sequence[int]
 ) -> Iterator[tuple[Tip, int, bytes]]:
     following = list(starts)
     for index, entry_id in enumerate(ids):

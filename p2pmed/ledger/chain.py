@@ -25,12 +25,12 @@ from p2pmed.errors import DecodeError, InvariantError
 from p2pmed.ledger import lthash
 from p2pmed.ledger.backlog import Backlog
 from p2pmed.ledger.block import (
-    Body,
+    BlockBody,
     Summary,
     Tip,
     attach_effects,
     content_hash,
-    decode_body,
+    decode_block_body,
     detach_effects,
     tips_root,
 )
@@ -38,7 +38,7 @@ from p2pmed.ledger.block_order import is_ordered
 from p2pmed.ledger.deferrals import Patience
 from p2pmed.ledger.entry_choice import Picker
 from p2pmed.ledger.epochs import Epochs, epoch_of, next_epoch_of, next_rules_of, noted_key
-from p2pmed.ledger.execution import TIP_ROWS, Below, Executed, Executor, tip_in
+from p2pmed.ledger.execution import TIP_ROWS, Below, Executed, Executor, ordered_log_tip
 from p2pmed.ledger.genesis import Genesis, ledger_id
 from p2pmed.ledger.group_commit import GroupCommit
 from p2pmed.ledger.logs import AuthorLog, AuthorLogs
@@ -167,7 +167,7 @@ class Chain:
             if stored is None:
                 raise InvariantError("a ledger whose last executed block is missing")
             self.head, self.head_certificate = stored.block.header, stored.certificate
-            body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+            body = decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
             self.time_ms = body.summary.time
             self.epoch = next_epoch_of(self.state) or epoch_of(self.state) or self.epoch
         for key, value in self.state.scan(TIP_ROWS):
@@ -266,7 +266,9 @@ class Chain:
     def is_proposed(self, log_key: LogKey, end: int) -> bool:
         """Whether a block that was found valid, decided or not, orders ``log_key`` up to
         ``end``."""
-        return any(tip_in(done.layer, log_key)[0] >= end for done in self._executed.values())
+        return any(
+            ordered_log_tip(done.layer, log_key)[0] >= end for done in self._executed.values()
+        )
 
     def block_at(self, height: int) -> StoredBlock | None:
         """A decided block, or ``None``."""
@@ -406,7 +408,7 @@ class Chain:
         header = block.header
         try:
             content, effects = detach_effects(block.content)
-            body = decode_body(content, limit=BLOCK_CONTENT_BYTES_MAX)
+            body = decode_block_body(content, limit=BLOCK_CONTENT_BYTES_MAX)
         except DecodeError:
             return BlockCheck.INVALID
         summary = body.summary
@@ -440,7 +442,7 @@ class Chain:
     def _reproduce(
         self,
         block: Block,
-        body: Body,
+        body: BlockBody,
         grounds: tuple[Below, Epoch, bool],
         given: Mapping[bytes, bytes],
         is_final: bool,
@@ -481,7 +483,7 @@ class Chain:
         return BlockCheck.INVALID
 
     def _as_first_judged(
-        self, execute: Callable[[Replay], Executed | BlockCheck], body: Body, is_final: bool
+        self, execute: Callable[[Replay], Executed | BlockCheck], body: BlockBody, is_final: bool
     ) -> Executed | BlockCheck:
         """Execute a block, refusing what it refused for an error that has been mended since."""
         done = execute(first := Replay())
@@ -504,7 +506,7 @@ class Chain:
         """Whether a block so many views after its parent may leave calls unrun."""
         return self.genesis.engine == "bft" and views > len(epoch.validators)
 
-    def execute_again(self, block: Block, body: Body) -> Summary | None:
+    def execute_again(self, block: Block, body: BlockBody) -> Summary | None:
         """What executing ``block`` gives, whatever it says itself; ``None`` if it cannot be."""
         grounds = self._grounds(block.header.parent, block.header.epoch)
         if grounds is None or block.header.proposer >= len(grounds[1].validators):
@@ -519,7 +521,7 @@ class Chain:
     def _execute(
         self,
         block: Block,
-        body: Body,
+        body: BlockBody,
         below: Below,
         epoch: Epoch,
         sealed: bool,

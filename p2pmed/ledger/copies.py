@@ -2,7 +2,7 @@
 
 A village that syncs by need gets another facility's entries one by one, each with its author's
 signature. Such a *copy* has no place in a log here. Readers that keep a cursor read the copies as
-one more log, ``COPIES``, in the order of their arrival.
+one more log, ``COPIES_LOG_KEY``, in the order of their arrival.
 
 Rows of ``Space.LOCAL``:
 
@@ -26,7 +26,7 @@ from p2pmed.ledger.author_log import AuthorLog
 from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.world import Disk, Space, rows_under
 
-COPIES: Final = LogKey(b"\xff" * 32, b"copies".ljust(16, b"\0"))
+COPIES_LOG_KEY: Final = LogKey(b"\xff" * 32, b"copies".ljust(16, b"\0"))
 """Stands for the copies where a reader names a log. No device has this key."""
 CACHED_MAX: Final = 1_024
 MISSING_MAX: Final = 1_024
@@ -46,7 +46,7 @@ class Copies:
         self._cache: OrderedDict[bytes, Entry] = OrderedDict()
         last = disk.scan(Space.LOCAL, _AT, _AT + b"\xff" * 9, limit=1, reverse=True)
         end = int.from_bytes(last[0][0][len(_AT) :]) + 1 if last else 0
-        self.log_key = AuthorLog(COPIES, number=-1, next_seq=end, durable_next=end)
+        self.log_key = AuthorLog(COPIES_LOG_KEY, number=-1, next_seq=end, durable_next=end)
         """How many there are, in the shape in which readers know a log."""
         self.missing: dict[bytes, None] = {}
         """Ids of copies whose row was found damaged; they are fetched again."""
@@ -82,7 +82,7 @@ class Copies:
     def taken_at(self, entry_id: bytes) -> tuple[LogKey, int] | None:
         """The log and seq of the ``entry.take`` with which a copy came."""
         row = self._row(entry_id)
-        if row is None or (log_key := LogKey.from_bytes(row[8:])) == COPIES:
+        if row is None or (log_key := LogKey.from_bytes(row[8:])) == COPIES_LOG_KEY:
             return None
         return log_key, int.from_bytes(row[56:_HEAD_BYTES])
 
@@ -149,7 +149,7 @@ class Copies:
     def repair(self, entry: Entry) -> None:
         """Replace a damaged copy. Which ``entry.take`` brought it is then no longer known."""
         found = (at for at in range(self.log_key.next_seq) if self.id_at(at) == entry.id)
-        head = next(found, 0).to_bytes(8) + COPIES.to_bytes() + bytes(8)
+        head = next(found, 0).to_bytes(8) + COPIES_LOG_KEY.to_bytes() + bytes(8)
         self._disk.stage(Space.LOCAL, COPY_ROW + entry.id, head + entry.raw)
         del self.missing[entry.id]
 

@@ -38,8 +38,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from p2pmed.engine import Instant, earliest_deadline
-from p2pmed.ledger.copies import COPIES
-from p2pmed.ledger.execution import is_vouched, tip_in
+from p2pmed.ledger.copies import COPIES_LOG_KEY
+from p2pmed.ledger.execution import is_vouched, ordered_log_tip
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry, LogKey
@@ -136,12 +136,12 @@ class Patience:
     def _reached(self, ref: bytes, below: Readable) -> int | None:
         """How far the log of ``ref`` is ordered; ``None`` if there is nothing to wait for."""
         place = self._logs.position(ref)
-        if place is not None and place[0] == COPIES:
+        if place is not None and place[0] == COPIES_LOG_KEY:
             place = None if is_vouched(below, ref) else self._logs.copies.taken_at(ref)
         if place is None:
             return None if ref in self._given_up or is_vouched(below, ref) else _ABSENT
         key, seq = place
-        start, _ = tip_in(below, key)
+        start, _ = ordered_log_tip(below, key)
         log_key = self._logs.author_log(key)
         forked_at = log_key.forked_at if log_key else None
         return None if seq < start or (forked_at is not None and seq >= forked_at) else start

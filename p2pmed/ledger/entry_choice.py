@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterator, Mapping
 
 from p2pmed.consensus.interface import BlockCheck
 from p2pmed.ledger.backlog import Backlog
-from p2pmed.ledger.block import Body, Tip
+from p2pmed.ledger.block import BlockBody, Tip
 from p2pmed.ledger.deferrals import Patience
-from p2pmed.ledger.execution import TIP_ROWS, tip_in
+from p2pmed.ledger.execution import TIP_ROWS, ordered_log_tip
 from p2pmed.ledger.logs import AuthorLog, AuthorLogs
 from p2pmed.ledger.state import Readable, Weight
 from p2pmed.ledger.transaction import Entry, LogKey
@@ -103,7 +103,7 @@ class Picker:
         """Of each log what may be ordered."""
         opened: dict[bytes, int] = {}
         for author_log in self._unordered.author_logs():
-            start, before = tip_in(below, author_log.key)
+            start, before = ordered_log_tip(below, author_log.key)
             end = min(self._orderable(author_log), author_log.next_seq)
             if end > start and self._continues(below, author_log.key, start, before, opened):
                 yield author_log.key, start, end
@@ -118,14 +118,14 @@ class Picker:
             return first.envelope.prev == before
         return self._logs.id_at(key, start - 1) == before
 
-    def gather(self, below: Readable, body: Body) -> list[Entry] | BlockCheck:
+    def gather(self, below: Readable, body: BlockBody) -> list[Entry] | BlockCheck:
         """The bodies that ``body`` orders, or what is wrong with it."""
         entries: list[Entry] = []
         size = 0
         missing = False
         opened: dict[bytes, int] = {}
         for tip in body.tips:
-            start, before = tip_in(below, tip.log_key)
+            start, before = ordered_log_tip(below, tip.log_key)
             if tip.seq < start or len(entries) + tip.seq + 1 - start > BLOCK_ENTRIES_MAX:
                 return BlockCheck.INVALID
             if start == 0 and not _opens(below, tip.author, opened):

@@ -50,7 +50,7 @@ from p2pmed.quorum.evidence import (
 from p2pmed.values import Value
 from p2pmed.wire import cbor, codec, cose
 from p2pmed.wire.codec import Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 ATTESTATIONS: Final = "attestations"
 LOG_FORK: Final = "log_fork"
@@ -272,7 +272,7 @@ def _log_fork(evidence: Evidence, verify: VerifySignature) -> Case:
     for entry in (first, second):
         if not verify(entry.author, entry.signature, entry.to_be_signed):
             raise CredentialError("an entry that its author did not sign")
-    place = digest("evidence", cbor.encode([LOG_FORK, first.log_key.to_bytes()]))
+    place = labelled_digest("evidence", cbor.encode([LOG_FORK, first.log_key.to_bytes()]))
     return Case(kind=LOG_FORK, guilty=(first.author,), ledger=b"", epoch=None, place=place)
 
 
@@ -286,7 +286,7 @@ def _case(
         guilty=tuple(epoch.validators[validator].node for validator in validators),
         ledger=epoch.ledger,
         epoch=epoch,
-        place=digest("evidence", cbor.encode(["epoch", epoch.ledger, epoch.number])),
+        place=labelled_digest("evidence", cbor.encode(["epoch", epoch.ledger, epoch.number])),
         height=height,
     )
 

@@ -20,7 +20,7 @@ from p2pmed.errors import InvariantError
 from p2pmed.exports import collector_paused
 from p2pmed.ledger import lthash
 from p2pmed.ledger.block import (
-    Body,
+    BlockBody,
     Summary,
     Tip,
     content_hash,
@@ -81,7 +81,7 @@ class Executed(MutableStruct):
     """A block that was executed and is not decided yet."""
 
     header: Header
-    body: Body
+    body: BlockBody
     entries: list[Entry]
     verdicts: list[Verdict]
     layer: Layer
@@ -307,7 +307,7 @@ def clock_in(state: Readable, node: bytes) -> int | None:
     return None if raw is None else int.from_bytes(raw, "big", signed=True)
 
 
-def tip_in(state: Readable, log_key: LogKey) -> tuple[int, bytes]:
+def ordered_log_tip(state: Readable, log_key: LogKey) -> tuple[int, bytes]:
     """The first seq of ``log_key`` that ``state`` does not order, and the id of the one before."""
     raw = state.get(TIP_ROWS + log_key.to_bytes())
     return (int.from_bytes(raw[:8], "big"), raw[8:]) if raw else (0, GENESIS_PREV)
@@ -321,7 +321,7 @@ def _content(
     verdicts: Sequence[Verdict],
     clock: int,
     time_ms: int,
-) -> Body:
+) -> BlockBody:
     """What a block says of its own execution."""
     leaves = [verdict_leaf(e.id, v) for e, v in zip(ordered, verdicts, strict=True)]
     following = next_epoch_of(layer)
@@ -336,4 +336,4 @@ def _content(
         state=lthash.state_root(total),
         next_epoch=b"" if following is None else epoch_digest(following),
     )
-    return Body(summary=summary, tips=tips, next_epoch=following)
+    return BlockBody(summary=summary, tips=tips, next_epoch=following)

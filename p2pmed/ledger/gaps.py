@@ -11,9 +11,9 @@ from contextlib import suppress
 from typing import Final
 
 from p2pmed.errors import CorruptRow, OutOfReach
-from p2pmed.ledger.author_log import place_of
+from p2pmed.ledger.author_log import entry_row_key
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.stubs import Why, make_stub, stub_id, stub_why
+from p2pmed.ledger.stubs import StubReason, make_stub, stub_id, stub_why
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.world import Disk, Space
 
@@ -24,7 +24,7 @@ LOOKS_MAX: Final = 4_096
 """Places looked at in one go from the beginning of a hole; a file brings fewer at once."""
 
 
-class Gaps:
+class EntryStubs:
     """The stubs of one node."""
 
     def __init__(self, disk: Disk, logs: AuthorLogs) -> None:
@@ -87,7 +87,7 @@ class Gaps:
         log = self._logs.author_log(log_key)
         assert log is not None  # a hole is in a log
         low = max(start, end - ROWS_READ)
-        first, last = place_of(log.number, low), place_of(log.number, end)
+        first, last = entry_row_key(log.number, low), entry_row_key(log.number, end)
         try:
             rows = self._disk.scan(Space.ENTRY, first, last, limit=ROWS_READ, reverse=True)
         except (
@@ -96,7 +96,7 @@ class Gaps:
             low, first = int.from_bytes(rotten.key[4:], "big"), rotten.key + b"\x00"
             rows = self._disk.scan(Space.ENTRY, first, last, limit=ROWS_READ, reverse=True)
         for key, raw in rows:
-            if stub_id(raw) is not None and stub_why(raw) is Why.AWAITED:
+            if stub_id(raw) is not None and stub_why(raw) is StubReason.AWAITED:
                 seq = int.from_bytes(key[4:], "big")
                 return seq, seq
         return None, low
@@ -108,7 +108,7 @@ class Gaps:
             return False
         if self._logs.stands_in(entry):
             self._logs.keep_branch(entry)
-        place = place_of(log.number, entry.seq)
+        place = entry_row_key(log.number, entry.seq)
         try:
             raw = self._disk.get(Space.ENTRY, place)
         except CorruptRow:  # it has no stub yet, so that nothing says which id belongs here
@@ -126,17 +126,17 @@ class Gaps:
         log = self._logs.author_log(log_key)
         assert log is not None
         try:
-            raw = self._disk.get(Space.ENTRY, place_of(log.number, seq))
+            raw = self._disk.get(Space.ENTRY, entry_row_key(log.number, seq))
         except CorruptRow:
             return True
-        return raw is not None and stub_id(raw) is not None and stub_why(raw) is Why.AWAITED
+        return raw is not None and stub_id(raw) is not None and stub_why(raw) is StubReason.AWAITED
 
     def prune(self, entry: Entry) -> int:
         """Keep of ``entry`` its id only; how many bytes that frees."""
         log = self._logs.author_log(entry.log_key)
         assert log is not None
-        stub = make_stub(entry.id, Why.PRUNED)
-        self._disk.stage(Space.ENTRY, place_of(log.number, entry.seq), stub)
+        stub = make_stub(entry.id, StubReason.PRUNED)
+        self._disk.stage(Space.ENTRY, entry_row_key(log.number, entry.seq), stub)
         self._logs.forget(entry.id)
         self._logs.note_revised(entry)
         return len(entry.raw) - len(stub)
@@ -145,10 +145,10 @@ class Gaps:
         """Await an entry no longer: it counts as deleted."""
         log = self._logs.author_log(log_key)
         assert log is not None
-        place = place_of(log.number, seq)
+        place = entry_row_key(log.number, seq)
         with suppress(CorruptRow):  # it has no stub yet
             if name := stub_id(self._disk.get(Space.ENTRY, place) or b""):
-                self._disk.stage(Space.ENTRY, place, make_stub(name, Why.PRUNED))
+                self._disk.stage(Space.ENTRY, place, make_stub(name, StubReason.PRUNED))
 
     def reopen(self, log_key: LogKey, start: int, end: int) -> bool:
         """Await again what was deleted from ``start`` on; ``False`` if ``start`` is here."""
@@ -157,15 +157,15 @@ class Gaps:
             return False
         gone: list[tuple[bytes, bytes]] = []
         for seq in range(start, min(end, log.durable_next)):
-            place = place_of(log.number, seq)
+            place = entry_row_key(log.number, seq)
             raw = self._disk.get(Space.ENTRY, place) or b""
             name = stub_id(raw)
-            if name is not None and stub_why(raw) is Why.PRUNED:
+            if name is not None and stub_why(raw) is StubReason.PRUNED:
                 gone.append((place, name))
             elif not gone:
                 return False
         for place, name in gone:
-            self._disk.stage(Space.ENTRY, place, make_stub(name, Why.AWAITED))
+            self._disk.stage(Space.ENTRY, place, make_stub(name, StubReason.AWAITED))
         if gone:
             self.open_hole(log_key, start, end)
         return bool(gone)
@@ -200,6 +200,9 @@ def left_of(
             entries.append(entry)
         elif logs.tombstone(log_key, at):
             continue
-        elif stub_why(disk.get(Space.ENTRY, place_of(log.number, at)) or b"") is Why.AWAITED:
+        elif (
+            stub_why(disk.get(Space.ENTRY, entry_row_key(log.number, at)) or b"")
+            is StubReason.AWAITED
+        ):
             return None
     return entries if logs.id_at(log_key, seq) == entry_id else None

@@ -17,7 +17,7 @@ from p2pmed.limits import CREDENTIAL_CHAIN_MAX, VALIDATORS_MAX
 from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Text, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 PURPOSE = "genesis"
 
@@ -78,7 +78,7 @@ class FoundingProof(Wire):
 
 def ledger_id(genesis: Genesis) -> bytes:
     """32 bytes that name the ledger."""
-    return digest("genesis", codec.encode(genesis))
+    return labelled_digest("genesis", codec.encode(genesis))
 
 
 def sign_genesis(genesis: Genesis, *, seed: bytes, node: bytes) -> bytes:

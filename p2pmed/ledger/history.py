@@ -23,7 +23,7 @@ from msgspec import msgpack
 from p2pmed.errors import OutOfReach
 from p2pmed.values import Redacted, replace
 from p2pmed.wire import cose
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.world import Space
 
 RUN: Final = 32
@@ -87,7 +87,7 @@ class Copies(Protocol):
 
 def hash_of(rows: Iterable[bytes]) -> bytes:
     """Of a run's rows, in their order."""
-    return digest("p2pmed run", b"".join(len(row).to_bytes(4) + row for row in rows))
+    return labelled_digest("p2pmed run", b"".join(len(row).to_bytes(4) + row for row in rows))
 
 
 def run_name(space: Space, key: bytes) -> bytes:

@@ -18,7 +18,7 @@ from typing import Final
 from p2pmed.consensus.interface import header_digest
 from p2pmed.errors import Unavailable
 from p2pmed.ledger import lthash
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.genesis import Genesis, ledger_id
 from p2pmed.ledger.stored_blocks import STATE_SUM, STORED_BYTES_MAX, StoredBlock
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
@@ -41,7 +41,7 @@ def holds_estate(disk: Disk, genesis: Genesis) -> bool:
     if raw is None or block is None or executed != height:
         return False
     last = codec.decode(block, StoredBlock, limit=STORED_BYTES_MAX).block
-    body = decode_body(last.content, limit=BLOCK_CONTENT_BYTES_MAX)
+    body = decode_block_body(last.content, limit=BLOCK_CONTENT_BYTES_MAX)
     root = lthash.state_root(lthash.from_bytes(raw[:-_HEIGHT_BYTES]))
     return header_digest(last.header) == genesis.predecessor_digest and root == body.summary.state
 

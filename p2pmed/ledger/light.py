@@ -27,7 +27,7 @@ import msgspec
 from p2pmed.consensus.interface import Header, header_digest
 from p2pmed.consensus.proofs import TAIL_MAX, check_proof, check_seal
 from p2pmed.errors import CredentialError, Unavailable
-from p2pmed.ledger.block import Summary, content_hash, decode_body, verdict_leaf
+from p2pmed.ledger.block import Summary, content_hash, decode_block_body, verdict_leaf
 from p2pmed.ledger.epochs import Epochs
 from p2pmed.ledger.genesis import FoundingProof, OpenChain, check_founding
 from p2pmed.ledger.merkle import verify_merkle_proof
@@ -235,7 +235,7 @@ def lighten(stored_at: StoredAt, height: int) -> LightBlock | None:
         return None
     return LightBlock(
         header=stored.block.header,
-        summary=decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary,
+        summary=decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary,
         above=tuple(above),
         certificate=top.certificate,
     )

@@ -31,17 +31,17 @@ from p2pmed.ledger.author_log import (
     AuthorLog,
     AuthorLogRow,
     cut_back,
+    entry_row_key,
     fork_key,
     is_copy_log,
-    place_of,
     rows_of,
 )
-from p2pmed.ledger.copies import COPIES, Copies
+from p2pmed.ledger.copies import COPIES_LOG_KEY, Copies
 from p2pmed.ledger.history import holding
 from p2pmed.ledger.partly import pass_over
 from p2pmed.ledger.revisions import add_revision
 from p2pmed.ledger.spans import places_in
-from p2pmed.ledger.stubs import Why, make_stub, stub_id, stub_why
+from p2pmed.ledger.stubs import StubReason, make_stub, stub_id, stub_why
 from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.limits import AUTHOR_LOGS_MAX, BLOCK_BYTES_MAX, INCARNATIONS_MAX
 from p2pmed.wire import codec
@@ -142,11 +142,11 @@ class AuthorLogs:
     def position(self, entry_id: bytes) -> tuple[LogKey, int] | None:
         """Where such a reader meets an entry: among the copies if it came first as one."""
         position = self.copies.position(entry_id)
-        return self.place(entry_id) if position is None else (COPIES, position)
+        return self.place(entry_id) if position is None else (COPIES_LOG_KEY, position)
 
     def seq_in(self, key: LogKey, entry: Entry) -> int:
         """The position of an entry that was read from the log ``key``, or from the copies."""
-        return self.copies.position(entry.id) or 0 if key == COPIES else entry.seq
+        return self.copies.position(entry.id) or 0 if key == COPIES_LOG_KEY else entry.seq
 
     def executed_at(self, entry: Entry) -> tuple[LogKey, int]:
         """Where a ledger meets an entry: at its own place, or at the take that named the copy."""
@@ -184,7 +184,7 @@ class AuthorLogs:
         """The seq after the last durable entry; 0 for an unknown log."""
         author_log = self._author_logs.get(key)
         if author_log is None:
-            return self.copies.log_key.durable_next if key == COPIES else 0
+            return self.copies.log_key.durable_next if key == COPIES_LOG_KEY else 0
         return author_log.durable_next
 
     def read(self, key: LogKey, start: int, end: int, *, bytes_max: int) -> list[bytes]:
@@ -216,7 +216,7 @@ class AuthorLogs:
         """The entry at ``seq``, or ``None`` if it is not here."""
         author_log = self._author_logs.get(key)
         if author_log is None or not 0 <= seq < author_log.next_seq:
-            return next(self.copies.between(seq, seq + 1), None) if key == COPIES else None
+            return next(self.copies.between(seq, seq + 1), None) if key == COPIES_LOG_KEY else None
         return self._decoded(author_log, seq)
 
     def tombstone(self, key: LogKey, seq: int) -> Entry | None:
@@ -235,14 +235,14 @@ class AuthorLogs:
             for seq in range(start, min(end, author_log.next_seq)):
                 if (entry := self._decoded(author_log, seq)) is not None:
                     yield entry
-        elif key == COPIES:
+        elif key == COPIES_LOG_KEY:
             yield from self.copies.between(start, end)
 
     def undropped(self, key: LogKey, start: int, end: int) -> Iterator[Entry]:
         """As ``entries``, without those that a seat has dropped (``history.py``): needs no copy."""
         if (author_log := self._author_logs.get(key)) is not None:
             for seq in range(start, min(end, author_log.next_seq)):
-                if not holding(self._disk, _ENTRY, place_of(author_log.number, seq)):
+                if not holding(self._disk, _ENTRY, entry_row_key(author_log.number, seq)):
                     yield from self.entries(key, seq, seq + 1)
         else:
             yield from self.entries(key, start, end)
@@ -265,7 +265,7 @@ class AuthorLogs:
         """The id of the entry at ``seq``, also where only a stub stands."""
         author_log = self._author_logs.get(key)
         if author_log is None or not 0 <= seq < author_log.next_seq:
-            return self.copies.id_at(seq) if key == COPIES else None
+            return self.copies.id_at(seq) if key == COPIES_LOG_KEY else None
         return self._id(author_log, seq)
 
     def place(self, entry_id: bytes) -> tuple[LogKey, int] | None:
@@ -377,7 +377,7 @@ class AuthorLogs:
         else:
             head = None
         start, end = (
-            subject + place_of(author_log.number, seq) for seq in (0, author_log.next_seq)
+            subject + entry_row_key(author_log.number, seq) for seq in (0, author_log.next_seq)
         )
         with suppress(CorruptRow, OutOfReach):
             while rows := self._disk.scan(_SUBJECT, start, end, limit=1, reverse=True):
@@ -426,7 +426,7 @@ class AuthorLogs:
                 self._remember(open_entry(raw, network=self.network, stored=True), place)
 
     def intact(self, place: bytes) -> Entry | None:
-        """The entry at a ``place_of``; ``None`` if it was pruned, is damaged or is awaited.
+        """The entry at a ``entry_row_key``; ``None`` if it was pruned, is damaged or is awaited.
 
         For readers of records, to whom one bad row must not hide the others. The last two cases
         are told to ``noting_missing``, as is one out of reach where that is passed over.
@@ -441,7 +441,7 @@ class AuthorLogs:
             return self._cache[cached]
         try:
             entry = self._decoded(author_log, seq)
-            if entry is not None or stub_why(self._raw(author_log, seq)) is not Why.AWAITED:
+            if entry is not None or stub_why(self._raw(author_log, seq)) is not StubReason.AWAITED:
                 return entry
         except CorruptRow:
             pass
@@ -451,7 +451,7 @@ class AuthorLogs:
         return None
 
     def is_in_reach(self, place: bytes) -> bool:
-        """Whether the entry at a ``place_of`` is on this disk, or a copy gives it now."""
+        """Whether the entry at a ``entry_row_key`` is on this disk, or a copy gives it now."""
         try:
             self._disk.get(_ENTRY, place)
         except (OutOfReach, CorruptRow) as error:
@@ -544,7 +544,7 @@ class AuthorLogs:
             or envelope.prev != author_log.head
         ):
             raise LocalProtocolError("an entry that does not connect to its log")
-        place = place_of(author_log.number, envelope.seq)
+        place = entry_row_key(author_log.number, envelope.seq)
         if entry.is_tombstone:
             self.stage_stub(place, entry.link)
             self.keep_branch(entry)
@@ -561,7 +561,7 @@ class AuthorLogs:
 
     def stage_stub(self, place: bytes, entry_id: bytes) -> None:
         """Await an entry. A tombstone may name any id, so it displaces none from the index."""
-        self._disk.stage(_ENTRY, place, make_stub(entry_id, Why.AWAITED))
+        self._disk.stage(_ENTRY, place, make_stub(entry_id, StubReason.AWAITED))
         if self._disk.get(_ENTRY_ID, entry_id) is None:
             self._disk.stage(_ENTRY_ID, entry_id, place)
 
@@ -580,7 +580,7 @@ class AuthorLogs:
     def keep_branch(self, entry: Entry) -> None:
         """Keep ``entry`` beside its log, where another stands in its place or none may."""
         log_key = self._author_logs[entry.log_key]
-        place = place_of(log_key.number, entry.seq)
+        place = entry_row_key(log_key.number, entry.seq)
         self._disk.stage(Space.FORK, fork_key(entry.log_key, entry.seq, entry.id), entry.raw)
         self._disk.stage(Space.LOCAL, _BRANCH + entry.id, place)
         if log_key.frozen:
@@ -608,7 +608,7 @@ class AuthorLogs:
             self._disk.stage(Space.FORK, fork, entry.raw)
         here = self.entry(entry.log_key, entry.seq)
         if log_key is not None and here is not None and here.id == entry.id:
-            self._disk.stage(Space.ENTRY, place_of(log_key.number, entry.seq), entry.raw)
+            self._disk.stage(Space.ENTRY, entry_row_key(log_key.number, entry.seq), entry.raw)
         if entry.id in self._cache:
             self._cache[entry.id] = entry
         self.note_revised(entry)
@@ -654,7 +654,7 @@ class AuthorLogs:
         entry = self._cache.pop(entry_id, None)
         if entry is not None:
             self._cached_bytes -= len(entry.raw)
-            del self._cached_at[place_of(self._author_logs[entry.log_key].number, entry.seq)]
+            del self._cached_at[entry_row_key(self._author_logs[entry.log_key].number, entry.seq)]
 
     def _stage_author_log(self, author_log: AuthorLog) -> None:
         row = AuthorLogRow(
@@ -666,15 +666,15 @@ class AuthorLogs:
         self._disk.stage(Space.LANE, author_log.key.to_bytes(), codec.encode(row))
 
     def _raw(self, author_log: AuthorLog, seq: int) -> bytes:
-        raw = self._disk.get(Space.ENTRY, place_of(author_log.number, seq))
+        raw = self._disk.get(Space.ENTRY, entry_row_key(author_log.number, seq))
         if raw is None:
             raise CorruptRow(
-                Space.ENTRY.name, place_of(author_log.number, seq)
+                Space.ENTRY.name, entry_row_key(author_log.number, seq)
             )  # its key is damaged
         return raw
 
     def _decoded(self, author_log: AuthorLog, seq: int) -> Entry | None:
-        place = place_of(author_log.number, seq)
+        place = entry_row_key(author_log.number, seq)
         cached = self._cached_at.get(place)
         if cached is not None:
             return self._cache[cached]
@@ -695,7 +695,7 @@ class AuthorLogs:
         while len(self._cache) > ENTRIES_CACHED_MAX or self._cached_bytes > BYTES_CACHED_MAX:
             _, oldest = self._cache.popitem(last=False)
             self._cached_bytes -= len(oldest.raw)
-            del self._cached_at[place_of(self._author_logs[oldest.log_key].number, oldest.seq)]
+            del self._cached_at[entry_row_key(self._author_logs[oldest.log_key].number, oldest.seq)]
         return entry
 
 

@@ -19,7 +19,7 @@ import msgspec
 from p2pmed.consensus.interface import Block, Header
 from p2pmed.consensus.proofs import TAIL_MAX
 from p2pmed.errors import CorruptRow
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.packed.log import PACKED, WriteLog
 from p2pmed.ledger.packed.row_reader import PackedRows
 from p2pmed.ledger.parts import HeldState, Page
@@ -68,12 +68,12 @@ class Proof(Wire):
 
 def next_epoch(stored: StoredBlock) -> Epoch | None:
     """Who decides above a stored block, if it is a seal. Raises ``DecodeError``."""
-    return decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).next_epoch
+    return decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).next_epoch
 
 
 def is_tail(stored: StoredBlock) -> bool:
     """Whether a block only proves the seal below it. Raises ``DecodeError``."""
-    body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+    body = decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
     return body.next_epoch is not None and body.summary.count == 0
 
 
@@ -104,7 +104,7 @@ def newest_time_ms(disk: Disk, ledger: bytes, height: int = 2**64 - 1) -> int:
 
 def block_time_ms(stored: StoredBlock) -> int:
     """The ledger's time at a stored block. Raises ``DecodeError``."""
-    return decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary.time
+    return decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary.time
 
 
 class StoredRows:

@@ -16,7 +16,7 @@ _MARK: Final = b"\x00"
 """No signed message begins so: it is a CBOR array."""
 
 
-class Why(IntEnum):
+class StubReason(IntEnum):
     """Why the entry is not here."""
 
     AWAITED = 1
@@ -25,7 +25,7 @@ class Why(IntEnum):
     """Its retention ended; it is not asked for."""
 
 
-def make_stub(entry_id: bytes, why: Why) -> bytes:
+def make_stub(entry_id: bytes, why: StubReason) -> bytes:
     """The row that stands for the entry."""
     return _MARK + bytes([why]) + entry_id
 
@@ -35,6 +35,6 @@ def stub_id(raw: bytes) -> bytes | None:
     return raw[2:] if raw[:1] == _MARK else None
 
 
-def stub_why(raw: bytes) -> Why:
+def stub_why(raw: bytes) -> StubReason:
     """Why the entry is not here; ``raw`` is a stub."""
-    return Why(raw[1])
+    return StubReason(raw[1])

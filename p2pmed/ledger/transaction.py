@@ -28,7 +28,7 @@ from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, ENTRY_BYTES_MAX, R
 from p2pmed.values import Value, replace
 from p2pmed.wire import cbor, codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 GENESIS_PREV = bytes(32)
 """``prev`` of a log's first entry."""
@@ -199,7 +199,7 @@ def open_entry(raw: bytes, *, network: bytes, stored: bool = False) -> Entry:
 
 def _mark(loose: bytes) -> bytes:
     """What is signed of a loose key: 128 bits, for a key that nobody could choose afterwards."""
-    return digest("p2pmed loose", loose)[:MARK_BYTES]
+    return labelled_digest("p2pmed loose", loose)[:MARK_BYTES]
 
 
 def _read(value: Any) -> tuple[Envelope, bytes]:

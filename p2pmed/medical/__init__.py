@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 
 if TYPE_CHECKING:
     from p2pmed.functions.calendars import Calendar
@@ -374,7 +374,7 @@ __all__ = [
     "verify_unit",
 ]
 if not TYPE_CHECKING:  # or type checkers would accept every misspelt name
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 
 def medical_registry() -> Registry:

@@ -21,12 +21,12 @@ if TYPE_CHECKING:
     from p2pmed.node.desk import NodeDesk
 
 
-def stands_for(desk: Desk, office: bytes) -> bool:
+def holds_office(desk: Desk, office: bytes) -> bool:
     """Whether this device is the one with the key ``office``, or has replaced it."""
     return office == desk.key or acts_as_device(desk.state(), desk.key, office)
 
 
-def holder_of(state: Readable, office: bytes) -> Member | None:
+def office_holder(state: Readable, office: bytes) -> Member | None:
     """Return the device that now acts for an insurer, council or sponsor, given its first key.
 
     It is a revoked one while that has no successor.

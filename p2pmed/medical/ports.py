@@ -16,7 +16,7 @@ __all__ = ["Ledger", "Records", "Writing"]
 if TYPE_CHECKING:
     from p2pmed.app.staff.tokens import Tokens
     from p2pmed.functions.function import Function
-    from p2pmed.functions.upkeep import Upkeep
+    from p2pmed.functions.upkeep import JobWaker
     from p2pmed.medical.care.appointments.service import Appointments
     from p2pmed.medical.care.certificates.service import Certificates
     from p2pmed.medical.care.consultations.service import Consultations
@@ -90,7 +90,7 @@ if TYPE_CHECKING:
         qualifications: Qualifications
         referrals: Referrals
         reports: Reports
-        root_news: Upkeep
+        root_news: JobWaker
         scheme: Scheme
         search: Search
         stockbook: Stockbook

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.record.access.colleague_notes import PlainNote
     from p2pmed.medical.record.access.patient_keys import UnlockedKeys
     from p2pmed.medical.record.access.recall_contacts import KeptBill
-    from p2pmed.medical.record.arriving_resources import Arriving
+    from p2pmed.medical.record.arriving_resources import ArrivingResource
     from p2pmed.medical.record.implants import Implant
     from p2pmed.medical.record.keys.case_keys import RecordKey
     from p2pmed.medical.record.keys.category_keys import CategoryKey
@@ -163,7 +163,9 @@ class Hooks(Protocol):
     ) -> object:
         """Restrict the entries of a pregnancy that a restricted record has just ended."""
 
-    async def with_record(self, patient: bytes, arriving: Sequence[Arriving]) -> list[Resource]:
+    async def with_record(
+        self, patient: bytes, arriving: Sequence[ArrivingResource]
+    ) -> list[Resource]:
         """A file's resources, each as restricted as its source in the patient's record."""
 
     async def inherited_by(

@@ -12,11 +12,11 @@ from p2pmed.kinds.registry import Act
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.motions import voices_missing
-from p2pmed.mesh.seats import is_barred, supervises, validator_keys
+from p2pmed.mesh.seats import is_barred_from_voting, supervises, validator_keys
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 
 class _Voice(Wire):
@@ -29,7 +29,7 @@ _VOICES: Final = Table("agreement", _Voice, b"mg")
 
 
 def _voice(body: Wire) -> _Voice:
-    return _Voice(digest("agreement", codec.encode(body)))
+    return _Voice(labelled_digest("agreement", codec.encode(body)))
 
 
 def agreeing(state: Readable, epoch: Epoch, body: Wire) -> list[bytes]:
@@ -38,7 +38,7 @@ def agreeing(state: Readable, epoch: Epoch, body: Wire) -> list[bytes]:
     return [
         n
         for n in validator_keys(epoch)
-        if _VOICES.get(state, n) == voice and not is_barred(state, n)
+        if _VOICES.get(state, n) == voice and not is_barred_from_voting(state, n)
     ]
 
 

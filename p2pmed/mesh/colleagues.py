@@ -29,12 +29,12 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.expulsions import expulsions_of
 from p2pmed.mesh.membership import (
     INVITATION,
-    MEMBERS,
+    MEMBER_TABLE,
     MOVES,
     Move,
     as_enrolled,
     base_revoke,
-    incarnations,
+    device_incarnations,
     is_distrusted,
     is_revoked,
     member,
@@ -44,7 +44,7 @@ from p2pmed.mesh.membership import (
 from p2pmed.mesh.successors import with_predecessors
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 SINCE: Final = 11
 FACILITY_REQUEST: Final = "facility.ask"
@@ -104,7 +104,7 @@ REQUESTS: Final = Table("facility_request", NamedClinic, b"fR")
 """Key: device (32)."""
 ADMISSIONS: Final = Table("facility_admission", Admission, b"fA")
 """Key: device (32) + the transaction (32)."""
-JOINED: Final = Table("facility_joined", Joined, b"fJ")
+JOINED_FACILITY_TABLE: Final = Table("facility_joined", Joined, b"fJ")
 """Key: device (32) + admitter (32)."""
 _DECISIONS: Final = Table("facility_kept", _Decision, b"fK")
 """Key: device (32) + lost device (32)."""
@@ -120,7 +120,7 @@ def note_joined(view: View, device: bytes, row: Joined, *, was_last: bool) -> No
     """Record that a device has joined a clinic; ``was_last`` hands over its former place too."""
     known = member(view, device)
     assert known is not None  # it wrote the transaction
-    put_newest(JOINED, view, row, device, row.admitter)
+    put_newest(JOINED_FACILITY_TABLE, view, row, device, row.admitter)
     for each in filter(None, (known, member(view, row.admitter))):
         _POOLED.put(view, _Noted(), _name(row.place), public_key_id(each.box_key))
     if was_last and known.place not in ("", row.place):
@@ -138,11 +138,13 @@ def settle_places(view: View) -> None:
         rows = _valid_joins(view, device)
         place = _last(rows).place if rows else enrolled
         if not rows:
-            _DROPPED.put(view, _last(row for _, row in JOINED.scan(view, device)), device)
-        elif is_dropped(view, device):
+            _DROPPED.put(
+                view, _last(row for _, row in JOINED_FACILITY_TABLE.scan(view, device)), device
+            )
+        elif has_lost_admission(view, device):
             _DROPPED.delete(view, device)
         if place != known.place:
-            MEMBERS.put(view, replace(known, place=place), device)
+            MEMBER_TABLE.put(view, replace(known, place=place), device)
             if place == enrolled:
                 MOVES.delete(view, device)
             else:
@@ -160,12 +162,12 @@ def _drop_unjoined(view: View) -> None:
             continue
         if not decision.stays:
             _DROPPED.put(view, Joined(decision.hlc, decision.id, key[32:], lost.place), device)
-        elif is_dropped(view, device):
+        elif has_lost_admission(view, device):
             _DROPPED.delete(view, device)
 
 
 def _has_joined(view: Readable, device: bytes) -> bool:
-    return any(JOINED.scan(view, device))
+    return any(JOINED_FACILITY_TABLE.scan(view, device))
 
 
 def is_at_facility(view: Readable, place: str | None, stored: str | None) -> bool:
@@ -183,7 +185,9 @@ def facility_places(view: Readable, place: str) -> list[str]:
 def present_place(view: Readable, place: str) -> str:
     """The clinic that the last laptop of ``place`` has joined; else ``place`` itself."""
     clinics = [row.place for _, row in MOVES.scan(view) if is_at_facility(view, row.place, place)]
-    if not clinics or any(row.place == place and not row.revoked for _, row in MEMBERS.scan(view)):
+    if not clinics or any(
+        row.place == place and not row.revoked for _, row in MEMBER_TABLE.scan(view)
+    ):
         return place
     return clinics[0]
 
@@ -192,7 +196,7 @@ def place_when(view: Readable, device: bytes, hlc: int) -> str:
     """The place at which a device worked when it wrote an entry with this timestamp."""
     if (known := member(view, device)) is None:
         return ""
-    earlier = [row for _, row in JOINED.scan(view, device) if row.hlc < hlc]
+    earlier = [row for _, row in JOINED_FACILITY_TABLE.scan(view, device) if row.hlc < hlc]
     return known.place if earlier else as_enrolled(view, device, known).place
 
 
@@ -211,7 +215,9 @@ def sponsors(view: Readable, device: bytes) -> list[bytes]:
     """A device, the devices that it succeeds, those that admitted any of them, and so on."""
     found, place = [device], getattr(member(view, device), "place", "")
     for each in found:
-        admitters = (row.admitter for _, row in JOINED.scan(view, each) if row.place == place)
+        admitters = (
+            row.admitter for _, row in JOINED_FACILITY_TABLE.scan(view, each) if row.place == place
+        )
         earlier = dict.fromkeys((*with_predecessors(view, each), *admitters))
         found += [key for key in earlier if key not in found][: DEVICES_MAX - len(found)]
     return found
@@ -222,7 +228,11 @@ def has_lent_role(view: Readable, device: bytes, kind: Kind[Any]) -> bool:
 
     That is so in a clinic without a county, whose first laptop is its authority too.
     """
-    if not kind.by_colleagues or not has_admission(view, device) or is_dropped(view, device):
+    if (
+        not kind.by_colleagues
+        or not has_admission(view, device)
+        or has_lost_admission(view, device)
+    ):
         return False
     above = filter(None, (member(view, each) for each in sponsors(view, device)))
     return any(
@@ -242,7 +252,7 @@ def are_one_facility(
     view: Readable, device: bytes, other: bytes, is_invited: Callable[[bytes], bool]
 ) -> bool:
     """Whether two devices of one place belong together, by enrolment, admission or succession."""
-    if is_dropped(view, device) or is_dropped(view, other):
+    if has_lost_admission(view, device) or has_lost_admission(view, other):
         return False
     lines = sponsors(view, device), sponsors(view, other)
     if not set(lines[0]).isdisjoint(lines[1]):
@@ -261,7 +271,7 @@ def rightful(
     view: Readable, devices: Collection[bytes], is_invited: Callable[[bytes], bool]
 ) -> list[bytes]:
     """List the devices that make up a place's facility; none if invited strangers share it."""
-    present = [each for each in devices if not is_dropped(view, each)]
+    present = [each for each in devices if not has_lost_admission(view, each)]
     if enrolled := [e for e in present if _is_enrolled(view, sponsors(view, e), is_invited)]:
         return _vouched_for(view, present, enrolled)
     present = [each for each in present if not is_applicant(view, each)] or present
@@ -292,7 +302,9 @@ def is_refused(view: Readable, device: bytes) -> bool:
 def began(view: Readable, logs: AuthorLogs, device: bytes) -> int:
     """When a device, or the one that it succeeds, opened its first log; by the hybrid clock."""
     rows = (
-        row for each in with_predecessors(view, device) for row in incarnations(view, each).values()
+        row
+        for each in with_predecessors(view, device)
+        for row in device_incarnations(view, each).values()
     )
     openings = (logs.find(row.opened_by) for row in rows)
     return min((each.envelope.hlc for each in openings if each), default=0)
@@ -336,13 +348,13 @@ def _is_enrolled(view: Readable, line: list[bytes], is_invited: Callable[[bytes]
 
 def admitted_by(view: Readable, device: bytes) -> list[bytes]:
     """The working devices that this one has admitted, directly or through others."""
-    found, rows = [device], list(JOINED.scan(view))
+    found, rows = [device], list(JOINED_FACILITY_TABLE.scan(view))
     for each in found:
         found += [key[:32] for key, row in rows if row.admitter == each and key[:32] not in found]
     return [each for each in found[1:] if not is_revoked(view, each)]
 
 
-def is_dropped(view: Readable, device: bytes) -> bool:
+def has_lost_admission(view: Readable, device: bytes) -> bool:
     """Whether a working device was admitted only by a stolen one, and nobody has kept it."""
     return _DROPPED.get(view, device) is not None
 
@@ -357,11 +369,11 @@ def _last(rows: Iterable[Joined]) -> Joined:
 
 
 def _joiners(view: Readable) -> list[bytes]:
-    return list(dict.fromkeys(key[:32] for key, _ in JOINED.scan(view)))
+    return list(dict.fromkeys(key[:32] for key, _ in JOINED_FACILITY_TABLE.scan(view)))
 
 
 def _valid_joins(view: Readable, device: bytes) -> list[Joined]:
-    rows = [row for _, row in JOINED.scan(view, device)]
+    rows = [row for _, row in JOINED_FACILITY_TABLE.scan(view, device)]
     if not rows or is_revoked(view, device):  # its past work stays the clinic's
         return rows
     return [row for row in rows if _holds(view, device, row, (), {device})]
@@ -385,12 +397,12 @@ def _holds(
     if admitter in seen or len(seen) >= DEVICES_MAX:  # friends cannot vouch for each other
         return False
     seen.add(admitter)
-    above = [each for _, each in JOINED.scan(view, admitter)]
+    above = [each for _, each in JOINED_FACILITY_TABLE.scan(view, admitter)]
     return not above or any(_holds(view, admitter, each, excused, seen) for each in above)
 
 
 def _name(place: str) -> bytes:
-    return digest("colleagues", place.encode())
+    return labelled_digest("colleagues", place.encode())
 
 
 def _check_keep(act: Act[FacilityKeep], view: View) -> Checked:

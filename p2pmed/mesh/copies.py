@@ -17,7 +17,7 @@ from typing import Annotated, Any, Final, Protocol
 import msgspec
 
 from p2pmed.errors import DecodeError
-from p2pmed.kinds.concerns import LOCAL
+from p2pmed.kinds.concerns import CONCERNS_LOCAL
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import Rejection
@@ -97,7 +97,7 @@ def has_copies(rules: Registry | None) -> bool:
     return rules is not None and rules.find(TAKE, 1) is not None
 
 
-def named_by(entry: Entry) -> tuple[Addressed, ...]:
+def entries_taken_by(entry: Entry) -> tuple[Addressed, ...]:
     """The entries that an ``entry.take`` names; none for any other entry."""
     if entry.kind != TAKE or not is_copy_log(entry.log_key):
         return ()
@@ -188,7 +188,7 @@ class Taker(Value, kw_only=True):
     def take(self, by: Entry, view: View, context: BlockContext) -> None:
         """Execute each that is still to be, and store its verdict."""
         is_believed = _is_of_this_village(by, view, context)
-        for named in named_by(by):
+        for named in entries_taken_by(by):
             is_ordered = self.is_ordered(named.id, view)
             if not is_to_take(view, named.id, is_ordered=is_ordered):
                 continue
@@ -274,7 +274,7 @@ def check_in_copy_log(act: Act[Any], view: View) -> Checked:
 
 
 _transaction: Final = Family(
-    ordered=False, concerns=LOCAL, since=SINCE, traits=(TransactionTrait.UPKEEP,)
+    ordered=False, concerns=CONCERNS_LOCAL, since=SINCE, traits=(TransactionTrait.UPKEEP,)
 )
 
 

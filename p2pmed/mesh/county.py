@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Protocol
 
 import msgspec
 
-from p2pmed.kinds.concerns import LOCAL
+from p2pmed.kinds.concerns import CONCERNS_LOCAL
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId, OptionalEntryId
 from p2pmed.kinds.reasons import Rejection
@@ -48,11 +48,11 @@ from p2pmed.mesh.outcomes import (
     take_witness,
     waits_for_witness,
 )
-from p2pmed.mesh.reclaims import RECLAIM, execute_reclaimed, reclaims
+from p2pmed.mesh.reclaims import RECLAIM_TYPE, execute_reclaimed, reclaims
 from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, Text, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.mesh.machine import MedicalMachine
@@ -66,7 +66,7 @@ BLOCKS_PER_ANCHOR_MAX: Final = 256
 ENTRIES_PER_ANCHOR_MAX: Final = 4_096
 """Executed at one go, while everything else on the node waits: as many as one block orders."""
 _TABLE: Final = b"an"
-_NOBODY: Final = digest("closed ledger", b"")
+_NOBODY: Final = labelled_digest("closed ledger", b"")
 """A public vote key whose secret half nobody has."""
 _PLANNED: Final = bytes(32)
 """Stands for the id of an anchor that is not written yet."""
@@ -258,7 +258,7 @@ def _check(act: Act[Anchor], view: View) -> Rejection | None:
     Anchor,
     _check,
     roles=frozenset({"county", "hospital"}),
-    concerns=LOCAL,
+    concerns=CONCERNS_LOCAL,
     traits=(TransactionTrait.AUTOMATIC, TransactionTrait.READ_TO_LOOK_BACK),
 )
 def _anchor(act: Act[Anchor], view: View) -> None:
@@ -487,7 +487,7 @@ class CountyMachine:
         kind = self._registry.find(entry.envelope.kind, entry.envelope.kind_version)
         if entry.envelope.ledger != context.ledger:
             return None
-        if self._reclaims and kind and entry.kind == RECLAIM:
+        if self._reclaims and kind and entry.kind == RECLAIM_TYPE:
             execute_reclaimed(
                 self._inner, self._villages, entry, layer, context, anchored=anchored_height
             )

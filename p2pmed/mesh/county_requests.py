@@ -18,7 +18,7 @@ from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Act, Checked, Kind, Opening
+from p2pmed.kinds.registry import Act, Checked, Kind, RecordOpening
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.kinds.tables import PREFIX_BYTES, NewestWinsRow, Table, put_newest
 from p2pmed.kinds.traits import NotSealed, TransactionTrait
@@ -104,11 +104,11 @@ def names_in(value: object) -> Iterator[bytes]:
             yield from names_in(each)
 
 
-def _request_openings(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
+def _request_openings(state: Readable, first: bytes, at_ms: int | None) -> Iterator[RecordOpening]:
     """An ask that has run out leaves nothing to end, so it is forgotten."""
     for rest, row in _REQUESTS.scan(state, first):
         if at_ms is None or at_ms < row.asked + REQUEST_MS:
-            yield Opening((first + rest)[:16], _ANYWHERE, row.place, holds=True)
+            yield RecordOpening((first + rest)[:16], _ANYWHERE, row.place, holds=True)
 
 
 def _check(act: Act[CountyAsk], view: View) -> Checked:

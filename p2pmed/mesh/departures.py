@@ -20,7 +20,7 @@ from p2pmed.kinds.registry import Act, Checked, LeaverRule, Member
 from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import APPLIED, Layer, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.expulsions import EXPEL, expulsions_of, is_put_out
+from p2pmed.mesh.expulsions import EXPEL, expulsions_of, is_expelled
 from p2pmed.mesh.membership import is_distrusted, member
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Text, TimeMs, Wire
@@ -225,7 +225,7 @@ def settle_points(act: Act[Any], view: View) -> None:
 
 
 def _settle_point(view: View, device: bytes, who: Member) -> None:
-    put_out = _furthest(view, device, b"\x00") if is_put_out(view, who) else None
+    put_out = _furthest(view, device, b"\x00") if is_expelled(view, who) else None
     stolen = _furthest(view, device, b"\x01") if is_distrusted(view, device) else None
     point = _nearest([each for each in (put_out, stolen) if each is not None])
     if point == (before := _POINTS.get(view, device)):

@@ -32,7 +32,7 @@ from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Bytes32, OptionalId, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 
 class Ruling(StrEnum):
@@ -104,7 +104,7 @@ _transaction: Final = Family(everywhere=True)
 
 def discrepancy_id(first: bytes, second: bytes) -> bytes:
     """The name of the contradiction between two transactions, in either order."""
-    return digest("discrepancy", min(first, second) + max(first, second))
+    return labelled_digest("discrepancy", min(first, second) + max(first, second))
 
 
 def find_discrepancy(view: Readable, discrepancy: bytes) -> Discrepancy | None:
@@ -122,7 +122,7 @@ def decided_discrepancies(view: Readable) -> tuple[Discrepancy, ...]:
     return tuple(row for _, row in _DISCREPANCIES.scan(view) if row.resolved_by)
 
 
-def is_decided(view: Readable, name: bytes) -> bool:
+def is_discrepancy_decided(view: Readable, name: bytes) -> bool:
     """Whether a person has decided it."""
     return bool(_decided_by(view, name))
 
@@ -164,7 +164,7 @@ def record_discrepancy(view: View, reason: str, first: bytes, second: bytes, tim
 def withdraw_discrepancy(view: View, first: bytes, second: bytes) -> None:
     """Drop an open discrepancy whose refused transaction counts after all."""
     name = discrepancy_id(first, second)
-    if not is_decided(view, name):
+    if not is_discrepancy_decided(view, name):
         _DISCREPANCIES.delete(view, name)
 
 

@@ -48,7 +48,7 @@ from p2pmed.mesh.seats import (
     ValidatorRow,
     epoch_for,
     following_epoch,
-    is_barred,
+    is_barred_from_voting,
     keys_ahead,
     refused_validator,
     seal_with,
@@ -116,14 +116,14 @@ def members(view: Readable, epoch: Epoch) -> list[bytes]:
     return [
         device
         for device in sorted({*validator_keys(epoch), *joined})
-        if not is_barred(view, device)
+        if not is_barred_from_voting(view, device)
     ]
 
 
 def _is_member(view: Readable, epoch: Epoch, device: bytes) -> bool:
     row = STANDING.get(view, device)
     willing = epoch.index_of(device) is not None or (row is not None and row.willing)
-    return willing and not is_barred(view, device)
+    return willing and not is_barred_from_voting(view, device)
 
 
 def _wanted_validators(epoch: Epoch) -> int:
@@ -323,7 +323,7 @@ def _elect(act: Act[MeshElect], view: View) -> None:
         return
     seal_with(view, epoch, following)
     for device in validator_keys(epoch):
-        if following.index_of(device) is None and not is_barred(view, device):
+        if following.index_of(device) is None and not is_barred_from_voting(view, device):
             STANDING.put(view, ValidatorRow(willing=True, quarantined=False), device)
 
 

@@ -8,17 +8,17 @@ from __future__ import annotations
 import hmac
 from typing import Any, Final
 
-from p2pmed.kinds.concerns import LOCAL
+from p2pmed.kinds.concerns import CONCERNS_LOCAL
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.state import View
 from p2pmed.wire.codec import Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 ENDING: Final = "audit.ending"
-ENDINGS: Final = digest("endings", b"")[:16]
+ENDINGS: Final = labelled_digest("endings", b"")[:16]
 """The subject of every ``audit.ending``: nobody's pseudonym."""
 
 
@@ -43,7 +43,7 @@ def _check(act: Act[AuditEnding], view: View) -> Rejection | None:
     _check,
     ordered=False,
     since=6,
-    concerns=LOCAL,
+    concerns=CONCERNS_LOCAL,
     traits=(TransactionTrait.AUTOMATIC, EffectOnReads.NONE),
 )
 def _ending(act: Act[AuditEnding], view: View) -> None:

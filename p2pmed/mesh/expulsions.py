@@ -51,7 +51,7 @@ def valid_expulsions(view: Readable, who: Member) -> list[Expulsion]:
     ]
 
 
-def is_put_out(view: Readable, who: Member) -> bool:
+def is_expelled(view: Readable, who: Member) -> bool:
     """Whether a colleague has put a device out, and it has not done the same to that one."""
     return any(not row.is_mutual for row in valid_expulsions(view, who))
 

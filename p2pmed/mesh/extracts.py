@@ -19,7 +19,7 @@ import msgspec
 
 from p2pmed.errors import DecodeError
 from p2pmed.identity.credentials import place_covers
-from p2pmed.kinds.concerns import LOCAL
+from p2pmed.kinds.concerns import CONCERNS_LOCAL
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
@@ -30,10 +30,10 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.limits import ENTRY_BYTES_MAX
 from p2pmed.mesh.colleagues import present_place
-from p2pmed.mesh.membership import incarnations, member
+from p2pmed.mesh.membership import device_incarnations, member
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes16, NonNegativeInt, OptionalId, Text, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 EXTRACTED_BYTES_MAX: Final = ENTRY_BYTES_MAX - 1_024
 """The longest entry that an extract has room for."""
@@ -76,7 +76,7 @@ _EXTRACTED: Final = Table("extracted", _Count, b"Xe")
 
 
 def _name(place: str) -> bytes:
-    return digest("extract place", place.encode())[:_PLACE_BYTES]
+    return labelled_digest("extract place", place.encode())[:_PLACE_BYTES]
 
 
 def _key(place: str, log: LogKey, number: int) -> bytes:
@@ -190,7 +190,7 @@ def extract_kind(
         found, said = opened(act, view), act.body
         assert not isinstance(found, Rejection)  # it was checked
         inner, applies = found
-        if said.incarnation not in incarnations(view, inner.entry.author):
+        if said.incarnation not in device_incarnations(view, inner.entry.author):
             log = LogKey(inner.entry.author, said.incarnation)
             _EXTRACTED.put(view, _Count(), _key(said.place, log, said.number))
             applies(inner, view, said.note)
@@ -202,7 +202,7 @@ def extract_kind(
         apply=apply,
         ordered=False,
         everywhere=True,
-        concerns=LOCAL,
+        concerns=CONCERNS_LOCAL,
         traits=(TransactionTrait.AUTOMATIC, *traits),
         since=6,
         rules="A village's copy of an insurer's entry; its node writes it. Refused `malformed` "

@@ -57,7 +57,7 @@ class FileRow(Wire):
     dropped: bool
 
 
-FILES: Final = Table("file", FileRow, b"fl")
+FILE_TABLE: Final = Table("file", FileRow, b"fl")
 """Key: name of an attachment's ciphertext (32) + device that added it (32)."""
 _transaction: Final = Family(ordered=False)
 
@@ -69,7 +69,7 @@ def _check_add(act: Act[AttachmentAdd], view: View) -> Rejection | None:
 
 def are_dropped(state: Readable, files: Iterable[bytes]) -> bool:
     """Whether every device that added these files has allowed their deletion."""
-    rows = [row for file in files for _, row in FILES.scan(state, file)]
+    rows = [row for file in files for _, row in FILE_TABLE.scan(state, file)]
     return bool(rows) and all(row.dropped for row in rows)
 
 
@@ -95,11 +95,11 @@ def _add(act: Act[AttachmentAdd], view: View) -> None:
     """Never refused to a member; how much a node stores for others is its own setting."""
     body, author = act.body, act.entry.author
     row = FileRow(size=body.size, copies=body.copies, place=act.member.place, dropped=False)
-    FILES.put(view, row, body.file, author)
+    FILE_TABLE.put(view, row, body.file, author)
 
 
 def _check_drop(act: Act[AttachmentDrop], view: View) -> Rejection | None:
-    row = FILES.get(view, act.body.file, act.body.added_by)
+    row = FILE_TABLE.get(view, act.body.file, act.body.added_by)
     if row is None:
         return Rejection.RECORD_UNKNOWN
     at_home = is_at_facility(view, act.member.place, row.place)
@@ -117,9 +117,11 @@ def _drop(act: Act[AttachmentDrop], view: View) -> None:
     """Refused `record_unknown` unless that device added the file, `not_the_author` unless written
     by it or at its facility.
     """
-    row = FILES.get(view, act.body.file, act.body.added_by)
+    row = FILE_TABLE.get(view, act.body.file, act.body.added_by)
     assert row is not None  # checked
-    FILES.put(view, msgspec.structs.replace(row, dropped=True), act.body.file, act.body.added_by)
+    FILE_TABLE.put(
+        view, msgspec.structs.replace(row, dropped=True), act.body.file, act.body.added_by
+    )
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_add, _drop)

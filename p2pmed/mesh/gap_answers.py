@@ -25,7 +25,7 @@ from p2pmed.mesh.restore_gaps import RESTORE_GAPS
 from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 GAP_ANSWER: Final = "gap.answer"
 MARKS_MAX: Final = 1_024
@@ -99,7 +99,7 @@ class GapAnswers(Value):
 
 def gap_answers(view: Readable, device: bytes, incarnation: bytes = b"") -> GapAnswers:
     """The answers about the restore that began a device's log, or else about its revocation."""
-    gap = digest("gap", device + incarnation)[:16]
+    gap = labelled_digest("gap", device + incarnation)[:16]
     rows = {
         name: row
         for name, row in _ANSWERS.scan(view, gap)
@@ -112,7 +112,7 @@ def gap_answers(view: Readable, device: bytes, incarnation: bytes = b"") -> GapA
 
 def mark_of(secret: bytes, gap: bytes, requested: str = "") -> bytes:
     """The mark by which only the holders of ``secret`` see that an answer names its owner."""
-    return digest("gap mark", secret + gap + requested.encode())[:16]
+    return labelled_digest("gap mark", secret + gap + requested.encode())[:16]
 
 
 def may_answer(view: Readable, author: bytes, place: str, device: bytes) -> bool:

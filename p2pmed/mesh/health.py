@@ -10,7 +10,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import transaction, well_formed
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
@@ -88,7 +88,7 @@ def last_report(state: Readable, device: bytes) -> Reported | None:
     ordered=False,
     prunable=True,
     since=8,
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
     traits=(TransactionTrait.UPKEEP,),
 )
 def _report(act: Act[DeviceHealth], view: View) -> None:

@@ -46,11 +46,11 @@ from p2pmed.mesh.county import (
 )
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.late_joins import AS_A_STRANGER, follows_late_join
-from p2pmed.mesh.ledger_merge import IMPORT, MergeRefusal, MeshImport, awaited
+from p2pmed.mesh.ledger_merge import IMPORT, MergeRefusal, MeshImport, awaited_merges
 from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.mesh.membership import is_revoked
-from p2pmed.mesh.outcomes import RESUME
-from p2pmed.mesh.reclaims import RECLAIM, execute_reclaimed
+from p2pmed.mesh.outcomes import RESUME_TYPE
+from p2pmed.mesh.reclaims import RECLAIM_TYPE, execute_reclaimed
 from p2pmed.mesh.renewals import execute_lapsed, is_lapsed
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
@@ -66,7 +66,7 @@ class EntryResume(Wire):
 
 
 RESUME_KIND: Final = Kind(
-    name=RESUME,
+    name=RESUME_TYPE,
     body=EntryResume,
     check=lambda action, view: None,
     apply=lambda action, view: None,
@@ -151,9 +151,9 @@ class LateMachine:
         verdict = in_turn(entry, view, context)
         if not verdict.applied:
             self._note_refused(entry, verdict, view, context)
-        elif entry.kind == RESUME:
+        elif entry.kind == RESUME_TYPE:
             self._resume(entry, view, context)
-        elif entry.kind == RECLAIM:
+        elif entry.kind == RECLAIM_TYPE:
             self._reclaim(entry, view, context)
         elif entry.kind == IMPORT:
             return self._import(entry, view, context)
@@ -301,7 +301,7 @@ class LateMachine:
 
     def _may_be_imported(self, entry: Entry, state: Readable, home: bytes) -> bool:
         """Whether a ledger that is still being imported may have answered a late call."""
-        if not (self._is_call(entry) and awaited(state)):
+        if not (self._is_call(entry) and awaited_merges(state)):
             return False
         return continued_in(state, entry.envelope.ledger) not in self._history.line(home)
 
@@ -414,9 +414,9 @@ class LateMachine:
                     self._note_nested(entry, view, context)
                 if (inner := self._imported(entry, verdict, view, context.ledger)) is not None:
                     self._execute_blocks(inner.ledger, self._judged(inner) or [], by, view, context)
-                elif entry.kind == RECLAIM and verdict.applied:
+                elif entry.kind == RECLAIM_TYPE and verdict.applied:
                     self._reclaim(entry, view, there)
-                elif entry.kind == RESUME and verdict.applied:
+                elif entry.kind == RESUME_TYPE and verdict.applied:
                     self._import_resumed(entry, view, there)
                 elif self._is_to_import(entry, ledger, view):
                     self._execute_spend(entry, verdict, by, view, there)
@@ -484,7 +484,7 @@ class LateMachine:
                 for block in self._history.blocks(body.ledger, body.start, body.height):
                     yield from self._missing_reclaimed([block], state, home)
                     yield from self._inner.merged.lacking(block.entries, body.ledger, state)
-        elif entry.kind in (RESUME, RECLAIM):
+        elif entry.kind in (RESUME_TYPE, RECLAIM_TYPE):
             for ref in entry.envelope.refs:
                 named, place = self._history.find(ref), self._history.place(ref)
                 if named is None:
@@ -502,7 +502,7 @@ class LateMachine:
         self, blocks: Iterable[VillageBlock], state: Readable, home: bytes
     ) -> Iterator[tuple[LogKey, int] | tuple[bytes, int]]:
         for entry in (each for block in blocks for each in block.entries):
-            if entry.kind == RECLAIM:
+            if entry.kind == RECLAIM_TYPE:
                 yield from self.lacking(entry, state, home)
 
     def _missing_blocks(

@@ -136,12 +136,12 @@ _ADMISSIONS: Final = Table("admission", Admission, b"ad")
 _transaction: Final = Family(local=True, since=6, traits=(TransactionTrait.AUTOMATIC,))
 
 
-def admissions(state: Readable) -> dict[bytes, Admission]:
+def admitted_ledgers(state: Readable) -> dict[bytes, Admission]:
     """The ledgers that this one takes in."""
     return dict(_ADMISSIONS.scan(state))
 
 
-def awaited(state: Readable) -> list[bytes]:
+def awaited_merges(state: Readable) -> list[bytes]:
     """The meshes that this one agreed to merge with, and has not imported to their end."""
     return [
         name for name, row in _ADMISSIONS.scan(state) if row.closes and not is_closed(state, name)
@@ -185,7 +185,7 @@ def _check_close(act: Act[MeshClose], view: View) -> Checked:
     epoch = _epoch(act, view, [act.body.into])
     if isinstance(epoch, Rejection):
         return epoch
-    return MergeRefusal.MERGE_UNFINISHED if awaited(view) else None
+    return MergeRefusal.MERGE_UNFINISHED if awaited_merges(view) else None
 
 
 @_transaction("mesh.close", MeshClose, _check_close, refusals=MergeRefusal)

@@ -18,13 +18,13 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.revocation import may_revoke
-from p2pmed.kinds.concerns import LOCAL
+from p2pmed.kinds.concerns import CONCERNS_LOCAL
 from p2pmed.kinds.declarations import Family, transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.kinds.traits import TransactionTrait
-from p2pmed.ledger.execution import tip_in
+from p2pmed.ledger.execution import ordered_log_tip
 from p2pmed.ledger.state import APPLIED, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh import outcomes
@@ -35,7 +35,7 @@ from p2pmed.mesh.membership import as_enrolled, member, revocation_facts
 from p2pmed.mesh.postponed_steps import is_postponed
 from p2pmed.mesh.renewals import is_lapsed
 from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 WITNESS: Final = "log.witness"
 LOST: Final = "credential.lost"
@@ -125,7 +125,7 @@ def witnessed_end(state: Readable, log_key: LogKey) -> int:
         for step in row.steps
         if not since or step.time_ms < since
     )
-    return min(max(ends, default=0), tip_in(state, log_key)[0])
+    return min(max(ends, default=0), ordered_log_tip(state, log_key)[0])
 
 
 def logs_to_revive(state: Readable) -> Iterator[tuple[LogKey, int, int]]:
@@ -187,7 +187,7 @@ def revived_from(state: Readable, device: bytes, start: int) -> Iterator[bytes]:
 
 def _place_of(state: Readable, device: bytes) -> bytes:
     known = member(state, device)
-    return digest("revived", (known.place if known else "").encode())
+    return labelled_digest("revived", (known.place if known else "").encode())
 
 
 def _check_witness(act: Act[LogWitness], view: View) -> Checked:
@@ -210,7 +210,7 @@ def _check_lost(act: Act[CredentialLost], view: View) -> Checked:
     return _check_revoker(act, view) or check_in_copy_log(act, view)
 
 
-_transaction: Final = Family(ordered=False, concerns=LOCAL, since=SINCE)
+_transaction: Final = Family(ordered=False, concerns=CONCERNS_LOCAL, since=SINCE)
 
 
 @_transaction(WITNESS, LogWitness, _check_witness, traits=(TransactionTrait.AUTOMATIC,))

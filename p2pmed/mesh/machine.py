@@ -45,15 +45,15 @@ from p2pmed.mesh.departures import (
     settle_points,
 )
 from p2pmed.mesh.discrepancies import record_discrepancy
-from p2pmed.mesh.membership import MEMBERS, LogOpen, is_turned_away
+from p2pmed.mesh.membership import MEMBER_TABLE, LogOpen, is_turned_away
 from p2pmed.mesh.own_types import REFUSING_ERRORS, execute_own, is_own_type
-from p2pmed.mesh.reclaims import RECLAIM
+from p2pmed.mesh.reclaims import RECLAIM_TYPE
 from p2pmed.mesh.renewals import RENEW, note_lapsed, valid_until
 from p2pmed.mesh.time_reset import TIME_SET
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 RULES_VERSION: Final = 1
 """Of the way in which kinds are judged at all; one kind's meaning changes by an edition."""
@@ -69,7 +69,7 @@ _APPLIED: Final = Verdict(code=APPLIED)
 _REFUSED: Final[Mapping[str, Verdict]] = {
     reason: Verdict(code=reason.value) for reason in Rejection
 }
-_TIMELESS: Final = (TIME_SET, RECLAIM)
+_TIMELESS: Final = (TIME_SET, RECLAIM_TYPE)
 """Ordered types that count whether or not their author has expired."""
 _OF_LEDGERS: Final = ("county.anchor", "mesh.import")
 """A node writes these again by itself, so they wait for no renewal."""
@@ -117,7 +117,7 @@ class MedicalMachine:
         if (assumed := self.registry.assumed.get(rules)) is not None:
             return MedicalMachine(assumed, self._open_credential)
         known = self._editions.get(rules) or self._adopted.get(rules)
-        if known is None and (adopted := registry_for_rules(self.registry, rules)):
+        if known is None and (adopted := kinds_for_edition(self.registry, rules)):
             known = self._adopted[rules] = MedicalMachine(adopted, self._open_credential)
         return known
 
@@ -194,21 +194,21 @@ class MedicalMachine:
         """Who speaks: from the credential in a log's first entry, else from the state."""
         if isinstance(body, LogOpen):
             return self._open_credential(body.chain, entry.author)
-        raw = view.get(MEMBERS.prefix + entry.author)
+        raw = view.get(MEMBER_TABLE.prefix + entry.author)
         if raw is None:
             return None
         member = self._members.get(raw)
         if member is None:
             if len(self._members) >= MEMBERS_CACHED_MAX:
                 self._members.clear()
-            member = self._members[raw] = MEMBERS.read(raw)
+            member = self._members[raw] = MEMBER_TABLE.read(raw)
         return member
 
 
 @lru_cache(maxsize=64)  # every submission looks its edition up
 def rules_name(rules: bytes) -> bytes:
     """What a ledger calls the rules of a registry."""
-    return digest("medical", RULES_VERSION.to_bytes(4, "big") + rules)
+    return labelled_digest("medical", RULES_VERSION.to_bytes(4, "big") + rules)
 
 
 def rules_names(kinds: Iterable[Kind[Any]]) -> tuple[bytes, ...]:
@@ -216,18 +216,18 @@ def rules_names(kinds: Iterable[Kind[Any]]) -> tuple[bytes, ...]:
     return tuple(map(rules_name, Registry(kinds).editions))
 
 
-def registry_for_rules(registry: Registry, rules: bytes) -> Registry | None:
+def kinds_for_edition(registry: Registry, rules: bytes) -> Registry | None:
     """The kinds by which a ledger under ``rules`` is judged; ``None`` if they are unknown here."""
     known = chain(registry.editions.items(), registry.adopted.items())
     named = (edition for hashed, edition in known if rules_name(hashed) == rules)
     return next(named, None) or registry.assumed.get(rules)
 
 
-def kind_under(registry: Registry, rules: bytes, name: str, version: int) -> Kind[Any] | None:
+def kind_in_edition(registry: Registry, rules: bytes, name: str, version: int) -> Kind[Any] | None:
     """A type as a ledger under ``rules`` has it; as the newest have it where those are unknown
     here, or there is no ledger yet (``rules`` is empty).
     """
-    return (registry_for_rules(registry, rules) or registry).find(name, version)
+    return (kinds_for_edition(registry, rules) or registry).find(name, version)
 
 
 def _may_lapse(kind: Kind[Any]) -> bool:

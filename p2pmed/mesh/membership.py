@@ -56,13 +56,13 @@ from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, OptionalId, Text
 
 __all__ = [
     "KINDS",
-    "MEMBERS",
+    "MEMBER_TABLE",
     "CredentialOpener",
     "Incarnation",
     "LogOpen",
     "Revocation",
+    "device_incarnations",
     "forget_revocations",
-    "incarnations",
     "is_cut_off",
     "is_withdrawn",
     "may_withdraw",
@@ -168,7 +168,7 @@ _DISTRUSTED: Final = Table("distrusted_device", _Distrusted, b"cD")
 """Key: device key (32)."""
 NAMED_KITS: Final = Table("named_kit", FirstLaptop, b"cK")
 """Key: a kit that is named as a device's successor (32): ``successors.py``."""
-MEMBERS: Final = Table("member", Member, b"mb")
+MEMBER_TABLE: Final = Table("member", Member, b"mb")
 """Key: device key (32)."""
 MOVES: Final = Table("moved_device", Move, b"cM")
 """Key: device key (32). ``colleagues.py`` writes it."""
@@ -236,7 +236,7 @@ def member_of(credential: Credential) -> Member:
 
 def member(view: Readable, device: bytes) -> Member | None:
     """What this ledger knows of the device with this key."""
-    return MEMBERS.get(view, device)
+    return MEMBER_TABLE.get(view, device)
 
 
 def as_enrolled(view: Readable, device: bytes, known: Member) -> Member:
@@ -255,7 +255,7 @@ def device_names(view: Readable, devices: Iterable[bytes]) -> str:
     return ", ".join(m.name if (m := member(view, e)) else unknown_device(e) for e in devices)
 
 
-def incarnations(view: Readable, device: bytes) -> dict[bytes, Incarnation]:
+def device_incarnations(view: Readable, device: bytes) -> dict[bytes, Incarnation]:
     """The logs that a device has opened, by incarnation."""
     return dict(_INCARNATIONS.scan(view, device))
 
@@ -403,7 +403,7 @@ def _apply_open(act: Act[LogOpen], view: View) -> None:
         note_top(view, device, body.chain)
     revoked = ended if shown is act.member else is_withdrawn(view, device, shown)
     row = msgspec.structs.replace(shown, box_key=body.box_key, revoked=revoked)
-    MEMBERS.put(view, _as_moved(view, device, row), device)
+    MEMBER_TABLE.put(view, _as_moved(view, device, row), device)
     _note_first_laptop(view, device, row)
     may_wait = ended and shown is act.member and act.edition >= ADMITS_SINCE
     if may_wait and _is_invitation(_withdrawn_issuers(view, body.chain), shown):
@@ -458,7 +458,7 @@ def base_revoke(act: Act[Revocation], view: View) -> None:
     _REVOKED.put(view, row, device, act.entry.author, serial)
     target = member(view, device)
     if target is not None and serial in (EVERY_SERIAL, target.serial):
-        MEMBERS.put(view, msgspec.structs.replace(target, revoked=True), device)
+        MEMBER_TABLE.put(view, msgspec.structs.replace(target, revoked=True), device)
 
 
 def revoke_with_reason(act: Act[Revocation], view: View) -> None:
@@ -502,7 +502,7 @@ def _admit(act: Act[CredentialAdmit], view: View) -> None:
     _ADMITTED.put(view, row, device, serial, act.entry.author)
     target = member(view, device)
     if target is not None and target.serial == serial and is_turned_away(view, device):
-        MEMBERS.put(view, msgspec.structs.replace(target, revoked=False), device)
+        MEMBER_TABLE.put(view, msgspec.structs.replace(target, revoked=False), device)
         _REJECTED.delete(view, device)
 
 
@@ -518,7 +518,7 @@ def forget_revocations(view: View, authors: Collection[bytes]) -> None:
         known = member(view, device)
         if known is not None and device not in authors:
             revoked = is_withdrawn(view, device, known)
-            MEMBERS.put(view, msgspec.structs.replace(known, revoked=revoked), device)
+            MEMBER_TABLE.put(view, msgspec.structs.replace(known, revoked=revoked), device)
 
 
 _OPEN: Final = Kind(

@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterator
 from p2pmed.ledger.state import Readable
 from p2pmed.mesh.elections import PERIOD_MS, is_crowded, is_held_up, period_of, turnout
 from p2pmed.mesh.seat_changes import dismissal
-from p2pmed.mesh.seats import STANDING, is_barred, keys_ahead, validator_keys
+from p2pmed.mesh.seats import STANDING, is_barred_from_voting, keys_ahead, validator_keys
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.values import Value
 
@@ -52,13 +52,13 @@ def waits_of(
     ``lost`` are the seats that are known to be revoked: without a quorum no block can say so.
     """
     validators = validator_keys(epoch)
-    voices = sum(node in here and not is_barred(view, node) for node in validators)
+    voices = sum(node in here and not is_barred_from_voting(view, node) for node in validators)
     if voices < epoch.quorum:
         yield _without_quorum(epoch.quorum, voices, len(validators) - len(lost))
     for device, row in STANDING.scan(view):
         if row.quarantined:
             yield Wait(what="decision", device=device)
-    barred = [node for node in validators if is_barred(view, node)]
+    barred = [node for node in validators if is_barred_from_voting(view, node)]
     stands = bool(barred) and dismissal(view, epoch) is None
     if stands or is_held_up(view, epoch, time_ms):
         for node in validators:

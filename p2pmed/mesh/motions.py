@@ -21,7 +21,7 @@ from typing import Any, Final
 from p2pmed.kinds.registry import Act
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.mesh.seats import is_barred, supervises, validator_keys
+from p2pmed.mesh.seats import is_barred_from_voting, supervises, validator_keys
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 
@@ -45,7 +45,11 @@ def motions(view: Readable, epoch: Epoch) -> dict[Motion, list[bytes]]:
     found: dict[Motion, list[bytes]] = {}
     for device in validator_keys(epoch):
         said = _MOTIONS.get(view, device)
-        if said is not None and said.epoch == epoch.number and not is_barred(view, device):
+        if (
+            said is not None
+            and said.epoch == epoch.number
+            and not is_barred_from_voting(view, device)
+        ):
             found.setdefault(said, []).append(device)
     return found
 

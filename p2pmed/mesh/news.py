@@ -11,7 +11,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import LOCAL
+from p2pmed.kinds.concerns import CONCERNS_LOCAL
 from p2pmed.kinds.declarations import refuse_named_patient, transaction
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
@@ -98,7 +98,7 @@ def news_of(
     ordered=False,
     prunable=True,
     since=9,
-    concerns=LOCAL,
+    concerns=CONCERNS_LOCAL,
     traits=(TransactionTrait.AUTOMATIC,),
 )
 def _news(act: Act[CountyNews], view: View) -> None:

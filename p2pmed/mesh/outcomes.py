@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from p2pmed.ledger.logs import AuthorLogs
     from p2pmed.mesh.machine import MedicalMachine
 
-RESUME: Final = "entry.resume"
+RESUME_TYPE: Final = "entry.resume"
 
 
 class _Outcome(Wire):
@@ -69,7 +69,7 @@ _WITHOUT_POWER: Final = role_texts(Role.CLINIC, Role.PHARMACY, Role.PRACTITIONER
 
 def keeps_outcomes(rules: Registry) -> bool:
     """Whether a ledger under these rules can execute an entry later than it ordered it."""
-    return rules.find(RESUME, 1) is not None
+    return rules.find(RESUME_TYPE, 1) is not None
 
 
 def is_spend(kind: Kind[Any] | None) -> bool:

@@ -19,7 +19,7 @@ from p2pmed.errors import INPUT_ERRORS, CommandFailed
 from p2pmed.kinds.editions import is_applications
 from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.ledger.state import Readable
-from p2pmed.mesh.machine import registry_for_rules, rules_name
+from p2pmed.mesh.machine import kinds_for_edition, rules_name
 from p2pmed.mesh.posts import POST, TOPICS
 from p2pmed.values import replace
 
@@ -157,7 +157,7 @@ def part_named(own: Registry, rules: bytes) -> Registry | None:
     choices = (combinations(parts, count) for count in range(1, len(parts)))
     for chosen in islice(chain.from_iterable(choices), PARTS_TRIED_MAX):
         kinds = (each for each in own.of_all_editions if part_of(each) not in {*parts} - {*chosen})
-        if found := registry_for_rules(Registry(kinds), rules):
+        if found := kinds_for_edition(Registry(kinds), rules):
             return found
     return None
 

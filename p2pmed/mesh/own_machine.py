@@ -89,7 +89,7 @@ from p2pmed.mesh.machines.values import ENCODER, VALUE_BYTES_MAX, Json, without_
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, Value, replace
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -688,7 +688,7 @@ class Rules:
             str(at): without_defaults(value) for at, (value, of) in pairs if value != of.default
         }
         spellings = (name.encode() + raw for raw in (arguments, ENCODER.encode(said)))
-        return b"".join(digest("machine call", raw)[:8] for raw in spellings) + key
+        return b"".join(labelled_digest("machine call", raw)[:8] for raw in spellings) + key
 
     def arguments_under(self, agreed: bytes, name: str, arguments: bytes) -> bytes | None:
         """The same call for seats with the agreed schema; ``None`` if they cannot run it."""

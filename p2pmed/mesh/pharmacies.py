@@ -11,7 +11,7 @@ from typing import Final
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.ledger.state import Readable
-from p2pmed.mesh.membership import MEMBERS, has_left_in_order
+from p2pmed.mesh.membership import MEMBER_TABLE, has_left_in_order
 
 _CLINICS: Final = role_texts(Role.CLINIC, Role.HOSPITAL)
 
@@ -23,7 +23,7 @@ def is_only_pharmacy(who: Member) -> bool:
 
 def pharmacies_beside_clinic(view: Readable, place: str) -> dict[bytes, Member]:
     """The working devices at ``place`` that are only a pharmacy; none unless a clinic is there."""
-    there = {key: row for key, row in MEMBERS.scan(view) if row.place == place}
+    there = {key: row for key, row in MEMBER_TABLE.scan(view) if row.place == place}
     # A clinic whose only laptop was stolen is still there: its keys must not go to the pharmacy.
     clinics = (key for key, row in there.items() if _CLINICS.intersection(row.roles))
     if all(has_left_in_order(view, key) for key in clinics):

@@ -25,12 +25,12 @@ from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.hlc import hlc_ms
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Readable, View
-from p2pmed.mesh.colleagues import first_laptop, is_dropped, rightful
-from p2pmed.mesh.membership import MEMBERS, all_revocations
+from p2pmed.mesh.colleagues import first_laptop, has_lost_admission, rightful
+from p2pmed.mesh.membership import MEMBER_TABLE, all_revocations
 from p2pmed.mesh.pharmacies import is_only_pharmacy, is_pharmacy_beside_clinic
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Text, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 PLACES_MAX: Final = 40
 """In one entry, which then fits even with the longest names."""
@@ -60,7 +60,7 @@ _transaction: Final = Family(everywhere=True, since=7)
 
 def signer_id(device: bytes) -> bytes:
     """A short name of a device's key, by which its signature on paper is recognised."""
-    return digest("listed signer", device)[:12]
+    return labelled_digest("listed signer", device)[:12]
 
 
 def listed(state: Readable, logs: AuthorLogs, county: bytes = b"") -> dict[str, Listed]:
@@ -113,7 +113,9 @@ def treating(
     it may have made. So is the key of a laptop that waits for an admission.
     """
     found: dict[str, Listed] = {}
-    carers = [(key, row) for key, row in MEMBERS.scan(state) if CARE_ROLES.intersection(row.roles)]
+    carers = [
+        (key, row) for key, row in MEMBER_TABLE.scan(state) if CARE_ROLES.intersection(row.roles)
+    ]
     doubtful = _doubtful(state, carers, is_invited)
     waiting = _waiting(state, logs, [each for each in carers if each[0] not in doubtful])
     for device, row in carers:
@@ -150,7 +152,7 @@ def _doubtful(
             working.setdefault(row.place, []).append(device)
     for device, row in carers:
         there = working.get(row.place, ())
-        if len(there) < 2 or not (is_invited(device) or is_dropped(state, device)):
+        if len(there) < 2 or not (is_invited(device) or has_lost_admission(state, device)):
             continue
         # A revoked stranger counts too: the place's newest key may be its.
         if device not in rightful(state, [*there, device], is_invited):

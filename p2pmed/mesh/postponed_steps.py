@@ -60,13 +60,13 @@ _RELEASED: Final = Table("released", _Released, b"oa")
 
 def postpones(rules: Registry) -> bool:
     """Whether a county under these rules lets every step wait for its predecessors."""
-    resume = rules.find(outcomes.RESUME, 1)
+    resume = rules.find(outcomes.RESUME_TYPE, 1)
     return resume is not None and resume.since >= SINCE
 
 
 def postpones_joint(rules: Registry) -> bool:
     """Whether a village under these rules lets a ``joint`` step wait for its predecessors."""
-    resume = rules.find(outcomes.RESUME, 1)
+    resume = rules.find(outcomes.RESUME_TYPE, 1)
     return resume is not None and resume.since >= JOINT_SINCE
 
 

@@ -10,7 +10,7 @@ from p2pmed.kinds.registry import Kind
 from p2pmed.kinds.traits import NotSealed
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 NAME_CHARS_MAX: Final = 128
 MESSAGE_BYTES_MAX: Final = 64 * 1024
@@ -33,7 +33,7 @@ class Posts(Wire):
 
 def message_id(transaction: bytes, place: int) -> bytes:
     """The id of a transaction's message at ``place``; the first has the transaction's."""
-    return digest("topic message", transaction + bytes([place])) if place else transaction
+    return labelled_digest("topic message", transaction + bytes([place])) if place else transaction
 
 
 POST: Final = Kind(

@@ -17,7 +17,7 @@ import msgspec
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.identity.manifest import MANIFEST_BYTES_MAX, open_manifest
 from p2pmed.identity.release import VERSION_CHARS_MAX, ReleaseSigned, check_release
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
@@ -139,7 +139,7 @@ def _release(act: Act[ProgramRelease], view: View) -> None:
     OFFERS.put(view, row, row.release.says.files, act.entry.author)
 
 
-@_transaction("program.runs", ProgramRuns, ordered=False, prunable=True, concerns=INVOLVED)
+@_transaction("program.runs", ProgramRuns, ordered=False, prunable=True, concerns=CONCERNS_INVOLVED)
 def _runs(act: Act[ProgramRuns], view: View) -> None:
     """Never refused to a member. It ends the author's turn to update."""
     note_version(view, act.entry.author, act.body.version)

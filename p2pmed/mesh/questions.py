@@ -25,7 +25,7 @@ RESULT: Final = b"\x00?"
 """Begins the keys of what a topic worked out; no ledger has such a row."""
 
 
-class Lookup(Protocol):
+class QuestionState(Protocol):
     """The county's state for one question. All that is read through it goes into the answer."""
 
     state: Readable
@@ -107,7 +107,7 @@ class Lookup(Protocol):
         """The keys of the rows that a transaction writes."""
 
 
-Topic: TypeAlias = Callable[[Lookup, Sequence[bytes]], None]
+Topic: TypeAlias = Callable[[QuestionState, Sequence[bytes]], None]
 
 
 def question_of(thing: Thing) -> tuple[str, tuple[bytes, ...]]:
@@ -117,7 +117,7 @@ def question_of(thing: Thing) -> tuple[str, tuple[bytes, ...]]:
     return ROWS, (thing.subject, thing.signer, *thing.keys)
 
 
-def look_up_rows(lookup: Lookup, arguments: Sequence[bytes]) -> None:
+def look_up_rows(lookup: QuestionState, arguments: Sequence[bytes]) -> None:
     """The rows under some keys, what they name, and the transactions of a subject."""
     subject, signer, *keys = arguments
     lookup.concerns(lookup.place_of(signer))

@@ -18,7 +18,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.epochs import epoch_of
-from p2pmed.ledger.execution import tip_in
+from p2pmed.ledger.execution import ordered_log_tip
 from p2pmed.ledger.state import BlockContext, Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh import outcomes, postponed_steps
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from p2pmed.mesh.county import Villages
     from p2pmed.mesh.machine import MedicalMachine
 
-RECLAIM: Final = "entry.reclaim"
+RECLAIM_TYPE: Final = "entry.reclaim"
 INHERITS_SINCE: Final = 8
 
 
@@ -42,7 +42,7 @@ class EntryReclaim(Wire):
 
 
 RECLAIM_KIND: Final = Kind(
-    name=RECLAIM,
+    name=RECLAIM_TYPE,
     body=EntryReclaim,
     check=lambda action, view: None,
     apply=lambda action, view: None,
@@ -58,7 +58,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (RECLAIM_KIND,)
 
 def reclaims(rules: Registry) -> bool:
     """Whether a ledger under these rules executes reclaimed spends."""
-    return rules.find(RECLAIM, 1) is not None
+    return rules.find(RECLAIM_TYPE, 1) is not None
 
 
 def is_reclaimable(rules: Registry, entry: Entry, home: bytes) -> bool:
@@ -120,7 +120,7 @@ def _named(
         if (
             (entry.author == reclaim.author or inherits(rules, state, reclaim.author, entry.author))
             and is_reclaimable(rules, entry, home)
-            and entry.seq < tip_in(state, entry.log_key)[0]
+            and entry.seq < ordered_log_tip(state, entry.log_key)[0]
             and outcomes.outcome_of(state, entry.id) is None
             and not postponed_steps.is_postponed(state, entry.id)
         ):

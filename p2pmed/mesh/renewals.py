@@ -26,7 +26,7 @@ from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import BlockContext, Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh import outcomes
-from p2pmed.mesh.membership import MEMBERS, member, revocation_facts
+from p2pmed.mesh.membership import MEMBER_TABLE, member, revocation_facts
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, TimeMs, Wire
 
@@ -84,7 +84,7 @@ def may_renew(author: bytes, by: Member, device: bytes, known: Member) -> bool:
 
 def has_renewer(state: Readable, device: bytes, known: Member) -> bool:
     """Whether any known member renews this device's credential."""
-    return any(may_renew(key, row, device, known) for key, row in MEMBERS.scan(state))
+    return any(may_renew(key, row, device, known) for key, row in MEMBER_TABLE.scan(state))
 
 
 def _check(act: Act[Renewal], view: View) -> Checked:

@@ -21,7 +21,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import Readable, View
-from p2pmed.mesh.membership import MEMBERS, forget_revocations
+from p2pmed.mesh.membership import MEMBER_TABLE, forget_revocations
 from p2pmed.mesh.root_tables import RETIRED, TOPS, VOTERS, RetiredRow, VotersRow
 from p2pmed.wire import cose
 from p2pmed.wire.codec import Wire
@@ -73,9 +73,9 @@ def _retire(act: Act[RootsRetire], view: View) -> None:
         if top.root == says.retired and top.page not in goes_on
     ]
     for device in ended:
-        known = MEMBERS.get(view, device)
+        known = MEMBER_TABLE.get(view, device)
         if known is not None:
-            MEMBERS.put(view, msgspec.structs.replace(known, revoked=True), device)
+            MEMBER_TABLE.put(view, msgspec.structs.replace(known, revoked=True), device)
     forget_revocations(view, ended)
 
 

@@ -42,7 +42,7 @@ from p2pmed.mesh.seats import (
     VoteKey,
     epoch_for,
     following_epoch,
-    is_barred,
+    is_barred_from_voting,
     is_quarantined,
     keys_ahead,
     lost_validators,
@@ -209,7 +209,7 @@ def _comes_second(view: View, epoch: Epoch, leaving: Sequence[bytes]) -> bool:
 
     Else a village of three, of which one device is stolen and one leaves, would wait for the thief.
     """
-    if engine_of(view) != "raft" or any(is_barred(view, device) for device in leaving):
+    if engine_of(view) != "raft" or any(is_barred_from_voting(view, device) for device in leaving):
         return False
     return dismissal(view, epoch) is not None
 
@@ -301,7 +301,7 @@ def dismissal(view: Readable, epoch: Epoch) -> MeshChange | None:
     be left, or a seat that stays has no vote key until its device is back.
     """
     validators = validator_keys(epoch)
-    barred = [device for device in validators if is_barred(view, device)]
+    barred = [device for device in validators if is_barred_from_voting(view, device)]
     if engine_of(view) == "raft":
         barred = barred[:1]
     left = [device for device in validators if device not in barred]

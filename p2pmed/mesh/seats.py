@@ -23,7 +23,7 @@ from p2pmed.kinds.roles import SUPERVISOR_ROLES
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.epochs import engine_of, epoch_of, next_epoch_of, seal
 from p2pmed.ledger.state import Readable, View
-from p2pmed.mesh.membership import incarnations, member
+from p2pmed.mesh.membership import device_incarnations, member
 from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.wire.codec import Bytes32, Wire
 
@@ -81,7 +81,9 @@ def keys_ahead(view: Readable, device: bytes) -> tuple[bytes, ...]:
     used = {row.key for _, row in KEYS.scan(view, device) if row.used}
     if epoch is not None:
         used |= {validator.vote_key for validator in epoch.validators}
-    opened = sorted(incarnations(view, device).items(), key=lambda item: (-item[1].boot, item[0]))
+    opened = sorted(
+        device_incarnations(view, device).items(), key=lambda item: (-item[1].boot, item[0])
+    )
     published = [key for _, row in opened[:1] for key in row.vote_keys]
     published += [row.key for _, row in KEYS.scan(view, device) if not row.used]
     return tuple(dict.fromkeys(key for key in published if key not in used))
@@ -137,7 +139,7 @@ def staying(view: Readable, epoch: Epoch, leaving: Collection[bytes] = ()) -> li
     left = [node for node in validator_keys(epoch) if node not in leaving]
     if engine_of(view) == "raft":
         return left
-    return [node for node in left if not is_barred(view, node)]
+    return [node for node in left if not is_barred_from_voting(view, node)]
 
 
 def seal_with(view: View, epoch: Epoch, following: Epoch) -> None:
@@ -157,7 +159,7 @@ def is_quarantined(view: Readable, device: bytes) -> bool:
     return row is not None and row.quarantined
 
 
-def is_barred(view: Readable, device: bytes) -> bool:
+def is_barred_from_voting(view: Readable, device: bytes) -> bool:
     """Whether the device may not vote: its credential was revoked, or a lie of it is proven."""
     known = member(view, device)
     return is_quarantined(view, device) or (known is not None and known.revoked)

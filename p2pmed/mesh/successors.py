@@ -25,14 +25,14 @@ from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import (
     INVITATION,
-    MEMBERS,
+    MEMBER_TABLE,
     NAMED_KITS,
     FirstLaptop,
     member,
     revocation_facts,
 )
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 SUCCEED: Final = "device.succeed"
 LINE_MAX: Final = 16
@@ -121,7 +121,7 @@ def awaiting_successor(view: Readable, device: bytes, boxes: Container[bytes]) -
     device of the same place can be named as a successor.
     """
     own = member(view, device)
-    for key, row in MEMBERS.scan(view):
+    for key, row in MEMBER_TABLE.scan(view):
         is_recovered = row.revoked and key != device and public_key_id(row.box_key) in boxes
         if own and is_recovered and row.place == own.place and in_office(view, key) == key:
             return key
@@ -167,7 +167,7 @@ def _is_revoked_at(old: Member | None, place: str, box: bytes) -> bool:
 
 
 def _name(place: str) -> bytes:
-    return digest("successors", place.encode())
+    return labelled_digest("successors", place.encode())
 
 
 def _check(act: Act[DeviceSucceed], view: View) -> Checked:
@@ -206,7 +206,9 @@ def _succeed(act: Act[DeviceSucceed], view: View) -> None:
     put_newest(_SUCCESSORS, view, row, _name(body.place), body.box)
     if body.is_kit and NAMED_KITS.get(view, body.successor) is None:
         # The village's own ledger has its new laptop's log before the county's.
-        started = (k for k, e in MEMBERS.scan(view) if e.issuer == body.successor and not e.revoked)
+        started = (
+            k for k, e in MEMBER_TABLE.scan(view) if e.issuer == body.successor and not e.revoked
+        )
         NAMED_KITS.put(view, FirstLaptop(next(started, b"")), body.successor)
 
 

@@ -18,7 +18,15 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
-from p2pmed.functions.as_of import NOT_CHECKED, OLD_MS, OWN, AbsentDevice, AsOf, NewsGap, PlaceNews
+from p2pmed.functions.as_of import (
+    AS_OF_OWN_VIEW,
+    NOT_CHECKED,
+    OLD_MS,
+    AbsentDevice,
+    AsOf,
+    NewsGap,
+    PlaceNews,
+)
 from p2pmed.functions.receipts import Receipt
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import DAY_MS
@@ -36,7 +44,7 @@ from p2pmed.mesh.gap_answers import (
     mark_of,
     may_answer,
 )
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.places import PlaceAsk, last_listed_ms
 from p2pmed.mesh.questions import RESULT, question_of
 from p2pmed.mesh.seats import validator_keys
@@ -176,7 +184,9 @@ class CountyQuestions:
         desk = self._desk
         await desk.write_by_itself([Draft(body=PlaceAsk(place))])
         if desk.scope.counties():
-            await self._until(lambda: any(e.place == place for _, e in MEMBERS.scan(desk.state())))
+            await self._until(
+                lambda: any(e.place == place for _, e in MEMBER_TABLE.scan(desk.state()))
+            )
             await desk.catch_up()
 
     async def request_news(self, places: Iterable[str]) -> None:
@@ -381,7 +391,7 @@ class CountyQuestions:
         if self._questions.answering.is_county:
             return self._as_of_county(thing)
         if not self.is_foreign(thing.kept_at):
-            return OWN
+            return AS_OF_OWN_VIEW
         if (kept := self._kept(thing)) is None or kept.statement is None:
             return NOT_CHECKED
         statement, raw = kept.statement, _result(kept, LOST)
@@ -431,7 +441,7 @@ class CountyQuestions:
         A validator without its quorum answers no village, so its own users' answers are old too.
         """
         answering, own = self._questions.answering, self._desk.scope.own_place
-        dated, is_own = OWN, thing.kept_at == own
+        dated, is_own = AS_OF_OWN_VIEW, thing.kept_at == own
         if lookup := None if is_own else answering.look_up(*question_of(thing), is_sent=False):
             news, lost = self._for_patient(
                 thing, answering.news_for(lookup), lookup.lost, lookup.named
@@ -468,13 +478,17 @@ class CountyQuestions:
             if is_kept_here or lost.place == own:
                 left_open = AsOf(time=Moment(lost.since), place=lost.place, old=True, own_gap=True)
                 is_open = lookup.lost.get(lost, True)
-                dated = dated.with_other(_with_gaps(left_open if is_open else OWN, [lost]))
+                dated = dated.with_other(
+                    _with_gaps(left_open if is_open else AS_OF_OWN_VIEW, [lost])
+                )
         return dated
 
     def gaps_between(self, place: str, since_ms: int, until_ms: int) -> tuple[NewsGap, ...]:
         """A place's gaps that reach into a period, unless nothing was recorded in them."""
         lost = self._news.lost_periods([place])
-        return _with_gaps(OWN, (e for e in lost if since_ms < e.until and e.since < until_ms)).gaps
+        return _with_gaps(
+            AS_OF_OWN_VIEW, (e for e in lost if since_ms < e.until and e.since < until_ms)
+        ).gaps
 
     def gaps_to_answer(self) -> list[DeviceGap]:
         """The gaps for which this device's word counts, answered ones too, the oldest first."""
@@ -533,11 +547,13 @@ class CountyQuestions:
         It covers the facilities at or below the place ``office``, from ``since_ms`` on.
         """
         places = {
-            e.place for _, e in MEMBERS.scan(self._desk.state()) if place_covers(office, e.place)
+            e.place
+            for _, e in MEMBER_TABLE.scan(self._desk.state())
+            if place_covers(office, e.place)
         }
         periods = self._news.lost_periods(places)
         if not (lost := sorted((e for e in periods if e.until > since_ms), key=lambda e: e.since)):
-            return OWN
+            return AS_OF_OWN_VIEW
         return _with_gaps(AsOf(time=Moment(lost[0].since), place=lost[0].place, old=True), lost)
 
     def as_of_own(self) -> AsOf:
@@ -545,11 +561,11 @@ class CountyQuestions:
         core = self._node.inner.core
         times, now = core.component(SyncTimes), self._desk.clock.wall_ms()
         if not self.has_county or times.is_fresh:
-            return OWN
+            return AS_OF_OWN_VIEW
         # A county had nothing for anybody before its network was made.
         time = times.received_ms or core.identity.manifest.created_ms
         if not times.received_ms and abs(now - time) <= FRESH_MS:
-            return OWN
+            return AS_OF_OWN_VIEW
         return AsOf(time=Moment(time), old=now - time > OLD_MS)
 
     def _dated(
@@ -558,7 +574,7 @@ class CountyQuestions:
         own, now = self._desk.scope.own_place, time or self._desk.clock.wall_ms()
         others = sorted((e for e in news if e.place != own), key=lambda each: each.time)
         if not others and not time:
-            return OWN
+            return AS_OF_OWN_VIEW
         oldest = others[0] if others and others[0].time < now else News("", now, True)
         return AsOf(
             source="own" if source == "own" else "county",
@@ -588,13 +604,13 @@ class CountyQuestions:
             )
         token = _READING.set(block)
         try:
-            yield self.as_of(thing) if thing else OWN
+            yield self.as_of(thing) if thing else AS_OF_OWN_VIEW
         finally:
             _READING.reset(token)
             block.rows = None  # for tasks that outlive the block
 
     def result(self, thing: Thing, key: bytes) -> bytes | None:
-        """What the topic of ``thing`` worked out (``Lookup.result``); ``None`` if unanswered."""
+        """The ``QuestionState.result`` of the topic of ``thing``; ``None`` if unanswered."""
         if self.is_foreign(thing.kept_at) and (self.is_answered_here or self._desk.scope.held):
             kept = self._kept(thing)
             rows = kept.content.rows if kept else ()

@@ -23,7 +23,7 @@ from p2pmed.errors import REQUEST_ERRORS, ConfigError, Conflict, Invalid, NotFou
 from p2pmed.functions.clinic_days import ClinicDays
 from p2pmed.functions.desk import Adoptee, Desk, Device
 from p2pmed.functions.hooks import load
-from p2pmed.functions.roles import ADMINISTRATOR, CARE, STOCK_ROLES
+from p2pmed.functions.roles import ADMIN_ROLES, CARE, STOCK_ROLES
 from p2pmed.functions.typed_lookups import PLACE_NOT_HERE
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.persons import PersonKeys
@@ -34,9 +34,9 @@ from p2pmed.kinds.listed_places import Listed
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.kinds.tables import RowT, Table
-from p2pmed.ledger.copies import COPIES, PART
+from p2pmed.ledger.copies import COPIES_LOG_KEY, PART
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Layer, Readable, Verdict, VerdictStatus, layers_of
 from p2pmed.ledger.transaction import Entry, LogKey
@@ -45,8 +45,8 @@ from p2pmed.mesh.copies import CITE, TAKEN_MAX, WANTED_MAX, EntryCite, copy_verd
 from p2pmed.mesh.county import continued_in
 from p2pmed.mesh.departures import verdict_now
 from p2pmed.mesh.invited_devices import is_invited
-from p2pmed.mesh.machine import MedicalMachine, kind_under
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.machine import MedicalMachine, kind_in_edition
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.outcomes import outcome_of
 from p2pmed.mesh.places import listed
 from p2pmed.mesh.programs import PROGRAM
@@ -75,7 +75,7 @@ from p2pmed.replica.county_sync.copies.omitted_copies import count_left_out
 from p2pmed.replica.county_sync.device_news import last_entry_times
 from p2pmed.replica.county_sync.sync_times import SyncTimes
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
-from p2pmed.replica.events import AboutFiles, FromDrive
+from p2pmed.replica.events import AboutFiles, RunDriveStep
 from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.replica.logs.erasure_hooks import Erasures
 from p2pmed.replica.logs.key_backfill import KeyBackfill
@@ -240,14 +240,14 @@ class NodeDesk:
         return self.anchoring.revocation_cutoffs.is_doubtful(entry)
 
     @property
-    def gaps(self) -> Gaps:
+    def gaps(self) -> EntryStubs:
         """The gaps in devices' logs on this node: transactions not yet received, or pruned."""
         return self._node.inner.core.gaps
 
     def final_next(self, log_key: LogKey) -> int:
         """The sequence number of the first transaction in a log that is not final here."""
         core = self._node.inner.core
-        if log_key == COPIES:
+        if log_key == COPIES_LOG_KEY:
             return core.component(CopyClient).final_count
         seq = core.home.chain.ordered_next(log_key) if core.home else 0
         with suppress(OutOfReach):  # what a county has moved away is long final
@@ -342,7 +342,7 @@ class NodeDesk:
         """A transaction type as this ledger's current rules define it, or ``None``."""
         home = self._node.inner.core.home
         rules = home.chain.rules if home else b""
-        return kind_under(self._node.inner.core.registry, rules, name, version)
+        return kind_in_edition(self._node.inner.core.registry, rules, name, version)
 
     @property
     def machine(self) -> MedicalMachine:
@@ -513,7 +513,7 @@ class NodeDesk:
         def write(effects: StepEffects) -> None:
             inner.core.component(LogAdmission).write(effects, tuple(drafts))
 
-        await inner.ask(lambda request: FromDrive(request, write))
+        await inner.ask(lambda request: RunDriveStep(request, write))
 
     async def cite(self, topics: Sequence[bytes], entries: Sequence[bytes]) -> None:
         """Have the county send entries, and their later changes, to these topics' followers."""
@@ -539,7 +539,7 @@ class NodeDesk:
 
     def places(self) -> set[str]:
         """Every place of a member that is known here, or that the county lists."""
-        return {row.place for _, row in MEMBERS.scan(self.state())} | {*self.listed_places()}
+        return {row.place for _, row in MEMBER_TABLE.scan(self.state())} | {*self.listed_places()}
 
     def peers_with(self, log: LogKey, count: int) -> list[bytes]:
         """The connected devices that have stored the first ``count`` entries of a log."""
@@ -833,7 +833,7 @@ class NodeDesk:
 
     def administers(self) -> bool:
         """Whether the current user is an administrator."""
-        return has_role(self._node.sessions, ADMINISTRATOR)
+        return has_role(self._node.sessions, ADMIN_ROLES)
 
     def handles_medicines(self) -> bool:
         """Whether the current user's staff role may see who got a medicine."""

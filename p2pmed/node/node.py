@@ -35,7 +35,7 @@ from p2pmed.functions.notes import RequestNotes
 from p2pmed.functions.program_arguments import checks_arguments
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.references import references
-from p2pmed.functions.upkeep import Upkeep
+from p2pmed.functions.upkeep import JobWaker
 from p2pmed.identity import key_stretching
 from p2pmed.kinds.registry import Kind
 from p2pmed.ledger.drafts import Draft
@@ -52,7 +52,7 @@ from p2pmed.node.hosting.bundled import medical_modules
 from p2pmed.node.hosting.services import Services, missing_attribute
 from p2pmed.node.joining import recent_keys
 from p2pmed.node.joining.adoption import Adoptions
-from p2pmed.node.lifecycle.assembly import Parts, assembled, choose_medicine
+from p2pmed.node.lifecycle.assembly import NodeParts, assembled, choose_medicine
 from p2pmed.node.lifecycle.internals import Inner
 from p2pmed.node.lifecycle.kept_state import keep_state
 from p2pmed.node.lifecycle.news import Happening
@@ -168,7 +168,7 @@ class Node(Reading, Orders):
         self.neighbours = Neighbours(self)
         self.findings = Findings(self)
         self.sync = Sync(self)
-        self.root_news = Upkeep(self, "roots.retire")
+        self.root_news = JobWaker(self, "roots.retire")
         for application in applications:
             application.attach(self)
         check_timeline_types(functions, {each.name for each in inner.core.registry}.__contains__)
@@ -454,7 +454,7 @@ ATTRIBUTES = frozenset(Node.__annotations__)
 
 
 def _node(
-    parts: Parts, *, functions: tuple[Function, ...], apart: bool, idle_s: float | None
+    parts: NodeParts, *, functions: tuple[Function, ...], apart: bool, idle_s: float | None
 ) -> Node:
     def sessions_of(node: Node) -> Sessions:
         vault = first(each.vault(node, apart=apart) for each in parts.applications)

@@ -23,12 +23,12 @@ from p2pmed.mesh.departures import verdict_now
 from p2pmed.mesh.message_ids import carrying
 from p2pmed.mesh.outcomes import outcome_of
 from p2pmed.mesh.posts import POSTS
-from p2pmed.mesh.reclaims import RECLAIM
+from p2pmed.mesh.reclaims import RECLAIM_TYPE
 from p2pmed.node.county_questions import with_answer
 from p2pmed.replica import events as node_events
 from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
 from p2pmed.replica.county_sync.copies.copy_keeper import CopyKeeper
-from p2pmed.replica.county_sync.urgent_entries import Urgent
+from p2pmed.replica.county_sync.urgent_entries import UrgentEntries
 from p2pmed.replica.membership.migration import Migration
 from p2pmed.replica.membership.restart import RECLAIM_MS, Restart
 from p2pmed.values import replace
@@ -149,7 +149,7 @@ class Reading(Protocol):
         They are not yet verified against the author's log, and have no receipt and no verdict.
         ``find`` returns each once that log has arrived.
         """
-        return self.inner.core.component(Urgent).ahead
+        return self.inner.core.component(UrgentEntries).ahead
 
     def final_place(self, entry: Entry) -> FinalPlace | None:
         """The ledger, block and verdict with which a transaction became final, or ``None``.
@@ -242,7 +242,7 @@ class Reading(Protocol):
             return False
         own = core.own_log
         start = entry.seq if entry.log_key == own else 0
-        reclaims = core.logs.of_kinds(own, start, core.logs.next_seq(own), (RECLAIM,))
+        reclaims = core.logs.of_kinds(own, start, core.logs.next_seq(own), (RECLAIM_TYPE,))
         first = next((each for each in reclaims if entry.id in each.envelope.refs), None)
         return first is not None and core.is_anchored(first)
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied, Locked, StorageError
 from p2pmed.functions.roles import (
-    ADMINISTRATOR,
+    ADMIN_ROLES,
     ALL_STAFF,
     EVERY_ROLE,
     NO_ROLE,
@@ -36,7 +36,7 @@ def allowed(operation: str, applications: Iterable[Function] = ()) -> StaffRoles
     if found := operation_named(operation, applications):
         return found[1].roles
     listed = listed_operations().get(operation)
-    return listed.roles if listed else ADMINISTRATOR
+    return listed.roles if listed else ADMIN_ROLES
 
 
 @lru_cache(maxsize=1024)

@@ -37,7 +37,7 @@ from p2pmed.errors import (
     NotFound,
     StorageError,
 )
-from p2pmed.identity.key_stretching import USUAL, Cost
+from p2pmed.identity.key_stretching import USUAL_STRETCH_COST, Cost
 from p2pmed.identity.persons import Countersignature
 from p2pmed.identity.staff import StaffFile
 from p2pmed.node.home.device_secret import is_device_secret
@@ -107,7 +107,7 @@ class Sessions:
         home: Path | None = None,
         vault: Callable[[], SessionVault] | None = None,
         idle_s: float | None = None,
-        cost: Cost = USUAL,
+        cost: Cost = USUAL_STRETCH_COST,
     ) -> None:
         self._here: dict[bytes, SignedIn] = {}
         self._first: SignedIn | None = None

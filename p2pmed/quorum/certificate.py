@@ -24,7 +24,7 @@ from p2pmed.errors import CredentialError, Invalid
 from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.wire import cbor, codec, cose
 from p2pmed.wire.codec import Bytes32, Bytes64, NonNegativeInt, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 VerifySignature = Callable[[bytes, bytes, bytes], bool]
 """``verify(public_key, signature, message)``; ``cose.verify`` outside the simulator."""
@@ -88,7 +88,7 @@ class Epoch(Wire):
 
 def epoch_digest(epoch: Epoch) -> bytes:
     """What a block that ends an epoch commits to: the hash (32 bytes) of the next ``Epoch``."""
-    return digest("epoch", codec.encode(epoch))
+    return labelled_digest("epoch", codec.encode(epoch))
 
 
 class Certificate(Wire):

@@ -92,7 +92,7 @@ class Commands:
                     _reply_when_durable(effects, request)
                 case events.RequestRules(ledger):
                     self._rule_outlines.request_from_validators(effects, ledger)
-                case events.FromDrive(request, take):
+                case events.RunDriveStep(request, take):
                     take(effects)
                     _reply_when_durable(effects, request)
                 case events.ResumeVoting(request):

@@ -14,7 +14,7 @@ from p2pmed.values import Value
 if TYPE_CHECKING:
     from p2pmed.engine import Instant
     from p2pmed.replica.effects import StepEffects
-    from p2pmed.replica.events import Final, LinkUp
+    from p2pmed.replica.events import BlockFinalized, LinkUp
 
 
 class MessageType(Value):
@@ -62,7 +62,7 @@ class Component:
     def on_deadline(self, effects: StepEffects) -> None:
         """Do what is due. Called at every component's deadline, so ask ``effects.due`` first."""
 
-    def on_final(self, effects: StepEffects, final: Final) -> None:
+    def on_final(self, effects: StepEffects, final: BlockFinalized) -> None:
         """Hook called after a block of this node's ledger is committed and written to disk."""
 
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:

@@ -22,7 +22,7 @@ from p2pmed.replica.county_sync.copies.copy_client import CopyClient
 from p2pmed.replica.county_sync.copies.copy_keeper import CopyKeeper
 from p2pmed.replica.county_sync.copies.copy_server import CopyServer
 from p2pmed.replica.county_sync.copies.lists import Lists
-from p2pmed.replica.county_sync.copies.need_mode import LISTINGS_TOPIC, ByNeed
+from p2pmed.replica.county_sync.copies.need_mode import LISTINGS_TOPIC, SyncByNeed
 from p2pmed.replica.county_sync.copies.recipients import Recipients, ReplicaFacts
 from p2pmed.replica.county_sync.copies.stranger_keys import StrangerKeys
 from p2pmed.replica.county_sync.device_news import DeviceNews
@@ -35,7 +35,7 @@ from p2pmed.replica.county_sync.questions.kept_answers import KeptAnswers
 from p2pmed.replica.county_sync.questions.question_carrier import Questions
 from p2pmed.replica.county_sync.questions.visitor_rights import VisitorRights
 from p2pmed.replica.county_sync.sync_times import SyncTimes
-from p2pmed.replica.county_sync.urgent_entries import Urgent
+from p2pmed.replica.county_sync.urgent_entries import UrgentEntries
 from p2pmed.replica.county_sync.whole_logs.extracts import ExtractClient, ExtractServer
 from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, FilterServer
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
@@ -80,7 +80,7 @@ COMPONENTS: Final[ComponentTable] = {
     FilterClient: lambda node: node.filter_client,
     FilterServer: lambda node: node.filter_server,
     LogAdmission: lambda node: node.admission,
-    Urgent: lambda node: node.urgent,
+    UrgentEntries: lambda node: node.urgent,
     Reconciliation: lambda node: node.reconciliation,
     SharedLogs: lambda node: node.shared_logs,
     DeviceNews: lambda node: node.device_news,  # before gossip forgets what a lost peer held
@@ -208,12 +208,12 @@ def make_filter_server(node: Replica, disk: Disk) -> FilterServer:
     )
 
 
-def make_by_need(node: Replica, disk: Disk) -> ByNeed:
+def make_by_need(node: Replica, disk: Disk) -> SyncByNeed:
     def on_begun(effects: StepEffects) -> None:
         node.stranger_keys.soon(effects)
         node.copy_client.request_from_neighbours(effects)
 
-    return ByNeed(
+    return SyncByNeed(
         node.basics,
         disk,
         filter_client=node.filter_client,

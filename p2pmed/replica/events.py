@@ -29,6 +29,7 @@ __all__ = [
     "AboutFiles",
     "Alarm",
     "AnchorsMoved",
+    "BlockFinalized",
     "CallsDecided",
     "CameAhead",
     "CheckSignatures",
@@ -40,7 +41,6 @@ __all__ = [
     "EpochBegun",
     "FileGrown",
     "FileWork",
-    "Final",
     "Frame",
     "Halted",
     "ImportChain",
@@ -202,7 +202,7 @@ class SendQuestion(Value):
     thing: Thing
 
 
-class FromDrive(Value):
+class RunDriveStep(Value):
     """Run ``take`` in a step, such as for what a drive brings beside its bundles."""
 
     request: int
@@ -269,7 +269,7 @@ Command: TypeAlias = (
     | ImportState
     | SendQuestion
     | RequestRules
-    | FromDrive
+    | RunDriveStep
     | ResumeVoting
     | ReadBarrier
     | AboutFiles
@@ -379,12 +379,12 @@ class PeerHolds(Value):
 
 
 class CallsDecided(Redacted):
-    """Calls of machines may be answered: a quorum has their block on disk. ``Final`` follows."""
+    """Machine calls may be answered: a quorum stored their block. ``BlockFinalized`` follows."""
 
     entries: tuple[Entry, ...]
 
 
-class Final(Value):
+class BlockFinalized(Value):
     """A block of the home ledger is certified and durable here."""
 
     ledger: bytes
@@ -471,7 +471,7 @@ Notice: TypeAlias = (
     | CatchingUp
     | PeerHolds
     | CallsDecided
-    | Final
+    | BlockFinalized
     | AnchorsMoved
     | Alarm
     | FileGrown

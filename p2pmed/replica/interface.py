@@ -12,13 +12,13 @@ from p2pmed.replica.component import Component
 if TYPE_CHECKING:
     from p2pmed.gossip.engine import GossipEngine
     from p2pmed.kinds.registry import Registry
-    from p2pmed.ledger.gaps import Gaps
+    from p2pmed.ledger.gaps import EntryStubs
     from p2pmed.ledger.logs import AuthorLogs
     from p2pmed.ledger.overlay import Overlay
     from p2pmed.ledger.transaction import Entry, LogKey
     from p2pmed.mesh.machine import MedicalMachine
     from p2pmed.replica.county_sync.anchors.anchor_tracker import AnchorWatch, VillageBlocks
-    from p2pmed.replica.county_sync.copies.need_mode import ByNeed
+    from p2pmed.replica.county_sync.copies.need_mode import SyncByNeed
     from p2pmed.replica.county_sync.moved_devices import MovedDevices
     from p2pmed.replica.county_sync.questions.county_verdicts import CountyVerdicts
     from p2pmed.replica.county_sync.questions.kept_answers import KeptAnswers
@@ -46,10 +46,10 @@ class Core(Protocol):
     records: RecordRules
     # What it stores.
     logs: AuthorLogs
-    gaps: Gaps
+    gaps: EntryStubs
     subjects: Subjects
     scope: SyncScope
-    by_need: ByNeed
+    by_need: SyncByNeed
     moved_devices: MovedDevices
     kept_answers: KeptAnswers
     county_verdicts: CountyVerdicts

@@ -39,7 +39,7 @@ from p2pmed.gossip.engine import GossipEngine
 from p2pmed.gossip.events import GossipEvent, SendRefused
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.author_log import is_copy_log
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.hlc import HybridClock
 from p2pmed.ledger.intake import Intake
 from p2pmed.ledger.logs import AuthorLogs
@@ -62,7 +62,7 @@ from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
 from p2pmed.replica.county_sync.copies.copy_client import CopyClient
 from p2pmed.replica.county_sync.copies.copy_keeper import CopyKeeper
 from p2pmed.replica.county_sync.copies.copy_server import UNORDERED_MS, CopyServer
-from p2pmed.replica.county_sync.copies.need_mode import ByNeed
+from p2pmed.replica.county_sync.copies.need_mode import SyncByNeed
 from p2pmed.replica.county_sync.copies.stranger_keys import StrangerKeys
 from p2pmed.replica.county_sync.device_news import DeviceNews
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
@@ -70,7 +70,7 @@ from p2pmed.replica.county_sync.questions.kept_answers import KeptAnswers
 from p2pmed.replica.county_sync.questions.question_carrier import Questions
 from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.sync_times import SyncTimes
-from p2pmed.replica.county_sync.urgent_entries import Urgent
+from p2pmed.replica.county_sync.urgent_entries import UrgentEntries
 from p2pmed.replica.county_sync.whole_logs.extracts import ExtractClient, ExtractServer
 from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, FilterServer, county_servers
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
@@ -133,7 +133,7 @@ class Replica:
     attachment_driver: AttachmentDriver
     kept_answers: KeptAnswers
     erasures: Erasures
-    urgent: Urgent
+    urgent: UrgentEntries
     reconciliation: Reconciliation
     admission: LogAdmission
     snapshots: Snapshots
@@ -142,7 +142,7 @@ class Replica:
     filter_client: FilterClient
     shared_logs: SharedLogs
     filter_server: FilterServer
-    by_need: ByNeed
+    by_need: SyncByNeed
     extract_server: ExtractServer
     extract_client: ExtractClient
     anchor_proof_server: AnchorProofServer
@@ -376,7 +376,7 @@ class Replica:
             answers=self.kept_answers,
         )
         self.erasures = self.records.erasures(context)
-        self.urgent = Urgent(
+        self.urgent = UrgentEntries(
             disk=world.disk,
             network=network,
             verify=verify,
@@ -417,7 +417,7 @@ class Replica:
 
     def _make_maintenance(self, verify: VerifySignature, *, has_files: bool) -> None:
         basics, disk = self.basics, self._world.disk
-        self.gaps = Gaps(disk, self.logs)
+        self.gaps = EntryStubs(disk, self.logs)
         expiry = Expiry(self.ledgers)
         backfill = Backfill(
             basics,
@@ -531,7 +531,7 @@ class Replica:
         self.stranger_keys.note_stored(effects, entries)
         self.copy_server.note_stored(effects)
 
-    def _on_final(self, effects: StepEffects, final: events.Final) -> None:
+    def _on_final(self, effects: StepEffects, final: events.BlockFinalized) -> None:
         for component in self._following:
             component.on_final(effects, final)
 

@@ -64,7 +64,7 @@ from p2pmed.storage.files import (
 )
 from p2pmed.storage.mark import Mark, Traces, drop_other_marks, look_at, make_mark
 from p2pmed.storage.memory import MemoryDisk
-from p2pmed.storage.reader import Reader
+from p2pmed.storage.reader import DatabaseReader
 from p2pmed.storage.row_repair import ALWAYS_BYTES_MAX, MARK, Row, damaged_rows
 from p2pmed.storage.schema import SCHEMA_VERSION, DamagedPages, storage_error
 from p2pmed.storage.sqlite import SqliteDisk, open_disk
@@ -459,7 +459,7 @@ def read_disk(path: Path) -> Iterator[Disk]:
         try:
             connection.execute("BEGIN")
             made = connection.execute("SELECT 1 FROM sqlite_schema WHERE name = 'bulk'").fetchone()
-            rows = Reader(connection) if made else MemoryDisk()
+            rows = DatabaseReader(connection) if made else MemoryDisk()
         except sqlite3.Error as error:
             raise storage_error(error, "reading") from error
         yield ReadOnlyDisk(rows)

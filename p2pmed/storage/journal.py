@@ -23,7 +23,7 @@ from typing import Final, NamedTuple
 
 from p2pmed.storage.key_filter import KeyFilter
 from p2pmed.storage.memory import Batch
-from p2pmed.storage.reader import Reader
+from p2pmed.storage.reader import DatabaseReader
 from p2pmed.storage.runs import OutOfOrder, merge_due, move_rows, next_run
 from p2pmed.storage.schema import checksum, deletion_sum, stamp
 from p2pmed.storage.statements import Cell, add_to_run, append_rows, delete_rows, upsert_rows
@@ -75,7 +75,7 @@ class Journal:
     """Says what to write next; ``file_bytes`` measures the database."""
 
     def __init__(
-        self, reader: Reader, limits: JournalLimits, file_bytes: Callable[[], int]
+        self, reader: DatabaseReader, limits: JournalLimits, file_bytes: Callable[[], int]
     ) -> None:
         self._reader = reader
         self._limits = limits
@@ -331,7 +331,7 @@ class Journal:
 
 def as_first_schema(connection: sqlite3.Connection) -> None:
     """Put all rows of a copy into ``kv`` and ``bulk``, as 0.1.0 has them; in a transaction."""
-    reader = Reader(connection)
+    reader = DatabaseReader(connection)
     if "runs" not in reader.tables:
         return
     Journal(reader, JournalLimits(run_rows=1 << 62), int).settle().write(connection)

@@ -63,7 +63,7 @@ def given_path(named: str | Path) -> Path:
     return _Upload(named) if str(named) in _UPLOADS else Path(named)
 
 
-def read_given(path: Path, bytes_max: int, what: str, hint: str = "") -> bytes:
+def read_named_file(path: Path, bytes_max: int, what: str, hint: str = "") -> bytes:
     """All bytes of a file that somebody named. Raises ``OSError``; ``ConfigError`` if it is longer
     than any ``what``.
     """

@@ -42,7 +42,7 @@ def _union(columns: str, places: Iterable[str], condition: str) -> str:
     )
 
 
-class Reader:
+class DatabaseReader:
     """Committed rows of a database of either schema; ``get`` and ``scan`` check each checksum.
 
     Beside a running node, begin a transaction first: the journal is read once, here.

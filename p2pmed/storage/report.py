@@ -15,7 +15,7 @@ from typing import Final
 from p2pmed.ledger.history import runs_of
 from p2pmed.storage.connections import open_reader
 from p2pmed.storage.home import read_disk
-from p2pmed.storage.reader import Reader
+from p2pmed.storage.reader import DatabaseReader
 from p2pmed.storage.schema import storage_error
 from p2pmed.values import Value
 from p2pmed.world import Space
@@ -40,7 +40,7 @@ def measure(path: Path) -> SpaceReport:
     try:
         with closing(open_reader(path)) as reader:
             reader.execute("BEGIN")
-            rows = Reader(reader)
+            rows = DatabaseReader(reader)
             spaces = {space: sums for space in Space for sums in _sizes(rows, space, 0).values()}
             local = _sizes(rows, Space.LOCAL, 2)
             page = reader.execute("PRAGMA page_size").fetchone()[0]
@@ -63,7 +63,7 @@ def count_dropped(path: Path) -> dict[str, int]:
         }
 
 
-def _sizes(reader: Reader, space: Space, by: int) -> dict[bytes, tuple[int, int]]:
+def _sizes(reader: DatabaseReader, space: Space, by: int) -> dict[bytes, tuple[int, int]]:
     found = reader.sizes(space, b"", b"\xff" * 512, by=by)
     return {start: (rows, size + ROW_BYTES * rows) for start, (rows, size) in found.items()}
 
@@ -73,7 +73,7 @@ def sample(path: Path, space: Space, rows_max: int) -> Iterator[bytes]:
     try:
         with closing(open_reader(path)) as reader:
             reader.execute("BEGIN")
-            recent = Reader(reader).recent[space].rows
+            recent = DatabaseReader(reader).recent[space].rows
             last = reader.execute("SELECT max(rowid) FROM bulk").fetchone()[0] or 0
             step = max(1, (last + len(recent)) // rows_max)
             for at in range(1, last + 1, step):

@@ -52,7 +52,7 @@ from p2pmed.storage.files import Ballast, exclusive, raising_disk_errors
 from p2pmed.storage.journal import Journal, JournalLimits, Piece
 from p2pmed.storage.memory import Row, StagedMap
 from p2pmed.storage.pace import Pace
-from p2pmed.storage.reader import Reader
+from p2pmed.storage.reader import DatabaseReader
 from p2pmed.storage.row_repair import repair_rows
 from p2pmed.storage.schema import BUSY_MS, may_be_disk_full, prepare, refuse_damage, storage_error
 from p2pmed.system.files import FILE_MODE
@@ -122,7 +122,7 @@ class SqliteDisk:
         """Whether somebody waits for work that will commit again: a pause in it is no rest."""
         self._writer = writer
         self._raw = raw
-        self._reader, self._rows = reader, Reader(reader)
+        self._reader, self._rows = reader, DatabaseReader(reader)
         self._staged = self.near = StagedMap(self._rows)
         """``near`` has only the rows that this disk has not dropped."""
         self.copies: Copies | None = None

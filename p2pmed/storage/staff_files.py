@@ -22,7 +22,7 @@ import msgspec
 from p2pmed.engine import Entropy
 from p2pmed.errors import INPUT_ERRORS, ConfigError, Conflict, DecodeError, Locked, NotFound
 from p2pmed.identity import staff
-from p2pmed.identity.key_stretching import USUAL, Cost
+from p2pmed.identity.key_stretching import USUAL_STRETCH_COST, Cost
 from p2pmed.identity.staff import STAFF_BYTES_MAX, StaffFile, make_staff, read_staff
 from p2pmed.sentences import say
 from p2pmed.storage.files import make_folder, read_file, replace_file
@@ -51,7 +51,7 @@ def create_staff(
     device: bytes,
     created_ms: int,
     entropy: Entropy,
-    cost: Cost = USUAL,
+    cost: Cost = USUAL_STRETCH_COST,
     salt: bytes = b"",
     name: str = "",
     seed: bytes = b"",

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 
 if TYPE_CHECKING:
     from p2pmed.testing.clinics import LocalClinic, local_clinic
@@ -28,7 +28,7 @@ __all__ = [
     "until",
 ]
 if not TYPE_CHECKING:  # or type checkers would accept every misspelt name
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 
 def __dir__() -> list[str]:

@@ -164,7 +164,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         replica.ordering.deferred_entries.DeferredEntries _links
         replica.ordering.rule_upgrades.RuleUpgrades _links
         replica.ordering.followers.Followers _links
-        replica.county_sync.urgent_entries.Urgent _given
+        replica.county_sync.urgent_entries.UrgentEntries _given
         replica.county_sync.urgent_entries._Wish peers
         replica.attachments.file_client.Fetching _sources _rest_ms _tired
         replica.attachments.engine.AttachmentEngine _relayed
@@ -191,10 +191,10 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         replica.county_sync.whole_logs.filters.FilterServer _logs_at _logs_at[]
         replica.county_sync.whole_logs.filters._Village devices
         replica.county_sync.scope.SyncScope named
-        gossip.frontier.Mirror _numbers
+        gossip.frontier.PeerFrontier _numbers
         ledger.backlog.Backlog _open
         ledger.chain.Chain _last_runs _tips
-        ledger.gaps.Gaps holes
+        ledger.gaps.EntryStubs holes
         ledger.intake.Intake _ahead
         ledger.logs.AuthorLogs _grown_at _author_logs _logs_of _numbers _order ordered
         replica.logs.subject_index.Subjects _logs
@@ -247,7 +247,8 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         consensus.bft.ballots.Ballots _cast _mine _tallies to_finalize
         consensus.bft.execution.Execution _unsure
         consensus.bft.journal.Journal _written
-        consensus.bft.live.Live blocks bodiless early finalized notarized nullified proposals valid
+        consensus.bft.live.UndecidedChain blocks bodiless early finalized notarized nullified
+        consensus.bft.live.UndecidedChain proposals valid
         ledger.chain.Chain _executed
         consensus.runner.EngineRunner _deciding _unproven
         """,
@@ -360,9 +361,9 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     ),
     (BUCKETS, "gossip.frontier.Clipped _known _stale"),
     (BUCKETS, "gossip.frontier.LogTable _buckets _known _stale"),
-    (BUCKETS, "gossip.frontier.Mirror _foreign _known _stale"),
+    (BUCKETS, "gossip.frontier.PeerFrontier _foreign _known _stale"),
     (AUTHOR_LOGS_MAX, "gossip.frontier.LogTable _buckets[]"),
-    (FOREIGN_LOGS_MAX, "gossip.frontier.Mirror _foreign[]"),
+    (FOREIGN_LOGS_MAX, "gossip.frontier.PeerFrontier _foreign[]"),
     (LEFT_OUT_MAX, "gossip.frontier.Clipped limits"),
     (LEFT_OUT_MAX, "gossip.scopes.Scopes _out"),
     (AUTHOR_LOGS_MAX, "gossip.scopes._Unconfirmed wanted"),
@@ -471,9 +472,12 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         "medical.runtime.erasure.Shredding _confirmations _confirmations[]",
     ),
     (subjects.KNOWN_MAX, "replica.logs.subject_index.Subjects _parts"),
-    (urgent_entries.AHEAD_MAX, "replica.county_sync.urgent_entries.Urgent _ahead"),
-    (urgent_entries.KNOWN_MAX, "replica.county_sync.urgent_entries.Urgent _given[] _known"),
-    (PEERS_MAX * urgent_entries.NAMES_MAX, "replica.county_sync.urgent_entries.Urgent _wishes"),
+    (urgent_entries.AHEAD_MAX, "replica.county_sync.urgent_entries.UrgentEntries _ahead"),
+    (urgent_entries.KNOWN_MAX, "replica.county_sync.urgent_entries.UrgentEntries _given[] _known"),
+    (
+        PEERS_MAX * urgent_entries.NAMES_MAX,
+        "replica.county_sync.urgent_entries.UrgentEntries _wishes",
+    ),
     # What is fetched for others, or from them.
     (SPACE_REQUESTS_MAX, "replica.attachments.engine.AttachmentEngine _awaiting_space"),
     (2 * LOOK_MAX, "replica.attachments.engine.AttachmentEngine _look _news"),

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from p2pmed.consensus.interface import header_digest
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock
@@ -138,7 +138,7 @@ def _count_ledger(disk: Disk, ledger: bytes, founding: FoundingProof, count: Hom
             return
         for proven_height, digest, block in unproven:
             count.blocks[ledger, proven_height] = digest
-            body = decode_body(block.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+            body = decode_block_body(block.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
             tips.update({tip.log_key: tip.seq + 1 for tip in body.tips})
             epoch = body.next_epoch or epoch
         unproven = []

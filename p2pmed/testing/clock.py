@@ -93,7 +93,7 @@ class SimEntropy:
         return found[:size]
 
 
-def seeded(seed: int, purpose: str) -> Random:
+def seeded_random(seed: int, purpose: str) -> Random:
     """Dice for one purpose, so that one part's rolls do not shift another's."""
     material = blake2b(f"{seed}/{purpose}".encode(), digest_size=8).digest()
     return Random(int.from_bytes(material, "big"))

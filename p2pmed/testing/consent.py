@@ -41,7 +41,7 @@ from p2pmed.testing.consent_world import (
     ConsentWorld,
     Reading,
 )
-from p2pmed.testing.defect_patches import Plant, sown
+from p2pmed.testing.defect_patches import InjectedDefect, sown
 from p2pmed.testing.scenario import SeedOptions, SeedReport, Step
 from p2pmed.wire.hashing import hash_bytes
 
@@ -244,7 +244,7 @@ def _story(seed: int) -> tuple[Step, ...]:
 
 def play(seed: int, options: SeedOptions) -> SeedReport:
     """Play one seed. Raises ``KeyError`` for a defect that is not in ``CONSENT_DEFECTS``."""
-    plant = Plant()
+    plant = InjectedDefect()
     if options.planted:
         # Defects patch this module too: they are known to the player, not to the played.
         from p2pmed.testing.consent_defects import CONSENT_DEFECTS

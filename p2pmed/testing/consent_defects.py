@@ -10,7 +10,7 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.medical.record.reads import Gate
-from p2pmed.testing.defect_patches import Defects, Patch, around, skipped
+from p2pmed.testing.defect_patches import Defects, Patch, patch_around, patch_to_skip
 
 GATE: Final = "p2pmed.medical.record.reads:Gate"
 CONSENT: Final = "p2pmed.medical.record.consent"
@@ -26,7 +26,7 @@ CONSENT_DEFECTS: Final = Defects(found_within=60)
     "reads.md 4",
     "audited",
 )
-@around(GATE, "announce")
+@patch_around(GATE, "announce")
 def _at_once(real: Any, gate: Gate, records: Any) -> int:
     token: int = real(gate, records)
     gate.stored(token)
@@ -39,7 +39,7 @@ def _at_once(real: Any, gate: Gate, records: Any) -> int:
     "records.md 24.1",
     "leave",
 )
-@around(CONSENT, "grant_in_force")
+@patch_around(CONSENT, "grant_in_force")
 def _never_revoked(real: Any, row: Any, at_ms: Any) -> Any:
     return real(msgspec.structs.replace(row, revoked=False), at_ms)
 
@@ -47,7 +47,7 @@ def _never_revoked(real: Any, row: Any, at_ms: Any) -> Any:
 @CONSENT_DEFECTS.add(
     "last moment not asked", "a grant ends with its time", "records.md 24.1", "leave"
 )
-@around(CONSENT, "grant_in_force")
+@patch_around(CONSENT, "grant_in_force")
 def _never_over(real: Any, row: Any, at_ms: Any) -> Any:
     return real(msgspec.structs.replace(row, until=0), at_ms)
 
@@ -67,21 +67,21 @@ CONSENT_DEFECTS.add(
     "only what was announced is opened",
     "reads.md 4",
     "audited",
-    skipped(GATE, "may", answer=True),
+    patch_to_skip(GATE, "may", answer=True),
 )
 CONSENT_DEFECTS.add(
     "delegation not asked",
     "what was given under a delegation ends with it",
     "records.md 26.4",
     "leave",
-    skipped(CONSENT, "delegation_holds", answer=True),
+    patch_to_skip(CONSENT, "delegation_holds", answer=True),
 )
 CONSENT_DEFECTS.add(
     "emergency without end",
     "an emergency ends with its time, and when it is closed",
     "emergency.md 9",
     "leave",
-    skipped(ROW, "is_open", answer=True),
+    patch_to_skip(ROW, "is_open", answer=True),
 )
 CONSENT_DEFECTS.add(
     "leave asked once",

@@ -25,7 +25,7 @@ from p2pmed.medical.record.consent import AccessGrant, AccessRevoke
 from p2pmed.medical.record.delegation import AccessDelegate
 from p2pmed.medical.record.emergency import EmergencyClose, EmergencyOpen, emergency_row
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.patients import PATIENT_KEYS, PATIENTS, PatientKeyRow, PatientRow
+from p2pmed.medical.record.patients import PATIENT_KEYS, PATIENT_TABLE, PatientKeyRow, PatientRow
 from p2pmed.medical.record.reads import AuditRead, Gate
 from p2pmed.values import MutableStruct, Value
 from p2pmed.wire.hashing import hash_bytes
@@ -166,7 +166,7 @@ STAFF: Final = tuple(PersonKeys(hash_bytes(n), hash_bytes(b"box" + n)) for n in 
 def _base(registrar: bytes) -> Layer:
     layer = Layer(EmptyState())
     row = PatientRow(author=registrar, entry=REGISTRATION, patient_key=bytes(32), catchment="")
-    PATIENTS.put(layer, row, PATIENT)
+    PATIENT_TABLE.put(layer, row, PATIENT)
     key = PatientKeyRow(
         patient_key=bytes(32),
         sign_key=PATIENT_HAND.public,

@@ -32,14 +32,14 @@ from p2pmed.mesh.discrepancies import (
     DiscrepancyResolve,
     Ruling,
     discrepancy_id,
-    is_decided,
+    is_discrepancy_decided,
     open_discrepancies,
 )
 from p2pmed.replica import events
 from p2pmed.replica.county_sync.device_news import LOOK_MS
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
-from p2pmed.testing.clock import seeded
-from p2pmed.testing.defect_patches import Plant, sown
+from p2pmed.testing.clock import seeded_random
+from p2pmed.testing.defect_patches import InjectedDefect, sown
 from p2pmed.testing.faults import Mischief
 from p2pmed.testing.node_defects import plant
 from p2pmed.testing.scenario import SETTLE_MS_MAX, SeedOptions, SeedReport, report_of, state_of
@@ -90,7 +90,7 @@ class County:
 
     def __init__(self, seed: int, *, planted: str = "") -> None:
         self.simulation = Simulation(seed, planted=planted)
-        self._dice = seeded(seed, "county")
+        self._dice = seeded_random(seed, "county")
         self.village_a = self._village("a")
         self.village_b = self._village("b")
         self.hermit = self.simulation.add_node(
@@ -100,11 +100,11 @@ class County:
         self.hospital: SimNode | None = None
         self.simulation.separate([*self.village_a, self.hermit], self.village_b)
         self.mischief = Mischief(
-            self.simulation, self.nodes, seeded(seed, "faults"), days_alone_max=0
+            self.simulation, self.nodes, seeded_random(seed, "faults"), days_alone_max=0
         )
         self.mischief.away_ms_max = AWAY_MS // 2  # the county waits for a village no longer
         self._workloads = [
-            Workload(self.simulation, village, seeded(seed, f"workload {name}"))
+            Workload(self.simulation, village, seeded_random(seed, f"workload {name}"))
             for name, village in (("a", self.village_a), ("b", self.village_b))
         ]
         self.settle_ms = 0
@@ -137,7 +137,7 @@ class County:
         self.simulation.run_for(2_000)
         self.simulation.separate(self.village_a, self.village_b, [self.hermit])
         last_records = Workload(
-            self.simulation, [self.hermit], seeded(self.simulation.seed, "hermit")
+            self.simulation, [self.hermit], seeded_random(self.simulation.seed, "hermit")
         )
         for _ in range(5):
             last_records.write_at(self.hermit)
@@ -278,7 +278,7 @@ class County:
             return
         for node in [*self.nodes, self.hermit]:
             for first, second, _ in node.core.anchoring.county_alarms():
-                if not is_decided(node.mesh.chain.state, discrepancy_id(first, second)):
+                if not is_discrepancy_decided(node.mesh.chain.state, discrepancy_id(first, second)):
                     self.simulation.violated(
                         "progress", f"{node.name} does not know of the decision"
                     )
@@ -338,7 +338,7 @@ def _packs_of(node: SimNode) -> tuple[str, str]:
 
 def run_county(seed: int, *, planted: str = "") -> SeedReport:
     """The whole story of one seed."""
-    with sown(plant(planted) if planted else Plant()):
+    with sown(plant(planted) if planted else InjectedDefect()):
         county = County(seed, planted=planted)
         if county.form():
             county.live_apart()

@@ -41,17 +41,17 @@ def set_to(owner: Any, name: str, value: Any) -> Patch:
     return Patch(owner, name, lambda _: value)
 
 
-def instead(owner: Any, name: str) -> Callable[[Any], Patch]:
+def patch_instead(owner: Any, name: str) -> Callable[[Any], Patch]:
     """The decorated function stands there."""
     return partial(set_to, owner, name)
 
 
-def around(owner: Any, name: str) -> Callable[[Any], Patch]:
+def patch_around(owner: Any, name: str) -> Callable[[Any], Patch]:
     """The decorated function is called instead, with the real one before its arguments."""
     return lambda outer: Patch(owner, name, lambda real: lambda *a, **k: outer(real, *a, **k))
 
 
-def skipped(owner: Any, name: str, answer: Any = None) -> Patch:
+def patch_to_skip(owner: Any, name: str, answer: Any = None) -> Patch:
     """The function does nothing, and gives this answer."""
     return set_to(owner, name, lambda *_given, **_named: answer)
 
@@ -68,7 +68,7 @@ SHARED: Final = tuple(
 )
 
 
-class Plant(Value, kw_only=True):
+class InjectedDefect(Value, kw_only=True):
     """One defect; the default is none."""
 
     rule: str = ""
@@ -88,8 +88,8 @@ class Plant(Value, kw_only=True):
     patches: tuple[Patch, ...] = ()
 
 
-class Defects(dict[str, Plant]):
-    """Defects by name; ``usual`` are fields of ``Plant`` that most of them share."""
+class Defects(dict[str, InjectedDefect]):
+    """Defects by name; ``usual`` are fields of ``InjectedDefect`` that most of them share."""
 
     def __init__(self, **usual: Any) -> None:
         self._usual = usual
@@ -99,7 +99,9 @@ class Defects(dict[str, Plant]):
     ) -> Callable[[Patch], None]:
         """Declare a defect. Used as a decorator, it takes the patch below it too."""
         more = self._usual | own
-        self[name] = Plant(rule=rule, source=source, promise=promise, patches=patches, **more)
+        self[name] = InjectedDefect(
+            rule=rule, source=source, promise=promise, patches=patches, **more
+        )
         return lambda last: self.update({name: replace(self[name], patches=(*patches, last))})
 
 
@@ -120,6 +122,6 @@ def patched(patches: Iterable[Patch]) -> Iterator[None]:
         yield
 
 
-def sown(plant: Plant) -> AbstractContextManager[None]:
+def sown(plant: InjectedDefect) -> AbstractContextManager[None]:
     """The patches of a defect are in place meanwhile, above what all nodes share."""
     return patched((*SHARED, *plant.patches))

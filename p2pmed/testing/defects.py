@@ -15,7 +15,14 @@ from p2pmed.consensus.interface import Certified
 from p2pmed.ledger.logs import AuthorLog
 from p2pmed.ledger.lthash import EMPTY
 from p2pmed.replica.ordering.ledgers import HOME
-from p2pmed.testing.defect_patches import Defects, Patch, around, instead, set_to, skipped
+from p2pmed.testing.defect_patches import (
+    Defects,
+    Patch,
+    patch_around,
+    patch_instead,
+    patch_to_skip,
+    set_to,
+)
 from p2pmed.world import Space
 
 _CHAIN: Final = "p2pmed.ledger.chain:Chain"
@@ -33,7 +40,7 @@ def _after(owner: str, name: str) -> Callable[[Any], Patch]:
         then(*given, **named)
         return result
 
-    return lambda then: around(owner, name)(partial(changed, then))
+    return lambda then: patch_around(owner, name)(partial(changed, then))
 
 
 # --- executing --------------------------------------------------------------------------------
@@ -84,7 +91,7 @@ def _drop_verdicts(chain: Any, _block: Any, _certificate: Any, _tail: Any, done:
     "bft.md 4",
     "final means certified",
 )
-@around(_CHAIN, "_stage")
+@patch_around(_CHAIN, "_stage")
 def _without_proof(real: Any, self: Any, block: Any, _: Any, tail: Any, done: Any) -> None:
     real(self, block, None, tail, done)
 
@@ -95,7 +102,7 @@ def _without_proof(real: Any, self: Any, block: Any, _: Any, tail: Any, done: An
     "etcd-io/etcd#13766",
     "never halted",
 )
-@around("p2pmed.ledger.stored_blocks:StoredRows", "write")
+@patch_around("p2pmed.ledger.stored_blocks:StoredRows", "write")
 def _rows_come_later(real: Any, self: Any, key: bytes, value: bytes | None) -> None:
     """Rows of the state are staged with the block after theirs."""
     late = self.__dict__.setdefault("_late", [])
@@ -141,7 +148,7 @@ class _Durable:
     "author-log.md",
     "what is written is taken",
 )
-@around("p2pmed.replica.logs.local_log:LocalLog", "__init__")
+@patch_around("p2pmed.replica.logs.local_log:LocalLog", "__init__")
 def _from_the_disk(real: Any, self: Any, *, logs: Any, **given: Any) -> None:
     real(self, logs=_Durable(logs), **given)
 
@@ -155,7 +162,7 @@ def _from_the_disk(real: Any, self: Any, *, logs: Any, **given: Any) -> None:
     "storage.md 2",
     "final means durable",
 )
-@around("p2pmed.replica.effects:Flushes", "done")
+@patch_around("p2pmed.replica.effects:Flushes", "done")
 def _covers_all(real: Any, self: Any, effects: Any, token: Any) -> Any:
     return real(self, effects, max(self._after, default=token))
 
@@ -177,7 +184,7 @@ def _home_not_kept(ledgers: Any, _turn: Any, _founding: Any) -> None:
     "ava-labs/Simplex, PR 328",
     "one vote",
 )
-@around("p2pmed.replica.ordering.local_ledger", "rows_of")
+@patch_around("p2pmed.replica.ordering.local_ledger", "rows_of")
 def _half_the_rows(real: Any, disk: Any, epoch: Any) -> Any:
     """Only the last of the engine's rows is read at a start (ava-labs/Simplex, PR 328)."""
     return dict(list(real(disk, epoch).items())[-1:])
@@ -189,7 +196,7 @@ def _half_the_rows(real: Any, disk: Any, epoch: Any) -> Any:
     "cometbft#3372",
     "progress",
 )
-@around(_RUNNER, "run")
+@patch_around(_RUNNER, "run")
 def _deaf_engine(real: Any, self: Any, effects: Any, event: Any) -> None:
     if not isinstance(event, Certified):
         real(self, effects, event)
@@ -201,7 +208,7 @@ def _deaf_engine(real: Any, self: Any, effects: Any, event: Any) -> None:
     "storage.md 2",
     "a block has its bodies",
 )
-@around("p2pmed.storage.memory:StagedMap", "done")
+@patch_around("p2pmed.storage.memory:StagedMap", "done")
 def _newer_rows_too(real: Any, self: Any, batch: Any) -> None:
     """A flush also drops what was written again since: the newer row is never written."""
     real(self, batch)
@@ -218,7 +225,7 @@ def _newer_rows_too(real: Any, self: Any, batch: Any) -> None:
     "ava-labs/Simplex#551",
     "progress",
 )
-@around(_RUNNER, "_hand_over")
+@patch_around(_RUNNER, "_hand_over")
 def _keeps_the_engine(real: Any, self: Any, effects: Any) -> None:
     """The engine of an epoch goes on in the next one."""
     engine = self.engine
@@ -232,7 +239,7 @@ def _keeps_the_engine(real: Any, self: Any, effects: Any) -> None:
     "block.md 9",
     "final means certified",
 )
-@around("p2pmed.ledger.epochs:Epochs", "stage")
+@patch_around("p2pmed.ledger.epochs:Epochs", "stage")
 def _one_block_late(real: Any, self: Any, epoch: Any, height: Any) -> Any:
     """Who decides is taken from a height that is one too high."""
     return real(self, epoch, height + 1)
@@ -245,7 +252,7 @@ def _one_block_late(real: Any, self: Any, epoch: Any, height: Any) -> Any:
     "a block has its bodies",
     engine="raft",
 )
-@instead("p2pmed.consensus.raft.follower:Following", "on_offer")
+@patch_instead("p2pmed.consensus.raft.follower:Following", "on_offer")
 def _offers_believed(self: Any, message: Any, validator: Any) -> Any:
     """An offered block is taken like any other."""
     return self.on_append(message, validator)
@@ -257,7 +264,7 @@ def _offers_believed(self: Any, message: Any, validator: Any) -> Any:
     "storage.md 2.4",
     "a copy is durable",
 )
-@instead(_STEP + ":StepEffects", "with_next_commit")
+@patch_instead(_STEP + ":StepEffects", "with_next_commit")
 def _reported_at_once(effects: Any, then: Any) -> Any:
     return then(effects)
 
@@ -274,13 +281,13 @@ PATCHED.add(
     "what an entry refers to is ordered before it",
     "block.md 4",
     "final is true",
-    skipped(_CHAIN, "_is_ordered", answer=True),
+    patch_to_skip(_CHAIN, "_is_ordered", answer=True),
 )
 PATCHED.add(
     "early block sent plainly",
     "a block that no quorum holds travels as an offer",
     "raft.md 5.13",
     "a block has its bodies",
-    skipped("p2pmed.replica.ordering.proposals:Proposals", "is_spread", answer=True),
+    patch_to_skip("p2pmed.replica.ordering.proposals:Proposals", "is_spread", answer=True),
     engine="raft",
 )

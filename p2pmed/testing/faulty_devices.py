@@ -24,7 +24,7 @@ import msgspec
 from p2pmed.consensus.bft import messages as bft
 from p2pmed.consensus.interface import Block, header_digest
 from p2pmed.errors import DecodeError
-from p2pmed.ledger.block import Tip, content_hash, decode_body, tips_root
+from p2pmed.ledger.block import Tip, content_hash, decode_block_body, tips_root
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.quorum.certificate import Certificate, VoteKind, vote_bytes
 from p2pmed.replica.network.messages import ConsensusFrame, decode_message
@@ -294,7 +294,7 @@ def _broken(faulty: Liar, block: Block, dice: Random) -> Block:
         {"content": header.parent},
         {"ledger": header.parent},
     ]
-    body = decode_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+    body = decode_block_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX)
     summaries: list[dict[str, Any]] = [
         {"state": body.summary.verdicts},
         {"verdicts": body.summary.state},

@@ -14,7 +14,7 @@ import msgspec
 
 from p2pmed.consensus.interface import Block, header_digest
 from p2pmed.gossip.messages import Entries, Have, Head, Mark, Ping, Push
-from p2pmed.ledger.block import content_hash, decode_body
+from p2pmed.ledger.block import content_hash, decode_block_body
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.replica.transfer.chains import ChainBlocks
@@ -39,7 +39,7 @@ def _lie_in_sync(faulty: Any, target: int, message: Any) -> Sequence[Any] | None
 
 def _false_block(faulty: Any, target: int, stored: StoredBlock) -> StoredBlock:
     header, certificate = stored.block.header, stored.certificate
-    body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+    body = decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
     summary = msgspec.structs.replace(body.summary, time=body.summary.time + 1)
     other = Block(
         header=msgspec.structs.replace(header, content=content_hash(summary)),

@@ -11,11 +11,11 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.consensus.interface import BlockCheck, Evidence
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.execution import Executed
 from p2pmed.ledger.stored_blocks import StoredBlock
 from p2pmed.replica.transfer.chains import Faulty, Verified
-from p2pmed.testing.defect_patches import Defects, Patch, around, instead, skipped
+from p2pmed.testing.defect_patches import Defects, Patch, patch_around, patch_instead, patch_to_skip
 from p2pmed.wire import codec
 
 _CHAIN: Final = "p2pmed.ledger.chain:Chain"
@@ -34,7 +34,7 @@ FOR_FAULTY: Final = Defects(found_within=40)
 def _believes(*fields: str) -> Patch:
     """A voter takes these fields of a summary from the proposer, where it should compare."""
 
-    @around(_CHAIN, "_execute")
+    @patch_around(_CHAIN, "_execute")
     def execute(real: Any, self: Any, block: Any, body: Any, *grounds: Any) -> Any:
         done = real(self, block, body, *grounds)
         if isinstance(done, Executed):
@@ -52,7 +52,7 @@ def _believes(*fields: str) -> Patch:
     "author-log.md 5",
     "never halted",
 )
-@around("p2pmed.ledger.entry_choice:Picker", "gather")
+@patch_around("p2pmed.ledger.entry_choice:Picker", "gather")
 def _only_one_branch(real: Any, self: Any, below: Any, body: Any) -> Any:
     """A block that orders what is not here of a forked log is false, and not early."""
     found = real(self, below, body)
@@ -67,7 +67,7 @@ def _only_one_branch(real: Any, self: Any, below: Any, body: Any) -> Any:
     "author-log.md",
     "nobody writes in another's name",
 )
-@around("p2pmed.ledger.intake:Intake", "checked")
+@patch_around("p2pmed.ledger.intake:Intake", "checked")
 def _taken_unchecked(real: Any, self: Any, token: Any, good: Any) -> Any:
     return real(self, token, (True,) * len(good))
 
@@ -75,7 +75,7 @@ def _taken_unchecked(real: Any, self: Any, token: Any, good: Any) -> Any:
 @FOR_FAULTY.add(
     "parent in sync believed", "a block names the one below", "chains.md 3", "never halted"
 )
-@around(_PROOFS, "check_block")
+@patch_around(_PROOFS, "check_block")
 def _parent_as_reported(real: Any, stored: Any, epoch: Any, _: bytes, *rest: Any) -> Any:
     return real(stored, epoch, stored.block.header.parent, *rest)
 
@@ -83,9 +83,9 @@ def _parent_as_reported(real: Any, stored: Any, epoch: Any, _: bytes, *rest: Any
 @FOR_FAULTY.add(
     "content in sync believed", "a content is what its header says", "summit#173", "never halted"
 )
-@instead(_CHAINS, "_check_content")
+@patch_instead(_CHAINS, "_check_content")
 def _content_as_reported(block: Any) -> Any:
-    return decode_body(block.content, limit=1 << 24)
+    return decode_block_body(block.content, limit=1 << 24)
 
 
 @FOR_FAULTY.add(
@@ -94,7 +94,7 @@ def _content_as_reported(block: Any) -> Any:
     "ava-labs/Simplex#544",
     "never halted",
 )
-@around(_LEDGERS, "_carry_out")
+@patch_around(_LEDGERS, "_carry_out")
 def _a_lie_halts(real: Any, self: Any, step_effects: Any, effects: Any) -> None:
     """A peer's false block stops the ledger, as if it had been final."""
     effects = list(effects)
@@ -103,7 +103,7 @@ def _a_lie_halts(real: Any, self: Any, step_effects: Any, effects: Any) -> None:
         self.home.halt(step_effects, "a block that does not hold")
 
 
-@instead(_PROVEN, "next_run")
+@patch_instead(_PROVEN, "next_run")
 def _one_is_enough(self: Any) -> tuple[list[Any], int]:
     """Final as soon as a block has come, and its proof later."""
     height, check = self._chain.height + 1, self._chain.check
@@ -118,7 +118,7 @@ def _one_is_enough(self: Any) -> tuple[list[Any], int]:
     "final means certified",
     _one_is_enough,
 )
-@around(_CHAINS + ":LedgerChains", "_take")
+@patch_around(_CHAINS + ":LedgerChains", "_take")
 def _loose_too(real: Any, self: Any, ledger: bytes, known: Any, raws: Any) -> Any:
     """What no certificate speaks of is handed out as if one did."""
     taken, loose = real(self, ledger, known, raws)
@@ -132,7 +132,7 @@ def _loose_too(real: Any, self: Any, ledger: bytes, known: Any, raws: Any) -> An
     "tempo#1579",
     "no crash of its own",
 )
-@around(_RUNNER, "_perform")
+@patch_around(_RUNNER, "_perform")
 def _asserts_honesty(real: Any, self: Any, effects: Any, effect: Any) -> None:
     assert not isinstance(effect, Evidence), "a validator that signs twice"
     real(self, effects, effect)
@@ -171,26 +171,26 @@ FOR_FAULTY.add(
     "a log with two entries for one place is frozen",
     "author-log.md",
     "bounded",
-    skipped(_LOGS, "freeze"),
+    patch_to_skip(_LOGS, "freeze"),
 )
 FOR_FAULTY.add(
     "branches not asked for",
     "what a block orders of a forked log is fetched",
     "author-log.md 5",
     "progress",
-    skipped("p2pmed.replica.logs.admission:LogAdmission", "seek_branches"),
+    patch_to_skip("p2pmed.replica.logs.admission:LogAdmission", "seek_branches"),
 )
 FOR_FAULTY.add(
     "proof in sync believed",
     "a certificate is checked before its block is taken",
     "tendermint#5139",
     "never halted",
-    skipped(_PROOFS, "check_proof"),
+    patch_to_skip(_PROOFS, "check_proof"),
 )
 FOR_FAULTY.add(
     "certificates unchecked",
     "every signature of a certificate is checked",
     "cometbft#1749",
     "final means certified",
-    skipped(_BALLOTS, "check_certificate"),
+    patch_to_skip(_BALLOTS, "check_certificate"),
 )

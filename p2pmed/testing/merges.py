@@ -36,12 +36,18 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical import kinds
 from p2pmed.medical.supply.drugs.custody import Receive, Ship
 from p2pmed.medical.supply.drugs.packs import Commission
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, PackState
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, Pack, PackState
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver
 from p2pmed.mesh.county import absorbing_ledger
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.mesh.elections import MeshBallot
-from p2pmed.mesh.ledger_merge import MeshAdmit, MeshClose, MeshImport, admissions, awaited
+from p2pmed.mesh.ledger_merge import (
+    MeshAdmit,
+    MeshClose,
+    MeshImport,
+    admitted_ledgers,
+    awaited_merges,
+)
 from p2pmed.mesh.membership import is_revoked
 from p2pmed.mesh.rule_changes import MeshRules
 from p2pmed.mesh.seat_changes import MeshChange, MeshLeave
@@ -49,15 +55,15 @@ from p2pmed.mesh.seats import validator_status
 from p2pmed.node.admin.merges import admission, is_admitted
 from p2pmed.replica import events
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.defect_patches import (
     Defects,
+    InjectedDefect,
     Patch,
-    Plant,
-    around,
-    instead,
+    patch_around,
+    patch_instead,
+    patch_to_skip,
     set_to,
-    skipped,
     sown,
 )
 from p2pmed.testing.faulty_devices import ENGINE_LIES
@@ -168,7 +174,7 @@ class Merges:
 
     def __init__(self, seed: int) -> None:
         self.simulation = Simulation(seed, extra_kinds=[TAKE])
-        self._dice = seeded(seed, "merges")
+        self._dice = seeded_random(seed, "merges")
         self.story = story = Story.drawn(self._dice)
         self.villages = [
             [self._add(f"{name}{n}") for n in range(size)]
@@ -355,7 +361,7 @@ class Merges:
             self._write(node, admission(node.core, ledger, closes=closes))
         self._calm(
             lambda: all(
-                ledger in admissions(host[0].mesh.chain.state)
+                ledger in admitted_ledgers(host[0].mesh.chain.state)
                 and is_admitted(node.core, node.mesh, target, closes=closes)
                 for node in self._honest(guest)
             )
@@ -521,7 +527,7 @@ class Merges:
 
     def _has_ended(self) -> bool:
         state = self.villages[0][0].mesh.chain.state
-        if awaited(state) or not self._is_at_rest():
+        if awaited_merges(state) or not self._is_at_rest():
             return False
         if not all(validator_status(state, node.key) for node in self.clinics):
             return False
@@ -561,12 +567,14 @@ class Merges:
         for state in states:
             if any(len(times) > 1 for _, times in state.scan(_EXECUTED)):
                 self.simulation.violated("nothing is applied twice", "a ticket")
-            if sum(row.state is PackState.DISPENSED for _, row in UNITS.scan(state)) != len(gone):
+            if sum(row.state is PackState.DISPENSED for _, row in PACK_TABLE.scan(state)) != len(
+                gone
+            ):
                 self.simulation.violated(
                     "no pack is back on the shelf", f"{len(gone)} were handed out"
                 )
             for key in self._closed:
-                held = (r for _, r in UNITS.scan(state) if r.state is not PackState.DISPENSED)
+                held = (r for _, r in PACK_TABLE.scan(state) if r.state is not PackState.DISPENSED)
                 if not is_revoked(state, key) or any(row.holder == key for row in held):
                     self.simulation.violated(
                         "no pack is back on the shelf", "a closed clinic holds one"
@@ -628,7 +636,7 @@ DEFECTS: Final = Defects(found_within=7)
     "spec/merging.md",
     "a merge changes no meaning",
 )
-@around(_LATE, "_execute_spend")
+@patch_around(_LATE, "_execute_spend")
 def _as_applied(real: Any, self: Any, entry: Any, first: Any, *rest: Any) -> Any:
     return real(self, entry, Verdict(code="applied"), *rest)
 
@@ -639,7 +647,7 @@ def _as_applied(real: Any, self: Any, entry: Any, first: Any, *rest: Any) -> Any
     "spec/merging.md",
     "nothing is applied twice",
 )
-@around(_LATE, "_execute_waiting")
+@patch_around(_LATE, "_execute_waiting")
 def _twice(real: Any, *given: Any) -> Any:
     return (real(*given), real(*given))[0]
 
@@ -650,7 +658,7 @@ def _twice(real: Any, *given: Any) -> Any:
     "spec/merging.md",
     "one ledger for each vote key",
 )
-@instead("p2pmed.replica.membership.migration:Migration", "_renew_keys")
+@patch_instead("p2pmed.replica.membership.migration:Migration", "_renew_keys")
 def _keeps_keys(self: Any, effects: Any, home: Any, move: Any) -> Any:
     return self._keep(effects, replace(move, keyed=True))
 
@@ -666,7 +674,7 @@ DEFECTS.add(
     "an entry that waits is executed when the ledger can",
     "spec/merging.md",
     "progress",
-    skipped("p2pmed.replica.ordering.deferred_entries:DeferredEntries", "_note"),
+    patch_to_skip("p2pmed.replica.ordering.deferred_entries:DeferredEntries", "_note"),
 )
 DEFECTS.add(
     "packs not imported",
@@ -680,7 +688,7 @@ DEFECTS.add(
     "what a revoked clinic shipped in good time counts where the revocation came first",
     "spec/merging.md",
     "no pack is back on the shelf",
-    skipped("p2pmed.mesh.outcomes", "note_cut_off"),
+    patch_to_skip("p2pmed.mesh.outcomes", "note_cut_off"),
 )
 DEFECTS.add(
     "any clock is believed",
@@ -708,7 +716,7 @@ DEFECTS.add(
 
 def play(seed: int, options: SeedOptions) -> SeedReport:
     """The scenario ``merge``."""
-    with sown(DEFECTS[options.planted] if options.planted else Plant()):
+    with sown(DEFECTS[options.planted] if options.planted else InjectedDefect()):
         merges = Merges(seed)
         merges.play()
     return merges.report()

@@ -31,7 +31,14 @@ from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.replica.ordering.ledgers import Ledgers
 from p2pmed.replica.replica import Replica
 from p2pmed.replica.transfer.snapshot_server import PartRows
-from p2pmed.testing.defect_patches import Defects, Plant, around, instead, set_to, skipped
+from p2pmed.testing.defect_patches import (
+    Defects,
+    InjectedDefect,
+    patch_around,
+    patch_instead,
+    patch_to_skip,
+    set_to,
+)
 from p2pmed.testing.defects import PATCHED
 from p2pmed.testing.lie_defects import FOR_FAULTY
 from p2pmed.values import replace
@@ -49,7 +56,7 @@ from p2pmed.world import Clock
 _OWN: Final = Defects(found_within=30)
 
 
-@instead("p2pmed.replica.transfer.snapshot_server:Giving", "_part")
+@patch_instead("p2pmed.replica.transfer.snapshot_server:Giving", "_part")
 def _as_it_is(self: Any, request: Any, *_: Any) -> PartRows:
     """What now stands where the part began."""
     home = self._home()
@@ -63,7 +70,7 @@ _SMALL: Final = (
     set_to("p2pmed.ledger.parts", "ROWS_A_PART", 16),
 )
 _MOVING: Final = (
-    skipped("p2pmed.ledger.parts:HeldState", "keep"),
+    patch_to_skip("p2pmed.ledger.parts:HeldState", "keep"),
     _as_it_is,
 )
 """The state goes on under who reads it, and is given as it is by now."""
@@ -76,10 +83,10 @@ _MOVING: Final = (
     "final is true",
     *_SMALL,
     *_MOVING,
-    skipped("p2pmed.replica.transfer.state_parts:Gathering", "_is_certified", answer=True),
+    patch_to_skip("p2pmed.replica.transfer.state_parts:Gathering", "_is_certified", answer=True),
     found_within=40,
 )
-@around("p2pmed.replica.transfer.state_parts", "open_part")
+@patch_around("p2pmed.replica.transfer.state_parts", "open_part")
 def _unseen(real: Any, raw: bytes, ref: Any) -> Any:
     """A part is taken for the one that was asked for."""
     return real(raw, PartRef(start=ref.start, hash=hash_bytes(raw)))
@@ -160,7 +167,7 @@ class _FinalTooSoon(Ledgers):
         super()._on_decided(effects, decided)
         entries, verdicts = tuple(decided.entries), tuple(decided.verdicts)
         header = decided.header
-        effects.notify(events.Final(header.ledger, header.height, entries, verdicts))
+        effects.notify(events.BlockFinalized(header.ledger, header.height, entries, verdicts))
 
 
 class _StoredTooSoon(LogAdmission):
@@ -321,10 +328,10 @@ _OWN.add(
 )
 
 
-FOR_DICE: Final[Mapping[str, Plant]] = MappingProxyType({**PATCHED, **_OWN})
-PLANTED: Final[Mapping[str, Plant]] = MappingProxyType({**FOR_DICE, **FOR_FAULTY})
+FOR_DICE: Final[Mapping[str, InjectedDefect]] = MappingProxyType({**PATCHED, **_OWN})
+PLANTED: Final[Mapping[str, InjectedDefect]] = MappingProxyType({**FOR_DICE, **FOR_FAULTY})
 
 
-def plant(name: str) -> Plant:
+def plant(name: str) -> InjectedDefect:
     """The defect called ``name``. Raises ``KeyError``."""
     return PLANTED[name]

@@ -28,14 +28,19 @@ from p2pmed.ledger.deferrals import AWAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry, LogKey
-from p2pmed.medical.insurance.scheme.rules import SETTLED, SchemeSettle
+from p2pmed.medical.insurance.scheme.rules import SETTLEMENT_TABLE, SchemeSettle
 from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
 from p2pmed.mesh.copies import copy_verdict
-from p2pmed.mesh.discrepancies import DiscrepancyResolve, Ruling, is_decided, open_discrepancies
+from p2pmed.mesh.discrepancies import (
+    DiscrepancyResolve,
+    Ruling,
+    is_discrepancy_decided,
+    open_discrepancies,
+)
 from p2pmed.replica.county_sync.anchors.proofs import REQUEST_MS
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.replica.replica import Replica
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.faults import Mischief
 from p2pmed.testing.scenario import SETTLE_MS_MAX, SeedOptions, SeedReport, report_of, state_of
 from p2pmed.testing.simulation import SimNode, Simulation
@@ -70,7 +75,7 @@ def written_by(node: SimNode) -> list[Entry]:
 
 
 def _decisions(node: SimNode) -> dict[bytes, tuple[str, ...]]:
-    return {key: row.body.to for key, row in SETTLED.scan(node.mesh.chain.state)}
+    return {key: row.body.to for key, row in SETTLEMENT_TABLE.scan(node.mesh.chain.state)}
 
 
 class Parts:
@@ -78,7 +83,7 @@ class Parts:
 
     def __init__(self, simulation: Simulation, *, seats: int = 3, insurers: int = 0) -> None:
         self.simulation = simulation
-        self._dice = seeded(simulation.seed, "parts")
+        self._dice = seeded_random(simulation.seed, "parts")
         self.seats = [
             simulation.add_node(f"county-{n}", roles=("county",), place="shan", policy=WILLING)
             for n in range(seats)
@@ -97,7 +102,7 @@ class Parts:
         self.mischief = Mischief(
             simulation,
             [*self.seats, *self.devices, *self.insurers],
-            seeded(simulation.seed, "faults"),
+            seeded_random(simulation.seed, "faults"),
             days_alone_max=0,
         )
         self.mischief.away_ms_max = AWAY_MS // 2  # the county waits for a village no longer
@@ -159,7 +164,10 @@ class Parts:
     def suffer(self) -> None:
         """The villages write, and faults strike."""
         simulation, dice = self.simulation, self._dice
-        loads = [Workload(simulation, v, seeded(simulation.seed, v[0].name)) for v in self.villages]
+        loads = [
+            Workload(simulation, v, seeded_random(simulation.seed, v[0].name))
+            for v in self.villages
+        ]
         if not self._twice:
             loads[1].lots = "M"
         self.mischief.begin()
@@ -238,7 +246,7 @@ class Parts:
             verdicts = [_verdict_at(node, each.entries[0]) if each else None for each in replies]
             if not all(verdict and verdict.applied for verdict in verdicts):
                 return False
-            if not all(is_decided(chain.state, each) for each in discrepancies):
+            if not all(is_discrepancy_decided(chain.state, each) for each in discrepancies):
                 return False
         return True
 
@@ -264,7 +272,7 @@ class Parts:
                 logs = (log.key for log in replica.logs)
                 if any(_is_foreign(each, known) for each in logs):
                     yield "a log that is not the village's part"
-                rows = SETTLED.scan(replica.overlay.state())
+                rows = SETTLEMENT_TABLE.scan(replica.overlay.state())
                 if not self._twice and any(replica.scope.place not in e.body.to for _, e in rows):
                     yield "a decision about another place"
                 others = [h for name, h in replica.chains.heads() if name != replica.home.ledger]

@@ -15,7 +15,7 @@ from p2pmed.functions.hooks import load
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
-    from p2pmed.testing.defect_patches import Plant
+    from p2pmed.testing.defect_patches import InjectedDefect
     from p2pmed.testing.scenario import Play
 
 
@@ -95,10 +95,10 @@ def play_of(scenario: str) -> Play:
     return cast("Play", load(SCENARIOS[scenario].play))
 
 
-def defects(scenario: str) -> Mapping[str, Plant]:
+def defects(scenario: str) -> Mapping[str, InjectedDefect]:
     """The scenario's own defects, by name; empty if it has none. Raises ``KeyError``."""
     place = SCENARIOS[scenario].planted
-    return cast("Mapping[str, Plant]", load(place)) if place else {}
+    return cast("Mapping[str, InjectedDefect]", load(place)) if place else {}
 
 
 def scenario_of_defect(name: str) -> str | None:

@@ -36,7 +36,7 @@ from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.ledger.author_log import logs_beside, rows_of
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.block_order import bodies_of, ordering_of
 from p2pmed.ledger.stored_blocks import STATE_SUM
 from p2pmed.ledger.transaction import Entry
@@ -55,8 +55,8 @@ from p2pmed.replica.ordering.local_ledger import LocalLedger
 from p2pmed.replica.replica import NodeIdentity, Replica
 from p2pmed.testing.bounds import overgrown
 from p2pmed.testing.checkers import Oracle, VoteWatch, block_faults, is_durable
-from p2pmed.testing.clock import EPOCH_MS, Agenda, SimClock, SimEntropy, seeded
-from p2pmed.testing.defect_patches import Plant
+from p2pmed.testing.clock import EPOCH_MS, Agenda, SimClock, SimEntropy, seeded_random
+from p2pmed.testing.defect_patches import InjectedDefect
 from p2pmed.testing.disk import SimDisk
 from p2pmed.testing.faulty_devices import Liar
 from p2pmed.testing.files import SimFiles
@@ -127,14 +127,14 @@ class Simulation:
         self.steps = 0
         self.injected: dict[str, int] = {}
         """Faults by kind, as they struck."""
-        self._plant = plant(planted) if planted else Plant()
+        self._plant = plant(planted) if planted else InjectedDefect()
         self._make_replica = make_replica or self._plant.replica
         self._registry = Registry([*built_in_kinds(medicine=medicine), *extra_kinds])
         self._requests = 0
         self._submitted = 0
         """The last request that writes."""
-        self._net = seeded(seed, "net")
-        self._fate = seeded(seed, "fate")
+        self._net = seeded_random(seed, "net")
+        self._fate = seeded_random(seed, "fate")
         self.network = SimNetwork(self.agenda, self._net, self, self.struck)
         self._by_key: dict[bytes, list[SimNode]] = {}
         """Devices by key: one, or two while it has a twin."""
@@ -218,7 +218,7 @@ class Simulation:
             site=site,
             clock=SimClock(self.agenda, clock_offset_ms),
             disk=SimDisk(),
-            rng=seeded(self.seed, f"node {name}"),
+            rng=seeded_random(self.seed, f"node {name}"),
             entropy=entropy,
             files=SimFiles() if self._attachments else None,
         )
@@ -249,7 +249,7 @@ class Simulation:
             name=name,
             number=len(self._devices),
             disk=node.disk.image(),
-            rng=seeded(self.seed, f"node {name}"),
+            rng=seeded_random(self.seed, f"node {name}"),
             replica=None,
             waiting=[],
             flushing=False,
@@ -720,7 +720,7 @@ class Simulation:
         if not self._honest(node):
             return
         match notice:
-            case events.Final():
+            case events.BlockFinalized():
                 self._check_final(node, notice)
             case events.LedgerFounded():
                 self._check_successor(node)
@@ -765,7 +765,7 @@ class Simulation:
                     "nobody writes in another's name", f"{node.name}: {entry.kind} {entry.seq}"
                 )
 
-    def _check_final(self, node: SimNode, final: events.Final) -> None:
+    def _check_final(self, node: SimNode, final: events.BlockFinalized) -> None:
         """*Final* was said: it must be durable here, and proven."""
         stored = node.disk.durable_block(final.ledger, final.height)
         if stored is None:
@@ -818,7 +818,7 @@ class Simulation:
             self.violated("final means durable", f"{node.name}: block {height}")
             return
         rows = node.disk.durable_scan(Space.STATE, ledger)
-        root = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary.state
+        root = decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary.state
         if sum_of_rows((key[32:], value) for key, value in rows) != root:
             self.violated("final is true", f"{node.name}: a snapshot of another state")
 
@@ -867,7 +867,7 @@ class Simulation:
         stored = node.disk.durable_block(ledger, height)
         if stored is None:
             return
-        body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+        body = decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
         entries = bodies_of(node.disk, replica.logs, ledger, body)
         ordering = ordering_of(node.disk, replica.logs, ledger, height, body)
         if entries is None or ordering is None:

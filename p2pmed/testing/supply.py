@@ -29,13 +29,13 @@ from p2pmed.medical.supply.drugs.alerts import Move, Seen, SeenPack, impossible
 from p2pmed.medical.supply.drugs.custody import Receive, Ship
 from p2pmed.medical.supply.drugs.packs import Commission, Recall
 from p2pmed.medical.supply.drugs.queries import holders_of_lot
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, PackState
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, Pack, PackState
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver
 from p2pmed.mesh.county import ANCHOR_TYPE
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.mesh.membership import member
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.scenario import SeedOptions, SeedReport, report_of, state_of
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.workload import EXPIRY_DAY, GTIN
@@ -77,7 +77,7 @@ class Supply:
 
     def __init__(self, seed: int, *, nodes: int = 0, packs: int = PACKS_EACH) -> None:
         self.simulation = Simulation(seed)
-        self._dice = seeded(seed, "supply")
+        self._dice = seeded_random(seed, "supply")
         self._packs = packs
         clinics = max(nodes or NODES_DEFAULT, NODES_MIN) - 1  # and the hospital
         count = max(2, -(-clinics // VILLAGE_SIZE))
@@ -227,7 +227,7 @@ class Supply:
     def check(self) -> None:
         """See the module's docstring, point 4."""
         self.simulation.check_everywhere()
-        rows = [row for _, row in UNITS.scan(self.hospital.mesh.chain.state)]
+        rows = [row for _, row in PACK_TABLE.scan(self.hospital.mesh.chain.state)]
         gone = sum(row.state is PackState.DISPENSED for row in rows)
         if (len(rows), gone) != (self._total, len(self._given)):
             self.simulation.violated(

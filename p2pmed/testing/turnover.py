@@ -36,7 +36,7 @@ from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave
 from p2pmed.mesh.seats import learners, validator_keys, validator_status
 from p2pmed.quorum.certificate import quorum_size
 from p2pmed.replica.ordering.local_ledger import LocalLedger
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.faults import Fault, Mischief
 from p2pmed.testing.simulation import SimNode
 from p2pmed.wire.codec import Wire
@@ -313,7 +313,7 @@ class Turnover:
     """When the seats of one seed are to change, and how."""
 
     def __init__(self, seed: int) -> None:
-        self._dice = dice = seeded(seed, "turnover")
+        self._dice = dice = seeded_random(seed, "turnover")
         self.quiet = dice.random() < QUIET_SHARE
         """Whether the founders keep their seats, but for faults of the swarm."""
         drawn = [kind for kind in CHANGES if dice.random() < KIND_SHARE]

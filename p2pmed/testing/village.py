@@ -24,8 +24,8 @@ from typing import Any, Final, Literal, cast
 from p2pmed.kinds.registry import Kind
 from p2pmed.replica.maintenance.snapshots import BLOCKS_BEHIND
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
-from p2pmed.testing.clock import seeded
-from p2pmed.testing.defect_patches import Plant, sown
+from p2pmed.testing.clock import seeded_random
+from p2pmed.testing.defect_patches import InjectedDefect, sown
 from p2pmed.testing.faults import Fault, Mischief
 from p2pmed.testing.misdeeds import BFT_KINDS, LIES, RAFT_KINDS
 from p2pmed.testing.node_defects import plant
@@ -105,22 +105,22 @@ class Village:
         self.story: list[Step] = []
         """The steps that were played."""
         if blocks_behind is None:
-            early = seeded(seed, "snapshots").random() < EARLY_SHARE
+            early = seeded_random(seed, "snapshots").random() < EARLY_SHARE
             blocks_behind = BLOCKS_BEHIND_EARLY if early else BLOCKS_BEHIND
         self.simulation = Simulation(
             seed, planted=planted, blocks_behind=blocks_behind, extra_kinds=extra_kinds
         )
-        self._dice = seeded(seed, "village")
+        self._dice = seeded_random(seed, "village")
         policy = MeshPolicy(auto=True, size=len(VALIDATORS), engine=engine)
         self.nodes = [
             self.simulation.add_node(name, roles=roles, policy=policy) for name, roles in VALIDATORS
         ]
-        self.workload = Workload(self.simulation, self.nodes, seeded(seed, "workload"))
+        self.workload = Workload(self.simulation, self.nodes, seeded_random(seed, "workload"))
         # A lonely Raft member asks for votes every two seconds, for days.
         self.mischief = Mischief(
             self.simulation,
             self.nodes,
-            seeded(seed, "faults"),
+            seeded_random(seed, "faults"),
             days_alone_max=30 if engine == "bft" else 0,
             kinds=self.kinds[engine],
             lies=LIES,
@@ -131,7 +131,7 @@ class Village:
 
     def _choose_faulty(self) -> SimNode | None:
         """In most seeds one device may lie, or be copied, restored, or robbed."""
-        dice = seeded(self.simulation.seed, "liar")
+        dice = seeded_random(self.simulation.seed, "liar")
         if dice.random() < self.honest_share:
             return None
         faulty = dice.choice(self.nodes)
@@ -174,7 +174,7 @@ class Village:
     def _drawn(self) -> Iterator[Step]:
         """The steps of this seed, until there were enough faults, blocks and seconds."""
         dice = self._dice
-        pace = seeded(self.simulation.seed, "pace").choice(PACES)
+        pace = seeded_random(self.simulation.seed, "pace").choice(PACES)
         turnover, at_ms = Turnover(self.simulation.seed), self._suffered_ms
         comes_ms = LATE_MS if turnover.quiet else SOON_MS
         observer_at = comes_ms if dice.random() < 0.5 else None
@@ -200,7 +200,7 @@ class Village:
         wait_ms = int(step["at_ms"]) - self._suffered_ms
         if wait_ms > 0:
             self.simulation.run_for(wait_ms)
-        dice = seeded(self.simulation.seed, f"{do} {number}")
+        dice = seeded_random(self.simulation.seed, f"{do} {number}")
         if do == "write":
             self.workload.write(dice)
         elif do == "observer":
@@ -234,7 +234,7 @@ class Village:
         for number in range(COMMITS_MIN if self._given is None else 0):
             if simulation.oracle.commits >= COMMITS_MIN or self.simulation.broken:
                 break
-            self.workload.write(seeded(simulation.seed, f"peace {number}"))
+            self.workload.write(seeded_random(simulation.seed, f"peace {number}"))
             simulation.run_for(PEACE_MS)
         if not simulation.run_until_settled(SETTLE_MS_MAX):
             self.simulation.violated(
@@ -265,7 +265,7 @@ class Village:
             silent = [n for n in silent if simulation.votes.cast.get(n.name) == before.get(n.name)]
             if not silent:
                 return
-            self.workload.write(seeded(simulation.seed, f"voice {number}"))
+            self.workload.write(seeded_random(simulation.seed, f"voice {number}"))
             simulation.run_for(PEACE_MS)
         self.simulation.violated(
             "progress",
@@ -304,7 +304,7 @@ def run_village(
     story: type[Village] = Village,
 ) -> SeedReport:
     """The whole story of one seed, or the steps that are given."""
-    with sown(plant(planted) if planted else Plant()):
+    with sown(plant(planted) if planted else InjectedDefect()):
         village = story(seed, engine=engine, planted=planted, steps=steps)
         if village.form():
             village.suffer()

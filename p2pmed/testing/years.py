@@ -14,14 +14,20 @@ from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.ledger.author_log import place_of
+from p2pmed.ledger.author_log import entry_row_key
 from p2pmed.ledger.drafts import Draft
 from p2pmed.mesh.time_reset import TimeSet
 from p2pmed.replica import events
 from p2pmed.replica.maintenance.damage import DROPPED_MS, wanted_rows
 from p2pmed.replica.maintenance.findings import Facts, facts_of, judge
-from p2pmed.testing.clock import seeded
-from p2pmed.testing.defect_patches import Defects, Plant, instead, skipped, sown
+from p2pmed.testing.clock import seeded_random
+from p2pmed.testing.defect_patches import (
+    Defects,
+    InjectedDefect,
+    patch_instead,
+    patch_to_skip,
+    sown,
+)
 from p2pmed.testing.scenario import SeedOptions, SeedReport, Step, report_of
 from p2pmed.testing.simulation import SimNode
 from p2pmed.testing.years_world import (
@@ -60,7 +66,7 @@ class Years:
     def __init__(self, seed: int) -> None:
         self.seed = seed
         self.sim = sim = LoneDevices(seed)
-        self.dice = dice = seeded(seed, "years")
+        self.dice = dice = seeded_random(seed, "years")
         self.county = sim.add_device("county", "county", "shan", dice.choice((730, 1_095)))
         self.clinics = [
             sim.add_device(name, "clinic", f"shan/{name}", dice.choice((200, 365, 1_095)))
@@ -88,7 +94,7 @@ class Years:
         """The five years, and the calm after them."""
         self._meet()
         for step in steps:
-            self.dice = seeded(self.seed, f"day {step['day']}")
+            self.dice = seeded_random(self.seed, f"day {step['day']}")
             self.sim.run_for(max(0, step["day"] * DAY_MS - self.sim.now))
             self._day(self.devices[step["device"]], step["fault"])
         self._calm()
@@ -142,7 +148,7 @@ class Years:
         elif fault == "rotten row" and backups and sim.switch_on(node):
             logs, saved = node.core.logs, backups[-1].entries.logs
             held = [
-                place_of(log.number, seq)
+                entry_row_key(log.number, seq)
                 for log in logs
                 for seq in saved.get(log.key, ())
                 if seq < log.durable_next
@@ -155,7 +161,7 @@ class Years:
                 for each in own
                 if each.kind == "years.note"
             ]
-            newest = [place_of(log.number, seq) for log, seq in notes[-1:] if log]
+            newest = [entry_row_key(log.number, seq) for log, seq in notes[-1:] if log]
             sim.switch_off(node)
             spaces = {space: node.disk.durable_scan(space, b"") for space in Space}
             rows = {space: [key for key, _ in each] for space, each in spaces.items()}
@@ -321,7 +327,7 @@ DEFECTS: Final = Defects(found_within=5)
     "0.3.0",
     "no height is signed twice",
 )
-@instead(_RESTORING, "restart")
+@patch_instead(_RESTORING, "restart")
 def _signs_on(self: Any, effects: Any, home: Any) -> None:
     self._ledgers.recovered(effects)
     self._ledgers.live_in(home.founding, resumed=True)
@@ -332,14 +338,14 @@ DEFECTS.add(
     "what a restored device spent before the loss counts when it turns up",
     "0.3.0",
     _LOST,
-    skipped(_RESTORING, "_reclaim"),
+    patch_to_skip(_RESTORING, "_reclaim"),
 )
 DEFECTS.add(
     "other branch awaited",
     "a county executes the successor of a forked ledger",
     "0.3.0",
     _LOST,
-    skipped("p2pmed.replica.transfer.chains:LedgerChains", "is_forked", answer=False),
+    patch_to_skip("p2pmed.replica.transfer.chains:LedgerChains", "is_forked", answer=False),
     found_within=29,
 )
 DEFECTS.add(
@@ -347,27 +353,27 @@ DEFECTS.add(
     "a credential is renewed at a contact with its issuer",
     "0.3.0",
     "findings end",
-    skipped("p2pmed.replica.membership.renewal:CredentialRenewal", "renew"),
+    patch_to_skip("p2pmed.replica.membership.renewal:CredentialRenewal", "renew"),
 )
 DEFECTS.add(
     "lapsed care refused",
     "care that was given during a lapse counts after the renewal",
     "0.3.0",
     _LOST,
-    skipped("p2pmed.mesh.machine", "note_lapsed"),
+    patch_to_skip("p2pmed.mesh.machine", "note_lapsed"),
 )
 DEFECTS.add(
     "expiry unannounced",
     "the end of a credential is a finding",
     "0.3.0",
     _LOST,
-    skipped("p2pmed.replica.maintenance.findings", "_credential", answer=()),
+    patch_to_skip("p2pmed.replica.maintenance.findings", "_credential", answer=()),
 )
 
 
 def play(seed: int, options: SeedOptions) -> SeedReport:
     """The scenario ``years``."""
-    with sown(DEFECTS[options.planted] if options.planted else Plant()):
+    with sown(DEFECTS[options.planted] if options.planted else InjectedDefect()):
         years = Years(seed)
         story = tuple(years.drawn()) if options.steps is None else options.steps
         years.play(story)

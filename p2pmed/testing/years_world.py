@@ -138,7 +138,7 @@ class LoneDevices(Simulation):
     def _note(self, node: SimNode, notice: events.Notice) -> None:
         if isinstance(notice, events.Halted) and not self.unsafe:
             self.violated("never halted", f"{node.name}: {notice.reason}")
-        if isinstance(notice, events.Final):
+        if isinstance(notice, events.BlockFinalized):
             with node.disk.sound():
                 stored = node.disk.durable_block(notice.ledger, notice.height)
             digest = header_digest(stored.block.header) if stored else b""

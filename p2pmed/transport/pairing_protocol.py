@@ -36,7 +36,7 @@ from p2pmed.sentences import say
 from p2pmed.transport.noise import PLAINTEXT_BYTES_MAX, CipherState, HandshakeState, KeyPair
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.wire.typed_codes import read_digits
 
 PROLOGUE: Final = b"p2pmed/1 pairing"
@@ -138,11 +138,11 @@ class _Side:
         return message
 
     def _commitment(self, request: bytes, nonce: bytes) -> bytes:
-        return digest("pairing commit", codec.encode([self._noise.hash, request, nonce]))
+        return labelled_digest("pairing commit", codec.encode([self._noise.hash, request, nonce]))
 
     def _work_out_codes(self, request: bytes, offer: Offer, revealed: bytes) -> None:
         said = [self._noise.hash, request, codec.encode(offer), revealed]
-        both = digest("pairing codes", codec.encode(said))
+        both = labelled_digest("pairing codes", codec.encode(said))
         first, second = (
             int.from_bytes(half, "big") % 10**DIGITS for half in (both[:16], both[16:])
         )

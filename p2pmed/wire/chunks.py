@@ -14,7 +14,7 @@ from hashlib import blake2b
 from operator import add
 from typing import Final
 
-from p2pmed.wire.hashing import HASH_BYTES, digest, hash_bytes, hash_each
+from p2pmed.wire.hashing import HASH_BYTES, hash_bytes, hash_each, labelled_digest
 
 CHUNK_BYTES: Final = 64 * 1024
 """A quarter of a message, and at most this is sent again after a cut."""
@@ -68,7 +68,7 @@ def root_of(leaves: Sequence[bytes]) -> bytes:
 
 def file_name(size: int, leaves: Sequence[bytes]) -> bytes:
     """The name (32 bytes) of ``size`` sealed bytes whose chunks have these hashes."""
-    return digest("p2pmed file", size.to_bytes(8, "big") + root_of(leaves))
+    return labelled_digest("p2pmed file", size.to_bytes(8, "big") + root_of(leaves))
 
 
 def split_tail(tail: bytes) -> list[bytes]:

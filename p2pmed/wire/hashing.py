@@ -19,7 +19,7 @@ def hash_bytes(data: bytes) -> bytes:
     return blake2b(data, digest_size=HASH_BYTES).digest()
 
 
-def digest(purpose: str, data: bytes) -> bytes:
+def labelled_digest(purpose: str, data: bytes) -> bytes:
     """BLAKE2b-256 of ``data``, personalised by ``purpose`` (at most 16 ASCII bytes)."""
     return blake2b(data, digest_size=HASH_BYTES, person=purpose.encode("ascii")).digest()
 

@@ -18,7 +18,7 @@ def marked_encoding(raw: bytes) -> str:
     return "utf-16" if raw.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) else "utf-8-sig"
 
 
-def saved_text(raw: bytes, what: str) -> str:
+def decode_text_file(raw: bytes, what: str) -> str:
     """The text in ``raw``, without its byte order mark. ``ConfigError`` that names ``what``."""
     with suppress(UnicodeDecodeError):
         # UTF-16 without its mark may be valid UTF-8, with a zero beside each letter.

@@ -17,7 +17,7 @@ from p2pmed.discovery.records import parse_address, read_txt
 from p2pmed.identity.enrolment import answer_from_text, open_answer, open_request, request_from_text
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.registry import Registry
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.evidence import decode_evidence
 from p2pmed.ledger.stored_blocks import StoredBlock
 from p2pmed.ledger.transaction import open_entry
@@ -96,7 +96,7 @@ DECODERS: Final[Mapping[str, Callable[[bytes], Any]]] = MappingProxyType(
         "transaction": _entry,
         "bft": bft.decode_message,
         "raft": raft.decode,
-        "block": lambda raw: decode_body(raw, limit=BLOCK_CONTENT_BYTES_MAX),
+        "block": lambda raw: decode_block_body(raw, limit=BLOCK_CONTENT_BYTES_MAX),
         "stored block": lambda raw: codec.decode(raw, StoredBlock),
         "certificate": lambda raw: codec.decode(raw, Certificate),
         "evidence": decode_evidence,

@@ -113,7 +113,7 @@ from p2pmed.wire import cbor, codec
 from p2pmed.wire.compressed_tables import PLAIN_BYTES_MAX
 from p2pmed.wire.hashing import hash_bytes
 from p2pmed.wire.keyboards import retyped
-from p2pmed.wire.saved_text import saved_text
+from p2pmed.wire.saved_text import decode_text_file
 from p2pmed.wire.typed_codes import read_digits, read_hex
 
 MIB: Final = 1024 * 1024
@@ -833,7 +833,9 @@ PARSERS: Final[dict[str, Parser]] = {
     "code package": Parser(
         lambda raw: work_loader.open_package(raw, "a.tgz"), _archive, 16 * MIB, 1_000
     ),
-    "saved text": Parser(lambda raw: saved_text(raw, "file"), logger, saved_tables.TABLE_BYTES_MAX),
+    "saved text": Parser(
+        lambda raw: decode_text_file(raw, "file"), logger, saved_tables.TABLE_BYTES_MAX
+    ),
     "CSV in a code page": Parser(
         lambda raw: saved_tables.csv_file(raw, "file"),
         lambda n: "阿莫西林胶囊,100\n".encode("gbk") * n,

@@ -14,7 +14,7 @@ from p2pmed import Config, open_node
 from p2pmed.bench import worker
 from p2pmed.bench.village import village
 from p2pmed.medical.exchange.epcis.documents import read_document
-from p2pmed.medical.supply.drugs.custody import UNITS_MAX
+from p2pmed.medical.supply.drugs.custody import PACKS_PER_ENTRY_MAX
 from p2pmed.testing import until
 from tests.medical.exchange.epcis_server.epcis_events import document, event
 
@@ -57,7 +57,7 @@ async def in_a_mesh(tmp_path):
 async def test_the_largest_shipment_leaves_in_its_box_and_comes_back(tmp_path) -> None:
     """Each step is one transaction, which no block can divide."""
     gtin, box = "09506000134352", "00106141412345678908"
-    serials = tuple(f"{n:020}" for n in range(UNITS_MAX))
+    serials = tuple(f"{n:020}" for n in range(PACKS_PER_ENTRY_MAX))
 
     async def final(what, act):
         async with not_held(what):

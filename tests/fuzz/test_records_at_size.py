@@ -20,7 +20,7 @@ from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.exchange.couriers.service import staying
 from p2pmed.medical.exchange.fhir_files.file_export import Exporter
-from p2pmed.medical.exchange.resources.record import How
+from p2pmed.medical.exchange.resources.record import ResourceState
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.erasure_rules import ShredReason, receipts
@@ -136,7 +136,9 @@ async def returned_and_retracted(
     patient = node.find(record).envelope.subject
     await node.patients.retract(record, reason="wrong-patient")
     await way("retracted, FHIR index", node.resources.whole([patient]))
-    assert node.resources.table.row("DocumentReference", record.hex()).how is How.WITHDRAWN
+    assert (
+        node.resources.table.row("DocumentReference", record.hex()).how is ResourceState.WITHDRAWN
+    )
     back = await way("returning a result", other.referrals.return_result(referral, raw))
     await until(lambda: node.find(back.id), "the result", seconds=600)
     await node.receipt(back.id).final(timeout=600)

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from p2pmed.gossip.frontier import FOREIGN_LOGS_MAX, LogTable, Mirror
+from p2pmed.gossip.frontier import FOREIGN_LOGS_MAX, LogTable, PeerFrontier
 from p2pmed.gossip.messages import BUCKET_PREFIX_BYTES
 from p2pmed.ledger.transaction import LogKey
 
@@ -19,7 +19,7 @@ LANES += [LogKey(LANES[0].author, bytes([n]) * 16) for n in range(100, 105)]
 marks = st.lists(st.tuples(st.sampled_from(LANES), st.integers(1, 2**53)), max_size=60)
 
 
-def settled(table: LogTable, mirrors: list[Mirror], log_key: LogKey, end: int) -> None:
+def settled(table: LogTable, mirrors: list[PeerFrontier], log_key: LogKey, end: int) -> None:
     """What anti-entropy does when ``log_key`` grew."""
     known = log_key in table.numbers
     table.grow(log_key, end)
@@ -61,7 +61,7 @@ def test_the_digest_is_that_of_the_page_whatever_the_history(history) -> None:
 def test_a_mirror_hashes_like_the_table_it_mirrors(ours, theirs, dice) -> None:
     """Whatever is ours or foreign, and in whatever order both become known."""
     table = LogTable([])
-    mirror, truth = Mirror(table), {}
+    mirror, truth = PeerFrontier(table), {}
     todo = [(settled, each) for each in ours] + [(None, each) for each in theirs]
     dice.shuffle(todo)
     for act, (log_key, end) in todo:
@@ -87,7 +87,7 @@ def test_adopting_equal_buckets_makes_a_mirror_exact(ours, theirs) -> None:
         table.grow(log_key, end)
     for log_key, end in [*ours[: len(ours) // 2], *theirs]:
         other.grow(log_key, end)
-    mirror, after = Mirror(table), b""
+    mirror, after = PeerFrontier(table), b""
     snapshot = table.snapshot()
     while True:
         page, more, same = other.page(table.prefixes(), after, 7)
@@ -103,7 +103,7 @@ def test_adopting_equal_buckets_makes_a_mirror_exact(ours, theirs) -> None:
 def test_a_snapshot_does_not_credit_what_grew_since() -> None:
     """What we wrote after asking was not part of the question: a mirror never knows too much."""
     table = LogTable([(LANES[0], 5)])
-    mirror, snapshot = Mirror(table), table.snapshot()
+    mirror, snapshot = PeerFrontier(table), table.snapshot()
     settled(table, [mirror], LANES[0], 9)
     settled(table, [mirror], LANES[1], 3)
     assert mirror.adopt(snapshot, None) == [(LANES[0], 5)]
@@ -142,7 +142,7 @@ def test_equal_tables_have_an_empty_page() -> None:
 def test_room_for_foreign_lanes_is_named_and_comes_back() -> None:
     """A peer fills its own room only, and a lane that becomes ours frees a place."""
     table = LogTable([])
-    mirror = Mirror(table)
+    mirror = PeerFrontier(table)
     foreign = [LogKey(n.to_bytes(32, "big"), bytes(16)) for n in range(FOREIGN_LOGS_MAX + 1)]
     assert [mirror.put(log_key, 1) for log_key in foreign].count(False) == 1
     assert mirror.full

@@ -6,7 +6,7 @@ import pytest
 
 from p2pmed.engine import Instant
 from p2pmed.gossip.events import LeavesOut, SendMessage
-from p2pmed.gossip.frontier import LogTable, Mirror
+from p2pmed.gossip.frontier import LogTable, PeerFrontier
 from p2pmed.gossip.messages import Frontier, mark
 from p2pmed.gossip.scopes import NEW_MS, NO_END, REPEAT_MS, Scopes, opened_page
 from p2pmed.gossip.sources import REQUEST_NOTHING, SCOPE_MS
@@ -34,13 +34,13 @@ def test_what_is_left_out_is_told_clipped_until_it_is_wanted_again() -> None:
     assert village.turn([], NOW) == [LeavesOut(None, frozenset({B.author}))]
     (said,) = pages(village.up(PEER))
     assert [(each.log_key, each.next_seq) for each in said.author_logs] == [(B, 1)]
-    (answer,) = pages(county.heard(PEER, said, Mirror(table)))
+    (answer,) = pages(county.heard(PEER, said, PeerFrontier(table)))
     assert answer.author_logs == ()
     assert county.view(PEER).digest() == LogTable([(A, 7), (B, 1)]).digest()
     assert list(county.view(PEER).snapshot()) == [7, 1]
     assert B in county.hidden(PEER)
 
-    mirror = Mirror(LogTable([(A, 7), (B, 1)]))
+    mirror = PeerFrontier(LogTable([(A, 7), (B, 1)]))
     mirror.put(B, 40)  # told before the county knew
     assert village.heard(PEER, answer, mirror) == []
     assert mirror.get(B) == 1
@@ -49,7 +49,7 @@ def test_what_is_left_out_is_told_clipped_until_it_is_wanted_again() -> None:
     wanted[B] = 1
     (again,) = pages(village.turn([PEER], Instant(SCOPE_MS)))
     assert [(each.log_key, each.next_seq) for each in again.author_logs] == [(B, NO_END)]
-    county.heard(PEER, again, Mirror(table))
+    county.heard(PEER, again, PeerFrontier(table))
     assert county.view(PEER) is table
 
 
@@ -62,9 +62,9 @@ def test_a_log_that_was_followed_once_is_left_out_from_where_it_ends() -> None:
     county = Scopes(table, lambda log_key: 0)
     village.turn([], NOW)
     (said,) = pages(village.up(PEER))
-    (answer,) = pages(county.heard(PEER, said, Mirror(table)))
+    (answer,) = pages(county.heard(PEER, said, PeerFrontier(table)))
     assert county.view(PEER).digest() == village.view(PEER).digest()
-    mirror = Mirror(mine)
+    mirror = PeerFrontier(mine)
     mirror.put(B, 40)
     village.heard(PEER, answer, mirror)
     assert mirror.get(B) == 13
@@ -73,11 +73,11 @@ def test_a_log_that_was_followed_once_is_left_out_from_where_it_ends() -> None:
 def test_logs_that_hold_what_was_opened_are_those_told_last_by_who_is_connected() -> None:
     """The list replaces the one before, ends with the channel, and is no page about the teller."""
     scopes = Scopes(LogTable([(A, 7)]), lambda log_key: 0)
-    assert scopes.heard(PEER, opened_page({A: 1, B: 1}), Mirror(LogTable([]))) == []
+    assert scopes.heard(PEER, opened_page({A: 1, B: 1}), PeerFrontier(LogTable([]))) == []
     assert scopes.is_opened(A)
     assert scopes.is_opened(B)
     assert not scopes.hidden(PEER)
-    scopes.heard(PEER, opened_page({B: 1}), Mirror(LogTable([])))
+    scopes.heard(PEER, opened_page({B: 1}), PeerFrontier(LogTable([])))
     assert not scopes.is_opened(A)
     scopes.down(PEER)
     assert not scopes.is_opened(B)
@@ -88,7 +88,7 @@ def test_growth_shows_where_it_is_wanted() -> None:
     table = LogTable([(A, 1), (B, 1)])
     scopes = Scopes(table, lambda log_key: 0)
     out = Frontier(0, (mark(B, 1),), False, bytes(32))
-    scopes.heard(PEER, out, Mirror(table))
+    scopes.heard(PEER, out, PeerFrontier(table))
     for log_key in (A, B):
         table.grow(log_key, 9)
         scopes.grew(log_key, NOW, new=False)
@@ -116,7 +116,7 @@ def test_pages_without_end_fill_no_table_of_a_peer_s_scope(monkeypatch: pytest.M
     author_logs = [LogKey(bytes([number]) * 32, bytes(16)) for number in range(12)]
     known = author_logs[6:]
     table = LogTable([(log_key, 9) for log_key in known])
-    scopes, mirror = Scopes(table, lambda log_key: 0), Mirror(table)
+    scopes, mirror = Scopes(table, lambda log_key: 0), PeerFrontier(table)
     for log_key in author_logs:
         scopes.heard(PEER, Frontier(0, (mark(log_key, 1),), False, bytes(32)), mirror)
         scopes.heard(PEER, opened_page({log_key: 1}), mirror)
@@ -134,7 +134,9 @@ def test_changes_are_repeated_until_each_page_is_confirmed(confirmed):
 
     def deliver(sent):
         for page in sent:
-            village.heard(PEER, *pages(county.heard(PEER, page, Mirror(table))), Mirror(table))
+            village.heard(
+                PEER, *pages(county.heard(PEER, page, PeerFrontier(table))), PeerFrontier(table)
+            )
 
     first = pages(village.turn([PEER], NOW))
     wanted.update({A: REQUEST_NOTHING, B: 1})

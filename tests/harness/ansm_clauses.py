@@ -6,7 +6,7 @@ shipped substances, ``CLAUSES`` has a model's reading.
 
 import re
 
-from p2pmed.medical.supply.medicines.name_spelling import plainly
+from p2pmed.medical.supply.medicines.name_spelling import lower_unaccented
 from tests.harness.clinical_sources import ansm_pairs
 
 LEVELS = {"CONTRE": "stop", "DECONSEILL": "ask", "": "note"}
@@ -100,7 +100,7 @@ CLAUSES = {
 
 def rules_of(pair, entry):
     """The cells of the rules that one entry gives a pair."""
-    names = " + ".join(sorted(plainly(entry[side]) for side in ("main_drug", "plus_drug")))
+    names = " + ".join(sorted(lower_unaccented(entry[side]) for side in ("main_drug", "plus_drug")))
     clause = next((e for words, e in CLAUSES.items() if re.search(words, names)), None)
     if clause is None:
         [only] = entry["severity_levels"]  # an entry with several levels needs a reading
@@ -130,11 +130,11 @@ def precautions(substances):
     found = {}
     for pair, entries in ansm_pairs(substances, "CAUTION D").items():
         for entry in entries:
-            text = plainly(" ".join(each["info"] for each in entry["severity_levels"]))
+            text = lower_unaccented(" ".join(each["info"] for each in entry["severity_levels"]))
             advice = next((e for words, e in PRECAUTIONS.items() if re.search(words, text)), "")
             place = f"{entry['main_drug']} + {entry['plus_drug']}".lower()[:160]
             if advice:
-                whole = plainly(entry["description"])
+                whole = lower_unaccented(entry["description"])
                 cells = NOTE | _condition(pair, whole) | {"place": place, "advice": advice}
                 found.setdefault(pair, [cells])
     return found

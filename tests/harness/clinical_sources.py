@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from p2pmed.medical.supply.medicines.name_spelling import plainly
+from p2pmed.medical.supply.medicines.name_spelling import lower_unaccented
 
 FOLDER = Path(os.environ.get("P2PMED_CLINICAL_SOURCES", "clinical-sources"))
 PARTS = {
@@ -55,7 +55,7 @@ def source(name):
 
 def names_of(row):
     """The plain names of a shipped substance; of a fixed combination, those of its parts."""
-    return {plainly(name) for name in PARTS.get(row.code, (row.code, *row.names))}
+    return {lower_unaccented(name) for name in PARTS.get(row.code, (row.code, *row.names))}
 
 
 def ansm_pairs(substances, level="CONTRE|DECONSEILL"):
@@ -74,15 +74,15 @@ def ansm_pairs(substances, level="CONTRE|DECONSEILL"):
     }
     members[FRENCH["ethanol"]] = {"ethanol"} & {*substances}
     for each in index:
-        name = plainly(each["substance"].partition("(")[0])
+        name = lower_unaccented(each["substance"].partition("(")[0])
         codes = {code for code, names in ours.items() if name in names}
         for group in (each["substance"], *each["drug_classes"]):
-            members.setdefault(plainly(group), set()).update(codes)
+            members.setdefault(lower_unaccented(group), set()).update(codes)
     found = {}
     for entry in entries:
         levels = " ".join(each["level"] for each in entry["severity_levels"]).upper()
         if re.search(level, levels):
-            sides = (plainly(entry[side]) for side in ("main_drug", "plus_drug"))
+            sides = (lower_unaccented(entry[side]) for side in ("main_drug", "plus_drug"))
             sides = (members.get(e) or members.get(e.removeprefix("autres "), ()) for e in sides)
             for pair in (pair for pair in product(*sides) if len({*pair}) == 2):
                 found.setdefault(tuple(sorted(pair)), []).append(entry)
@@ -95,7 +95,9 @@ def listed_pairs(substances, lines):
     for code, row in substances.items():
         for name in names_of(row):
             codes.setdefault(name, set()).add(code)
-    pairs = (p for a, b in lines for p in product(*(codes.get(plainly(e), ()) for e in (a, b))))
+    pairs = (
+        p for a, b in lines for p in product(*(codes.get(lower_unaccented(e), ()) for e in (a, b)))
+    )
     return sorted({tuple(sorted(pair)) for pair in pairs if len({*pair}) == 2})
 
 

@@ -24,7 +24,7 @@ from p2pmed.medical.supply.drugs import county_lookups, packs
 from p2pmed.medical.supply.drugs.recall_calls import RecallCalls
 from p2pmed.mesh import machine
 from p2pmed.mesh.gap_answers import gap_answers
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.node import county_questions
 from p2pmed.node.home import recovery_words, restore_gap
 from p2pmed.node.writing.submissions import Submissions
@@ -65,7 +65,7 @@ def around(patch, owner, name, changed):
 @planted(167)
 def a_spent_pack_is_called_held(patch):
     def content(original, lookup):
-        units, rows = county_lookups.UNITS, lookup._own.rows
+        units, rows = county_lookups.PACK_TABLE, lookup._own.rows
         for key in [key for key in rows if key.startswith(units.prefix) and rows[key]]:
             row = units.read(rows[key])
             if row.state is county_lookups.PackState.DISPENSED:
@@ -150,7 +150,7 @@ def a_revocation_makes_old_news_fresh(patch):
 @planted(332)
 def one_laptop_speaks_for_another(patch):
     def time_of(original, news, device):
-        place = MEMBERS.get(news._node.overlay.state(), device).place
+        place = MEMBER_TABLE.get(news._node.overlay.state(), device).place
         return max(original(news, each) for each in news.devices_at(place))
 
     around(patch, DeviceNews, "time_of", time_of)
@@ -188,7 +188,7 @@ def nothing_ends_with_its_source(patch):
 @planted(358)
 def a_grant_two_steps_from_its_source_outlives_it(patch):
     def ending_with(view, patient, origins):
-        names = (name for name, _ in grant_sources.GRANTS.scan(view, patient))
+        names = (name for name, _ in grant_sources.GRANT_TABLE.scan(view, patient))
         return {e for e in names if origins.intersection(grant_sources._sources(view, patient, e))}
 
     for module in (grant_sources, consent_service):
@@ -206,7 +206,7 @@ def a_days_grant_never_runs_out(patch):
 @planted(167)
 def a_revoked_device_stays_among_a_places_recipients(patch):
     async def publish(original, facility, devices=None):
-        rows = MEMBERS.scan(facility._node.state())
+        rows = MEMBER_TABLE.scan(facility._node.state())
         every = {key: row.box_key for key, row in rows if row.place == facility.place}
         with patch.context() as inner:
             inner.setattr(facility, "_at_place", lambda: every)
@@ -308,7 +308,11 @@ def a_passed_on_grant_outlasts_its_source(patch):
 
 @planted("a_retirement", PLANTED_ON_LOSSES)
 def a_handed_out_pack_stays_in_the_stock_list(patch):
-    patch.setattr(packs, "STOCK", SimpleNamespace(key=packs.STOCK.key, delete=lambda *given: None))
+    patch.setattr(
+        packs,
+        "PACK_STOCK_TABLE",
+        SimpleNamespace(key=packs.PACK_STOCK_TABLE.key, delete=lambda *given: None),
+    )
 
 
 @planted("a_retirement", PLANTED_ON_LOSSES)

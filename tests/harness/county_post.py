@@ -28,7 +28,7 @@ from p2pmed.replica.county_sync.copies.copy_server import CopyServer
 from p2pmed.replica.county_sync.questions.kept_answers import Kept
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.events import FromDrive
+from p2pmed.replica.events import RunDriveStep
 from p2pmed.values import replace
 from p2pmed.wire import codec
 
@@ -191,4 +191,4 @@ async def _take(node: Node, logs: Logs) -> None:
 
 
 async def _in_turn(node: Node, take: Callable[[StepEffects], None]) -> None:
-    await node.inner.ask(partial(FromDrive, take=take))
+    await node.inner.ask(partial(RunDriveStep, take=take))

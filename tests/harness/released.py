@@ -12,7 +12,7 @@ from p2pmed.replica.components import COMPONENTS
 from p2pmed.replica.network.messages import RELEASED_TAGS, table_of
 from p2pmed.transport.proof import VERSIONS
 from p2pmed.values import replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 FILE = Path(__file__).parents[1] / "vectors" / "rules.json"
 RULES = json.loads(FILE.read_text())
@@ -37,7 +37,9 @@ def released_types() -> dict[str, str]:
                 owner = owners.get((kind.name, kind.version), SHARED)
                 types.setdefault(owner, []).append(replace(kind, until=0))
         for owner, own in types.items():
-            hashes[owner] = digest("test", hashes.get(owner, b"") + Registry(own).rules_hash)
+            hashes[owner] = labelled_digest(
+                "test", hashes.get(owner, b"") + Registry(own).rules_hash
+            )
     return {owner: hashed.hex() for owner, hashed in hashes.items()}
 
 

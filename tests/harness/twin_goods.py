@@ -4,7 +4,7 @@ from county_continuity import GTIN
 
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.supply.drugs.boxes import packs_in
-from p2pmed.medical.supply.drugs.rows import OPENED, UNITS, pack_key
+from p2pmed.medical.supply.drugs.rows import OPENED_PACK_TABLE, PACK_TABLE, pack_key
 
 CARTON = "106141412345678908"
 DELIVERIES = (
@@ -69,9 +69,17 @@ class Deliveries:
         state, require = site.first.node.state(), self.truth.require
         key = pack_key(GTIN, "K1A")
         require(
-            day_text(UNITS.get(state, key).expiry) == "2089-03-31", "K1", site.first, "old date"
+            day_text(PACK_TABLE.get(state, key).expiry) == "2089-03-31",
+            "K1",
+            site.first,
+            "old date",
         )
-        require((e := OPENED.get(state, key)) and e.left == 7, "K1A", site.first, "is not open")
+        require(
+            (e := OPENED_PACK_TABLE.get(state, key)) and e.left == 7,
+            "K1A",
+            site.first,
+            "is not open",
+        )
         require(len([*packs_in(state, f"00{CARTON}")]) == 2, "carton", site.first, "is unknown")
 
     async def packs_taken_back(self, site):

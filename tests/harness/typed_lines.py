@@ -2,12 +2,12 @@
 
 from p2pmed.medical import MedicationOrder
 from p2pmed.medical.care.visits import resources
-from p2pmed.medical.catalogue import typed_diagnosis, typed_result
+from p2pmed.medical.catalogue import parse_lab_result, typed_diagnosis
 from p2pmed.medical.supply.medicines import order_figures, order_reader
 from p2pmed.medical.supply.medicines.earlier.old_orders import part_of
 from p2pmed.medical.supply.medicines.forms import MedicineProduct
 from p2pmed.medical.supply.medicines.gate import CheckedMedicine
-from p2pmed.medical.supply.medicines.order_reader import RowOf, read_part
+from p2pmed.medical.supply.medicines.order_reader import MedicineLookup, read_part
 from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
 from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.parts import Part
@@ -19,14 +19,14 @@ def condition_of(about: resources.VisitSubject, line: str) -> bytes:
 
 
 def observation_of(about: resources.VisitSubject, line: str) -> bytes:
-    return resources.lab_test(about, typed_result(about.catalogue, line))
+    return resources.lab_test(about, parse_lab_result(about.catalogue, line))
 
 
-def read(given: Wish | MedicationOrder, row_of: RowOf) -> ProductOrder:
+def read(given: Wish | MedicationOrder, row_of: MedicineLookup) -> ProductOrder:
     return read_part(part_of(given) if isinstance(given, Wish) else Part(given), row_of)
 
 
-def planned(given: Wish | MedicationOrder, row_of: RowOf) -> CheckedMedicine:
+def planned(given: Wish | MedicationOrder, row_of: MedicineLookup) -> CheckedMedicine:
     """An order as the gate has it before any check."""
     return order_figures.planned(read(given, row_of))
 

@@ -21,7 +21,7 @@ from p2pmed.identity.keystore import (
     open_keystore,
     seal_keystore,
 )
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 SECRET = b"the device's secret keys"
 PASSPHRASE = "correct horse"
@@ -47,7 +47,9 @@ def forged(at: int, value: object) -> bytes:
     header, sealed, _ = cbor2.loads(RAW)
     header[at] = value
     associated = cbor2.dumps(header, canonical=True)
-    return cbor2.dumps([header, sealed, digest("keystore", associated + sealed)], canonical=True)
+    return cbor2.dumps(
+        [header, sealed, labelled_digest("keystore", associated + sealed)], canonical=True
+    )
 
 
 @pytest.mark.promise("privacy.md", "A reader's device keeps")

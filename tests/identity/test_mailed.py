@@ -20,7 +20,7 @@ from p2pmed.identity.enrolment import (
 )
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.testing.clock import SimEntropy
-from p2pmed.wire.saved_text import saved_text
+from p2pmed.wire.saved_text import decode_text_file
 
 
 @pytest.fixture(scope="module")
@@ -65,7 +65,7 @@ def test_a_mailed_text_arrives(texts: Any, kind: str, way: str, encoding: str) -
     """As it was sent, whatever stands around it and between its lines."""
     text, read = texts[kind]
     sent = SENT[way](text).encode(encoding)
-    assert read(saved_text(sent, "mail")) == read(text)
+    assert read(decode_text_file(sent, "mail")) == read(text)
 
 
 def test_an_answer_that_quotes_its_request_is_an_answer(texts: Any) -> None:
@@ -90,4 +90,4 @@ def test_what_is_no_text_is_refused() -> None:
     """A photograph, or letters of one country's old encoding."""
     for raw in (b"\xff\xd8\xff\xe0\x10", "Ngọc".encode("cp1258", "replace") + b"\xff", b"a\0b\0"):
         with pytest.raises(ConfigError, match="no text in UTF-8 or UTF-16"):
-            saved_text(raw, "it")
+            decode_text_file(raw, "it")

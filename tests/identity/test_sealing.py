@@ -115,7 +115,7 @@ def test_xchacha_published_vector() -> None:
 
 def test_hkdf_published_vector() -> None:
     """RFC 5869, appendix A.1: the first 42 bytes are those of the standard."""
-    made = sealing.derive(b"\x0b" * 22, salt=bytes(range(13)), info=bytes(range(0xF0, 0xFA)))
+    made = sealing.derive_hkdf(b"\x0b" * 22, salt=bytes(range(13)), info=bytes(range(0xF0, 0xFA)))
     assert made[:42].hex() == (
         "3cb25f25faacd57a90434f64d0362f2a2d2d0a90cf1a5a4c5db02d56ecc4c5bf34007208d5b887185865"
     )
@@ -123,7 +123,7 @@ def test_hkdf_published_vector() -> None:
 
 @given(st.binary(min_size=16, max_size=80), st.lists(st.tuples(st.binary(), st.binary())))
 def test_both_ways_to_derive_agree(key: bytes, uses: list[tuple[bytes, bytes]]) -> None:
-    each = [sealing.derive(key, salt=salt, info=info) for salt, info in uses]
+    each = [sealing.derive_hkdf(key, salt=salt, info=info) for salt, info in uses]
     assert sealing.derive_all(key, uses) == each
 
 

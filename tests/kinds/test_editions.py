@@ -8,7 +8,7 @@ from released import TAKEN_OUT, released_types
 
 from p2pmed.kinds.registry import Registry
 from p2pmed.medical import kinds
-from p2pmed.mesh.machine import MedicalMachine, kind_under
+from p2pmed.mesh.machine import MedicalMachine, kind_in_edition
 
 
 def test_each_function_keeps_its_released_types() -> None:
@@ -36,9 +36,11 @@ def test_a_ledger_says_by_its_rules_which_types_it_has() -> None:
     registry = Registry(kinds())
     machine = MedicalMachine(registry, lambda chain, device: None)
     newest, *older = machine.rules_known
-    assert kind_under(registry, newest, "drug.dispense", 2) is not None
-    assert kind_under(registry, b"", "drug.dispense", 2) is not None  # before there is a ledger
+    assert kind_in_edition(registry, newest, "drug.dispense", 2) is not None
+    assert (
+        kind_in_edition(registry, b"", "drug.dispense", 2) is not None
+    )  # before there is a ledger
     assert len(machine.rules_known) >= len(RELEASED["editions"])
     for rules in older[-1:]:
-        assert kind_under(registry, rules, "drug.dispense", 2) is None
-        assert kind_under(registry, rules, "drug.dispense", 1) is not None
+        assert kind_in_edition(registry, rules, "drug.dispense", 2) is None
+        assert kind_in_edition(registry, rules, "drug.dispense", 1) is not None

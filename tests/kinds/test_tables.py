@@ -10,7 +10,7 @@ from p2pmed.errors import ConfigError, StorageError
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Layer
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 
 
 class Nothing:
@@ -36,7 +36,7 @@ MEMBER = Member(
 
 def test_no_two_tables_share_a_prefix() -> None:
     """A prefix is two letters, and a second table cannot take it."""
-    assert Table("member", Member).prefix == MEMBERS.prefix == b"mb"
+    assert Table("member", Member).prefix == MEMBER_TABLE.prefix == b"mb"
     for prefix in (b"mb", b"m", b"\x00m", b"m1"):
         with pytest.raises(ConfigError, match="beds"):
             Table("beds", Member, prefix)
@@ -47,18 +47,18 @@ def test_no_two_tables_share_a_prefix() -> None:
 def test_rows_come_back_and_in_order() -> None:
     """What was written is read; a scan gives the rest of each key, in order, and no more."""
     view = Layer(Nothing())
-    assert MEMBERS.get(view, b"a") is None
+    assert MEMBER_TABLE.get(view, b"a") is None
     for key in (b"ab", b"aa", b"b"):
-        MEMBERS.put(view, MEMBER, key)
-    assert MEMBERS.get(view, b"a", b"b") == MEMBER
-    assert [rest for rest, _ in MEMBERS.scan(view, b"a")] == [b"a", b"b"]
-    MEMBERS.delete(view, b"aa")
-    assert [rest for rest, _ in MEMBERS.scan(view, b"a")] == [b"b"]
+        MEMBER_TABLE.put(view, MEMBER, key)
+    assert MEMBER_TABLE.get(view, b"a", b"b") == MEMBER
+    assert [rest for rest, _ in MEMBER_TABLE.scan(view, b"a")] == [b"a", b"b"]
+    MEMBER_TABLE.delete(view, b"aa")
+    assert [rest for rest, _ in MEMBER_TABLE.scan(view, b"a")] == [b"b"]
 
 
 def test_a_rotten_row_is_the_disks_fault() -> None:
     """Rows are ours alone: one that does not decode stops the node."""
     view = Layer(Nothing())
-    view.put(MEMBERS.key(b"x"), b"\x80")
+    view.put(MEMBER_TABLE.key(b"x"), b"\x80")
     with pytest.raises(StorageError):
-        MEMBERS.get(view, b"x")
+        MEMBER_TABLE.get(view, b"x")

@@ -9,11 +9,11 @@ from toy_ledger import Writer, devices
 
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.block import (
-    Body,
+    BlockBody,
     Summary,
     Tip,
     content_hash,
-    decode_body,
+    decode_block_body,
     order_entries,
     tips_root,
     verdict_leaf,
@@ -76,7 +76,7 @@ def tip(author: int, incarnation: int = 0, seq: int = 0) -> Tip:
     )
 
 
-def body(*tips: Tip) -> Body:
+def body(*tips: Tip) -> BlockBody:
     summary = Summary(
         version=1,
         clock=1,
@@ -87,23 +87,23 @@ def body(*tips: Tip) -> Body:
         verdicts=bytes(32),
         state=bytes(32),
     )
-    return Body(summary=summary, tips=tips)
+    return BlockBody(summary=summary, tips=tips)
 
 
 def test_tips_have_one_order() -> None:
     """By author, then incarnation; twice or out of order is no spelling of a block."""
     good = body(tip(1), tip(1, 1), tip(2))
-    assert decode_body(codec.encode(good), limit=10_000) == good
+    assert decode_block_body(codec.encode(good), limit=10_000) == good
     for wrong in (body(tip(2), tip(1)), body(tip(1, 1), tip(1)), body(tip(1), tip(1, seq=5))):
         with pytest.raises(DecodeError):
-            decode_body(codec.encode(wrong), limit=10_000)
+            decode_block_body(codec.encode(wrong), limit=10_000)
 
 
 def test_a_content_longer_than_its_limit_is_refused() -> None:
     """The limit is checked before anything is built from the bytes."""
     raw = codec.encode(body(tip(1)))
     with pytest.raises(DecodeError):
-        decode_body(raw, limit=len(raw) - 1)
+        decode_block_body(raw, limit=len(raw) - 1)
 
 
 def test_every_field_of_the_summary_is_in_its_hash() -> None:

@@ -11,7 +11,7 @@ import pytest
 from p2pmed.consensus.interface import Header, header_digest
 from p2pmed.errors import DecodeError
 from p2pmed.ledger import lthash
-from p2pmed.ledger.block import Body, content_hash, decode_body, tips_root, verdict_leaf
+from p2pmed.ledger.block import BlockBody, content_hash, decode_block_body, tips_root, verdict_leaf
 from p2pmed.ledger.merkle import merkle_proof, merkle_root, verify_merkle_proof
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.stored_blocks import StoredBlock
@@ -41,9 +41,9 @@ def test_a_header_has_its_frozen_bytes_and_digest(frozen: Any) -> None:
 def test_a_content_has_its_frozen_bytes_and_hashes() -> None:
     """The header commits to the summary, the summary to the tips."""
     frozen = FROZEN["content"]
-    body = codec.convert(thawed(frozen["fields"]), Body)
+    body = codec.convert(thawed(frozen["fields"]), BlockBody)
     assert codec.encode(body).hex() == frozen["raw"]
-    assert decode_body(bytes.fromhex(frozen["raw"]), limit=BLOCK_CONTENT_BYTES_MAX) == body
+    assert decode_block_body(bytes.fromhex(frozen["raw"]), limit=BLOCK_CONTENT_BYTES_MAX) == body
     assert codec.encode(body.summary).hex() == frozen["summary"]
     assert content_hash(body.summary).hex() == frozen["hash"]
     assert tips_root(body.tips).hex() == frozen["tips"] == body.summary.tips.hex()
@@ -79,7 +79,7 @@ def test_the_state_root_of_three_rows_is_the_frozen_one() -> None:
 def test_a_seal_commits_to_the_next_epoch() -> None:
     """Its summary holds the hash of the epoch that its content carries."""
     frozen = FROZEN["seal"]
-    body = codec.convert(thawed(frozen["fields"]), Body)
+    body = codec.convert(thawed(frozen["fields"]), BlockBody)
     assert codec.encode(body).hex() == frozen["raw"]
     assert content_hash(body.summary).hex() == frozen["hash"]
     assert body.next_epoch is not None
@@ -112,4 +112,4 @@ def test_a_stored_block_is_read_and_written_as_it_was(name: str) -> None:
 def test_a_hostile_content_is_refused(frozen: Any) -> None:
     """Order, bounds and spelling are checked before anything is executed."""
     with pytest.raises(DecodeError):
-        decode_body(bytes.fromhex(frozen["raw"]), limit=BLOCK_CONTENT_BYTES_MAX)
+        decode_block_body(bytes.fromhex(frozen["raw"]), limit=BLOCK_CONTENT_BYTES_MAX)

@@ -14,7 +14,7 @@ from toy_ledger import CREATED_MS, ToyNode, Writer, devices, genesis_of
 from p2pmed.consensus.interface import Block, BlockCheck, header_digest
 from p2pmed.errors import InvariantError
 from p2pmed.ledger import lthash
-from p2pmed.ledger.block import Body, content_hash, decode_body, tips_root, verdict_leaf
+from p2pmed.ledger.block import BlockBody, content_hash, decode_block_body, tips_root, verdict_leaf
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import Verdict
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, BLOCK_ENTRIES_MAX, PROPOSED_ENTRIES_MAX
@@ -32,8 +32,8 @@ def pair(**fields: Any) -> tuple[ToyNode, ToyNode]:
     return ToyNode(GENESIS, seat=0, **fields), ToyNode(GENESIS, seat=1)
 
 
-def body_of(block: Block) -> Body:
-    return decode_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+def body_of(block: Block) -> BlockBody:
+    return decode_block_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX)
 
 
 def proposed(node: ToyNode, **fields: Any) -> Block:
@@ -48,7 +48,7 @@ def rewritten(block: Block, tips: Any = None, **summary: Any) -> Block:
     tips = body.tips if tips is None else tuple(tips)
     new = msgspec.structs.replace(body.summary, **{"tips": tips_root(tips), **summary})
     header = msgspec.structs.replace(block.header, content=content_hash(new))
-    return Block(header=header, content=codec.encode(Body(summary=new, tips=tips)))
+    return Block(header=header, content=codec.encode(BlockBody(summary=new, tips=tips)))
 
 
 # --- building and checking ------------------------------------------------------------------

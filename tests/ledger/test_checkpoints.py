@@ -9,7 +9,7 @@ from toy_ledger import devices
 
 from p2pmed.consensus.interface import Block, header_digest
 from p2pmed.errors import CredentialError, LocalProtocolError, Unavailable
-from p2pmed.ledger.block import Body
+from p2pmed.ledger.block import BlockBody
 from p2pmed.ledger.checkpoints import follow, mark_of, parse_mark
 from p2pmed.ledger.light import Checkpoint, LightBlock
 from p2pmed.ledger.stored_blocks import StoredBlock
@@ -23,7 +23,7 @@ SEALS = (2, 4)
 
 
 def _stored(light: LightBlock, following: Epoch | None = None) -> StoredBlock:
-    body = Body(summary=light.summary, tips=(), next_epoch=following)
+    body = BlockBody(summary=light.summary, tips=(), next_epoch=following)
     block = Block(header=light.header, content=codec.encode(body))
     return StoredBlock(block, light.above, light.certificate)
 

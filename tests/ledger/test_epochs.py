@@ -22,7 +22,7 @@ from toy_ledger import (
 from p2pmed.consensus.interface import Block, BlockCheck, Header, header_digest
 from p2pmed.consensus.proofs import TAIL_MAX, check_next
 from p2pmed.errors import CredentialError, InvariantError
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.epochs import next_epoch_of
 from p2pmed.ledger.stored_blocks import StoredBlock
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
@@ -66,7 +66,7 @@ def sealed(*nodes: ToyNode) -> tuple[Block, Writer]:
 
 
 def next_epoch(block: Block) -> Epoch:
-    found = decode_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX).next_epoch
+    found = decode_block_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX).next_epoch
     assert found is not None
     return found
 
@@ -87,7 +87,7 @@ def test_a_seal_names_the_next_epoch_and_takes_effect_when_decided() -> None:
     """Executed, it changes nobody's quorum; decided, the next block is of the next epoch."""
     one, two = node(), node(seat=1)
     seal, writer = sealed(one, two)
-    body = decode_body(seal.content, limit=BLOCK_CONTENT_BYTES_MAX)
+    body = decode_block_body(seal.content, limit=BLOCK_CONTENT_BYTES_MAX)
     assert body.summary.next_epoch == epoch_digest(next_epoch(seal))
     assert one.chain.epoch == OLD
     for each in (one, two):
@@ -114,7 +114,7 @@ def test_nothing_is_ordered_on_a_seal_that_is_not_final() -> None:
     two.hold(more)
     assert one.propose(parent=seal.header) is None
     (tail,) = tails(one, seal, 1)
-    body = decode_body(tail.content, limit=BLOCK_CONTENT_BYTES_MAX)
+    body = decode_block_body(tail.content, limit=BLOCK_CONTENT_BYTES_MAX)
     assert (body.summary.count, body.tips, body.next_epoch) == (0, (), next_epoch(seal))
     assert two.chain.check(tail) is BlockCheck.VALID
     crowded = msgspec.structs.replace(tail.header, view=tail.header.view - 1)

@@ -9,9 +9,9 @@ from toy_ledger import CREATED_MS, Device, ToyNode, Writer, devices, genesis_of
 from p2pmed.consensus.interface import Block, BlockCheck
 from p2pmed.ledger import entry_choice as picking_module
 from p2pmed.ledger import logs as logs_module
-from p2pmed.ledger.block import Tip, content_hash, decode_body, tips_root
+from p2pmed.ledger.block import Tip, content_hash, decode_block_body, tips_root
 from p2pmed.ledger.execution import REFERENCE_MISSING
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.intake import Intake
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.transaction import Entry
@@ -100,7 +100,7 @@ def test_a_reference_into_a_forked_log_is_judged_alike_where_its_bodies_are_gone
     for node in (one, two):
         node.hold(*old)
     one.order(two)
-    gaps = Gaps(two.disk, two.logs)
+    gaps = EntryStubs(two.disk, two.logs)
     for entry in old[1:4]:
         gaps.prune(entry)
     forks = [writer.write(body=[b"l", b""]), twin.write(body=[b"r", b""])]
@@ -136,7 +136,7 @@ def test_a_tip_that_does_not_follow_what_is_ordered_is_invalid() -> None:
     filler = Writer(SEATS[3]).many(1)
     two.hold(*filler)
     honest = block_of(two)
-    shown = decode_body(honest.content, limit=BLOCK_CONTENT_BYTES_MAX)
+    shown = decode_block_body(honest.content, limit=BLOCK_CONTENT_BYTES_MAX)
     tip = Tip(author=above.author, incarnation=bytes(16), seq=above.seq, id=above.id)
     tips = tuple(sorted([*shown.tips, tip], key=lambda tip: tip.log_key))
     summary = msgspec.structs.replace(shown.summary, tips=tips_root(tips), count=2)

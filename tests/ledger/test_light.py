@@ -298,7 +298,7 @@ def _misplaced(placed: Placed, count: int) -> list[Placed]:
 def test_a_light_block_is_cut_from_stored_ones() -> None:
     """A block that a descendant proves gets the headers up to that one; unproven, nothing."""
     from p2pmed.consensus.interface import Block
-    from p2pmed.ledger.block import Body
+    from p2pmed.ledger.block import BlockBody
 
     story = Story(devices(4))
     stored: dict[int, StoredBlock] = {}
@@ -306,7 +306,7 @@ def test_a_light_block_is_cut_from_stored_ones() -> None:
         summary = story.summary(IDS)
         header = story.header(summary)
         story.take(header)
-        block = Block(header=header, content=codec.encode(Body(summary=summary, tips=())))
+        block = Block(header=header, content=codec.encode(BlockBody(summary=summary, tips=())))
         certificate = story.certified(header) if height == 3 else None
         stored[height] = StoredBlock(block=block, certificate=certificate)
     found = lighten(stored.get, 1)

@@ -16,7 +16,7 @@ from p2pmed.ledger.parts import HeldState, PartRef, open_part, pack, read_part
 from p2pmed.ledger.state import APPLIED, Layer, Verdict, scan_from
 from p2pmed.ledger.stored_blocks import DurableState
 from p2pmed.storage.memory import MemoryDisk
-from p2pmed.testing.defect_patches import around, patched, set_to, skipped
+from p2pmed.testing.defect_patches import patch_around, patch_to_skip, patched, set_to
 from p2pmed.wire.hashing import hash_bytes
 
 SEATS = devices(3)
@@ -199,17 +199,17 @@ def trust_lists(real, record):
 
 
 FAULTS = {
-    "a slice skips a key": around(log, "merge")(skip_one_key),
+    "a slice skips a key": patch_around(log, "merge")(skip_one_key),
     "a restart forgets the checkpoint": set_to(log.WriteLog, "read", forget_checkpoint),
     "a checkpoint misses undecided blocks": set_to(
         log.WriteLog, "all_recent", lambda self: self.below.recent | self.recent
     ),
-    "a decided block's log hides the older writes": skipped(log.WriteLog, "settle"),
-    "a rewritten page stays cached": around(row_reader.PackedRows, "advance")(
+    "a decided block's log hides the older writes": patch_to_skip(log.WriteLog, "settle"),
+    "a rewritten page stays cached": patch_around(row_reader.PackedRows, "advance")(
         lambda real, self, after, written: real(self, after, {})
     ),
-    "a deleted row of edition 8 comes back": around(log, "read_head")(keep_plain_rows),
-    "a list overrides a later write": around(log, "decode_record")(trust_lists),
+    "a deleted row of edition 8 comes back": patch_around(log, "read_head")(keep_plain_rows),
+    "a list overrides a later write": patch_around(log, "decode_record")(trust_lists),
 }
 
 

@@ -10,13 +10,13 @@ import pytest
 
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.ledger import lthash
-from p2pmed.ledger.block import Body, Summary, Tip, tips_root, verdict_leaf
+from p2pmed.ledger.block import BlockBody, Summary, Tip, tips_root, verdict_leaf
 from p2pmed.ledger.block_order import Ordering, Refused, check_ordering
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.parts import HeldState, PartRef, open_part, pack, read_part
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.stored_blocks import StoredRows
-from p2pmed.ledger.stubs import Why, make_stub, stub_id, stub_why
+from p2pmed.ledger.stubs import StubReason, make_stub, stub_id, stub_why
 from p2pmed.storage.memory import MemoryDisk
 from p2pmed.wire import codec
 from p2pmed.wire.hashing import hash_bytes
@@ -109,13 +109,13 @@ def test_rows_out_of_order_are_no_part() -> None:
 
 def test_a_stub_has_its_frozen_bytes() -> None:
     """``snapshot.md``, section 6."""
-    for why, frozen in zip(Why, FROZEN["stubs"], strict=True):
+    for why, frozen in zip(StubReason, FROZEN["stubs"], strict=True):
         raw = bytes.fromhex(frozen)
         assert make_stub(bytes(range(32)), why) == raw
         assert (stub_id(raw), stub_why(raw)) == (bytes(range(32)), why)
 
 
-def _story() -> tuple[Ordering, Body]:
+def _story() -> tuple[Ordering, BlockBody]:
     """Three entries of two logs, one of them refused."""
     ids = [hash_bytes(bytes([number])) for number in range(3)]
     tips = (
@@ -132,7 +132,7 @@ def _story() -> tuple[Ordering, Body]:
     ordering = Ordering(
         height=9, ids=b"".join(ids), owners=bytes([0, 0, 0, 1, 0, 0]), refused=refused
     )
-    return ordering, Body(summary=summary, tips=tips)
+    return ordering, BlockBody(summary=summary, tips=tips)
 
 
 def test_an_ordering_says_where_each_entry_stands() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from p2pmed.consensus.interface import Block, Header
 from p2pmed.consensus.proofs import TAIL_MAX
-from p2pmed.ledger.block import Body, Summary, content_hash, tips_root
+from p2pmed.ledger.block import BlockBody, Summary, content_hash, tips_root
 from p2pmed.ledger.light import lighten
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock
@@ -35,7 +35,7 @@ def _stored(height: int) -> StoredBlock:
         ledger=LEDGER, epoch=header.epoch, kind=3, view=height, digest=bytes(32), signers=1,
         signatures=(bytes(64),),
     )  # fmt: skip
-    body = codec.encode(Body(summary=summary, tips=(), next_epoch=sealing))
+    body = codec.encode(BlockBody(summary=summary, tips=(), next_epoch=sealing))
     return StoredBlock(block=Block(header, body), certificate=certificate)
 
 

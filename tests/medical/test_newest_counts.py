@@ -10,7 +10,7 @@ from p2pmed.medical.supply.coldchain.rules import ColdLimits
 from p2pmed.medical.supply.prices.rules import ListPrice, PriceList, listed_price
 from p2pmed.medical.supply.products import Product, product_of
 from p2pmed.medical.supply.products.rules import DescribeProducts
-from p2pmed.medical.supply.stockbook import item_of
+from p2pmed.medical.supply.stockbook import stock_item_of
 from p2pmed.medical.supply.stockbook.rules import StockItem, Unit
 
 GTIN = "09506000134352"
@@ -44,7 +44,7 @@ def item(number):
         (limits, lambda view: len(limits_of(view))),
         (product, lambda view: product_of(view, GTIN).units),
         (price, lambda view: listed_price(view, GTIN, "shan/mu", 1).amount),
-        (item, lambda view: int(item_of(view, "mr").name[-1])),
+        (item, lambda view: int(stock_item_of(view, "mr").name[-1])),
     ],
 )
 @pytest.mark.parametrize("order", [(1, 2), (2, 1)])

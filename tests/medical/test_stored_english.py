@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from p2pmed.medical.earlier.stored_english import read_stored_sentence, value_in
+from p2pmed.medical.earlier.stored_english import read_stored_sentence, value_in_stored_text
 from p2pmed.medical.pages.record_translation import ClinicLanguage
 
 PACK = "药, 2 capsules 3 times a day for 5 days (allergy considered: 无关), lot 1,2, pack 7"
@@ -35,9 +35,11 @@ def test_an_old_wording_keeps_its_english_and_has_a_translation(kind, text):
 
 
 def test_values_are_found_by_their_kind():
-    found = [value_in(PACK, "given", kind) for kind in ("medicine", "reason", "lot", "pack")]
+    found = [
+        value_in_stored_text(PACK, "given", kind) for kind in ("medicine", "reason", "lot", "pack")
+    ]
     assert found == ["药", "无关", "1,2", "7"]
-    assert value_in("Paracetamol, pack of ten, white", "given", "pack") == ""
+    assert value_in_stored_text("Paracetamol, pack of ten, white", "given", "pack") == ""
 
 
 @pytest.mark.parametrize(

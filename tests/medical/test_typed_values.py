@@ -31,7 +31,7 @@ from p2pmed.medical.care.visits.measurements.number_checks import shown
 from p2pmed.medical.oversight.reports.periods import period_named
 from p2pmed.medical.pages.record_translation import ClinicLanguage
 from p2pmed.medical.patient.roster.lines import read_sheets
-from p2pmed.medical.supply.medicines.dosing.quantities import exact
+from p2pmed.medical.supply.medicines.dosing.quantities import parse_exact_number
 from p2pmed.medical.supply.prices.table_file import SHEET as PRICES
 from p2pmed.medical.supply.products import hundredths
 from p2pmed.medical.supply.products.stability import read_bands
@@ -104,7 +104,7 @@ def test_a_mark_before_three_digits_is_decided_by_the_column_or_asked_about() ->
 @pytest.mark.parametrize("four", ["4", "٤", "၄", "４"])
 def test_digits_of_any_script_count_everywhere(four: str) -> None:
     """In a temperature, a dose and a count."""
-    found = hundredths(four), exact(four, "dose"), read_quantity(four, None)
+    found = hundredths(four), parse_exact_number(four, "dose"), read_quantity(four, None)
     assert found == (400, 4, 4)
 
 
@@ -119,7 +119,7 @@ def test_a_calendar_with_other_months_takes_only_the_year_first() -> None:
 def test_a_raised_digit_does_not_join_its_neighbour(text: str) -> None:
     """2² tablets are not 22."""
     with pytest.raises(Invalid, match="not a number"):
-        exact(text, "dose")
+        parse_exact_number(text, "dose")
 
 
 @pytest.mark.parametrize(

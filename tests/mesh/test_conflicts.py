@@ -17,7 +17,7 @@ from p2pmed.ledger.epochs import begin
 from p2pmed.ledger.state import BlockContext, Effects, EmptyState, Layer
 from p2pmed.mesh import county, discrepancies, nested_imports
 from p2pmed.mesh.machines import answers, conflicts, groups, rows, shadows
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.own_machine import rules_of
 from p2pmed.node.machines import overturned_calls
 from p2pmed.quorum.certificate import Epoch, Validator
@@ -358,9 +358,9 @@ def test_a_member_cannot_settle_another_kind_of_discrepancy():
 def test_a_countys_report_that_was_settled_early_closes_when_its_outcomes_come():
     host, name = Ledger(Judge()), new_id()
     host.settle(name)
-    assert not discrepancies.is_decided(host.state, name)
+    assert not discrepancies.is_discrepancy_decided(host.state, name)
     host.submit(new_id(), RULES.decided, answers.Decided(name, name, b""))
-    assert discrepancies.is_decided(host.state, name)
+    assert discrepancies.is_discrepancy_decided(host.state, name)
 
 
 def test_a_revoked_devices_lost_call_is_reported_without_its_word():
@@ -369,7 +369,7 @@ def test_a_revoked_devices_lost_call_is_reported_without_its_word():
     lost = old.call(device, [("set", "a", "a")], [("set", "b", "b")])
     successor.call(new_id(), [("set", "b", "b")])
     for state in successor.states:
-        MEMBERS.put(state, credential(revoked=True), device)
+        MEMBER_TABLE.put(state, credential(revoked=True), device)
     successor.execute(lost)
     assert [row.key for call in successor.reports() for row in call.rows] == ["b"]
 

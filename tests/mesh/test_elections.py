@@ -17,7 +17,7 @@ from p2pmed.mesh.elections import (
     is_held_up,
     turnout,
 )
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.seat_changes import dismissal
 from p2pmed.mesh.seats import keys_ahead, validator_status
 from p2pmed.quorum.certificate import Epoch
@@ -114,7 +114,7 @@ def test_a_device_that_is_revoked_after_it_was_elected_loses_its_seat_next() -> 
         mesh.vote(period, *mesh.without(2))
     body = election_due(mesh.view, mesh.epoch, mesh.now)
     assert mesh.say(1, body) == "applied"
-    MEMBERS.put(mesh.view, credential(revoked=True), device(14))
+    MEMBER_TABLE.put(mesh.view, credential(revoked=True), device(14))
     assert nodes(mesh.turn()) == mesh.without(2, 15)
     assert mesh.say(1, dismissal(mesh.view, mesh.epoch)) == "applied"
     assert nodes(mesh.turn()) == mesh.without(2, 14, 15)
@@ -188,7 +188,7 @@ def test_a_revoked_device_wins_no_seat_though_it_has_one() -> None:
     """Everybody approved it before it was stolen."""
     mesh = Crowd()
     mesh.vote(5, *EVERYBODY)
-    MEMBERS.put(mesh.view, credential(revoked=True), device(3))
+    MEMBER_TABLE.put(mesh.view, credential(revoked=True), device(3))
     assert mesh.elect() == mesh.without(3, 15)
 
 

@@ -10,7 +10,7 @@ import pytest
 from p2pmed.errors import InvalidTransaction
 from p2pmed.identity.credentials import Credential, issue_credential, sort_roles
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
-from p2pmed.mesh.membership import LogOpen, incarnations, member, vote_keys
+from p2pmed.mesh.membership import LogOpen, device_incarnations, member, vote_keys
 
 
 def revoke(h: Any, who: str, whom: str, serial: bytes = EVERY_SERIAL) -> str:
@@ -34,7 +34,7 @@ def test_a_log_that_opens_makes_a_member(hamlet: Any) -> None:
     assert row.box_key == hamlet.opening("clinic").box_key
     assert vote_keys(hamlet.view, device, bytes(16)) == (hamlet.vote_key("clinic").key,)
     assert vote_keys(hamlet.view, device, bytes([1] * 16)) == ()
-    assert list(incarnations(hamlet.view, device)) == [bytes(16)]
+    assert list(device_incarnations(hamlet.view, device)) == [bytes(16)]
 
 
 def test_nobody_joins_with_another_devices_chain(hamlet: Any) -> None:

@@ -9,7 +9,7 @@ from toy_mesh import Mesh, change, credential, device, nodes
 
 from p2pmed.ledger.epochs import epoch_of, next_epoch_of
 from p2pmed.mesh.elections import MeshBallot, MeshElect
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.motions import motions, voices_missing
 from p2pmed.mesh.seat_changes import MeshLeave
 
@@ -67,7 +67,7 @@ def test_who_may_not_vote_has_no_voice_and_is_dismissed_at_one_word() -> None:
     """The seat of a stolen device goes without a second opinion, and its motion with it."""
     mesh = Mesh(5, liars=1)
     assert mesh.say(1, change(remove=(4,), liars=1)) == "applied"
-    MEMBERS.put(mesh.view, credential(revoked=True), device(1))
+    MEMBER_TABLE.put(mesh.view, credential(revoked=True), device(1))
     assert _voices(mesh) == []
     assert mesh.say(2, change(remove=(1,), liars=1)) == "applied"
     assert nodes(next_epoch_of(mesh.view)) == [2, 3, 4, 5]

@@ -5,7 +5,7 @@ import pytest
 from p2pmed.kinds.registry import Member, Registry
 from p2pmed.ledger.state import EmptyState, Layer
 from p2pmed.medical import kinds
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.reclaims import inherits
 
 HEIR, AUTHOR = b"h" * 32, b"a" * 32
@@ -29,6 +29,6 @@ def member(place, *, revoked=False):
 def test_only_those_of_a_revoked_device_of_its_own_place(edition, own, place, revoked, may):
     rules = next(each for each in Registry(kinds()).editions.values() if each.edition == edition)
     state = Layer(EmptyState())
-    MEMBERS.put(state, member(own), HEIR)
-    MEMBERS.put(state, member(place, revoked=revoked), AUTHOR)
+    MEMBER_TABLE.put(state, member(own), HEIR)
+    MEMBER_TABLE.put(state, member(place, revoked=revoked), AUTHOR)
     assert inherits(rules, state, HEIR, AUTHOR) is may

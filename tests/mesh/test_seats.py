@@ -19,7 +19,7 @@ from p2pmed.kinds.fields import FieldFault
 from p2pmed.ledger.epochs import epoch_of, next_epoch_of
 from p2pmed.mesh import elections
 from p2pmed.mesh.elections import MeshBallot, MeshElect
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshKeys, MeshLeave, dismissal
 from p2pmed.mesh.seats import exclude, keys_ahead, learners, restore, validator_status
 from p2pmed.quorum.possession import ProvenKey
@@ -48,7 +48,7 @@ def test_nobody_is_seated_without_consent() -> None:
     assert mesh.say(1, change(add=(9,))) == "consent_missing"
     assert mesh.say(1, change(add=(77,))) == "member_unknown"
     mesh.join(9)
-    MEMBERS.put(mesh.view, credential(revoked=True), device(9))
+    MEMBER_TABLE.put(mesh.view, credential(revoked=True), device(9))
     assert mesh.say(1, change(add=(9,))) == "author_revoked"
     assert next_epoch_of(mesh.view) is None
 
@@ -213,7 +213,7 @@ def test_the_others_take_the_seats_of_who_may_not_vote(engine: str, left: list[i
     assert epoch is not None
     assert dismissal(mesh.view, epoch) is None
     for number in (1, 2):
-        MEMBERS.put(mesh.view, credential(revoked=True), device(number))
+        MEMBER_TABLE.put(mesh.view, credential(revoked=True), device(number))
     word = dismissal(mesh.view, epoch)
     assert word is not None
     assert mesh.say(4, word) == "applied"
@@ -223,7 +223,7 @@ def test_the_others_take_the_seats_of_who_may_not_vote(engine: str, left: list[i
 def test_nothing_is_said_that_the_ledger_would_refuse() -> None:
     """A seat that stays has no vote key left, or nobody else would be there to decide."""
     mesh = Mesh(3, engine="raft")
-    MEMBERS.put(mesh.view, credential(revoked=True), device(1))
+    MEMBER_TABLE.put(mesh.view, credential(revoked=True), device(1))
     for number in (0, 1):
         assert mesh.say(3, change(number)) == "seats_impossible"
         mesh.say(2, MeshKeys(keys=(), lost=(key(2, number),)))
@@ -234,7 +234,7 @@ def test_nothing_is_said_that_the_ledger_would_refuse() -> None:
     assert mesh.say(2, MeshKeys(keys=(proven(2, 50),))) == "applied"
     assert dismissal(mesh.view, epoch) == change(2, remove=(1,))
     alone = Mesh(1)
-    MEMBERS.put(alone.view, credential(revoked=True), device(1))
+    MEMBER_TABLE.put(alone.view, credential(revoked=True), device(1))
     epoch = epoch_of(alone.view)  # type: ignore[assignment]
     assert dismissal(alone.view, epoch) is None
 
@@ -244,7 +244,7 @@ def test_of_three_nobody_leaves_before_a_stolen_device(engine: str, left: list[i
     """One would be left with the thief, and wait for its vote for ever. BFT takes both seats."""
     for word in (MeshLeave(epoch=0), change(remove=(3,))):
         mesh = Mesh(3, engine=engine)
-        MEMBERS.put(mesh.view, credential(revoked=True), device(2))
+        MEMBER_TABLE.put(mesh.view, credential(revoked=True), device(2))
         if engine == "raft":
             assert mesh.say(3, word) == "change_pending"
             assert mesh.say(1, change(remove=(2,))) == "applied"
@@ -258,7 +258,7 @@ def test_a_seat_without_a_key_can_be_taken_before_a_stolen_device() -> None:
     mesh = Mesh(5, engine="raft")
     mesh.publish(1, 2, 4)
     mesh.say(3, MeshKeys(keys=(), lost=keys_ahead(mesh.view, device(3))))
-    MEMBERS.put(mesh.view, credential(revoked=True), device(2))
+    MEMBER_TABLE.put(mesh.view, credential(revoked=True), device(2))
     assert mesh.say(1, change(remove=(2,))) == "vote_key_missing"
     assert mesh.say(1, change(remove=(3,))) == "applied"
 

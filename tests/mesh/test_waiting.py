@@ -6,7 +6,7 @@ from toy_mesh import Mesh, credential, device
 
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.mesh.elections import PERIOD_MS, ballot_due
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.mesh_waits import Wait, next_election, waits_of
 from p2pmed.mesh.seats import exclude
 
@@ -23,7 +23,7 @@ def test_it_is_said_how_many_seats_are_missing() -> None:
     mesh = Mesh(4, liars=1)
     assert waits(mesh, 1, 2, 3) == []
     assert waits(mesh, 1) == [Wait(what="quorum", count=2)]
-    MEMBERS.put(mesh.view, credential(revoked=True), device(2))
+    MEMBER_TABLE.put(mesh.view, credential(revoked=True), device(2))
     assert waits(mesh, 1, 2, 3) == [Wait(what="quorum", count=1)]
 
 
@@ -44,7 +44,7 @@ def test_it_is_said_who_keeps_the_seats_from_changing() -> None:
         word = {"add": (9,)} if number == 0 else {"remove": (9,)}
         assert mesh.say(1, mesh.change(**word)) == "applied"
         mesh.turn()
-    MEMBERS.put(mesh.view, credential(revoked=True), device(1))
+    MEMBER_TABLE.put(mesh.view, credential(revoked=True), device(1))
     assert waits(mesh, 2, 4, 5) == [Wait(what="vote_key", device=device(3))]
 
 

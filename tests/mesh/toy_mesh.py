@@ -11,7 +11,7 @@ from p2pmed.ledger.epochs import begin, epoch_of, next_epoch_of, note_block
 from p2pmed.ledger.state import BlockContext, EmptyState, Layer
 from p2pmed.ledger.transaction import Entry, Envelope, LogKey
 from p2pmed.mesh import elections, seat_changes
-from p2pmed.mesh.membership import _INCARNATIONS, MEMBERS, Incarnation
+from p2pmed.mesh.membership import _INCARNATIONS, MEMBER_TABLE, Incarnation
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshKeys
 from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.quorum.possession import ProvenKey, prove
@@ -74,7 +74,7 @@ class Mesh:
         )
         self.begin(Epoch(ledger=LEDGER, number=0, liars=liars, validators=validators))
         for n in range(1, 31):
-            MEMBERS.put(self.view, credential(), device(n))
+            MEMBER_TABLE.put(self.view, credential(), device(n))
             opened = Incarnation(
                 opened_by=bytes(32),
                 previous=b"",

@@ -17,7 +17,7 @@ from p2pmed.medical.record.erasure_rules import ShredReason
 from p2pmed.medical.supply.drugs.alerts import CALLS, CallOutcome
 from p2pmed.medical.supply.drugs.custody import Receive
 from p2pmed.medical.supply.drugs.queries import holders_of_lot
-from p2pmed.medical.supply.drugs.rows import OPENED, UNITS
+from p2pmed.medical.supply.drugs.rows import OPENED_PACK_TABLE, PACK_TABLE
 from p2pmed.mesh.county import anchored_height
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.mesh.postponed_steps import all_postponed, is_step_due
@@ -115,7 +115,7 @@ def _assert_alike(counties, steps):
         assert {county.receipt(each.id).verdict.code for each in steps} <= {"applied", "carried"}
         assert {county.receipt(each.id).level for each in steps} == {"anchored"}
         assert not open_discrepancies(county.final_state())
-        for table in (UNITS, OPENED, CALLS):
+        for table in (PACK_TABLE, OPENED_PACK_TABLE, CALLS):
             assert dict(table.scan(county.final_state())) == dict(table.scan(first))
 
 
@@ -131,7 +131,9 @@ async def test_an_opened_pack_passes_through_three_villages(tmp_path, forge):
                 for e in permutations(villages)
             )
         )
-        units, opened = (dict(each.scan(counties[0].final_state())) for each in (UNITS, OPENED))
+        units, opened = (
+            dict(each.scan(counties[0].final_state())) for each in (PACK_TABLE, OPENED_PACK_TABLE)
+        )
         assert [row.holder for row in units.values()] == [villages[2].key]
         assert [row.left for row in opened.values()] == [20]
         _assert_alike(counties, steps)
@@ -150,7 +152,7 @@ async def test_a_predecessor_comes_after_the_county_has_stopped_waiting(
         counties = await asyncio.gather(
             *(_county_after(network, bundles, e, is_in=_is_ordered) for e in permutations(villages))
         )
-        assert [row.left for _, row in OPENED.scan(counties[1].final_state())] == [30]
+        assert [row.left for _, row in OPENED_PACK_TABLE.scan(counties[1].final_state())] == [30]
         _assert_alike(counties, steps)
 
 
@@ -276,7 +278,7 @@ async def test_a_pack_that_is_shipped_just_after_a_restart_is_still_open(tmp_pat
         await mu.drugs.dispense(GTIN, "A", patient, quantity=10, full=50, because="asked")
         await mu.resume_voting()
         await (await mu.drugs.ship(tam.key, GTIN, ["A"])).receipt.final()
-        assert [row.left for _, row in OPENED.scan(mu.final_state())] == [40]
+        assert [row.left for _, row in OPENED_PACK_TABLE.scan(mu.final_state())] == [40]
 
 
 @pytest.mark.promise("threats.md", "a pack handed out twice")

@@ -17,7 +17,7 @@ from p2pmed.app.backup.rotation import KEPT
 from p2pmed.app.provisioning.practice_network import enrol_to_practise
 from p2pmed.cli import main
 from p2pmed.errors import ConfigError, Conflict, DiskFull, NotFound
-from p2pmed.ledger.stubs import Why, make_stub
+from p2pmed.ledger.stubs import StubReason, make_stub
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.node.home import drive_watch
 from p2pmed.node.home.config import Config
@@ -110,7 +110,7 @@ def test_damaged_backups_do_not_push_the_last_whole_one_out(home: Path, stick: P
 def test_a_backup_that_lacks_an_entry_is_not_whole(home: Path, day) -> None:
     """The stub of a damaged entry has a right checksum; that of a pruned one is no loss."""
     key, replace = bytes(12), "INSERT OR REPLACE INTO bulk VALUES (2, ?, ?, ?)"
-    for why, name in ((Why.PRUNED, "1"), (Why.AWAITED, "2-damaged")):
+    for why, name in ((StubReason.PRUNED, "1"), (StubReason.AWAITED, "2-damaged")):
         stub = make_stub(bytes(32), why)
         sql(home / "node.db", replace, key, stub, checksum(Space.ENTRY, key, stub))
         assert day()[-1] == name

@@ -23,7 +23,7 @@ from p2pmed.bench.load import records, registration
 from p2pmed.errors import DiskFull
 from p2pmed.functions.columns import answer_lines
 from p2pmed.ledger.author_log import copy_log_of, is_side_log
-from p2pmed.ledger.copies import COPIES
+from p2pmed.ledger.copies import COPIES_LOG_KEY
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.replica.county_sync.anchors import rounds
 from p2pmed.replica.transfer.bundle import AuthorLogFrame, BundleReader
@@ -119,7 +119,7 @@ def authors(told, node):
     return {
         each.author
         for each in frames
-        if isinstance(each, AuthorLogFrame) and each.log_key != COPIES
+        if isinstance(each, AuthorLogFrame) and each.log_key != COPIES_LOG_KEY
     }
 
 

@@ -13,7 +13,7 @@ from p2pmed.medical.record.patients import patient_row
 from p2pmed.mesh.membership import member
 from p2pmed.replica.events import Draft, ImportEntries
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.workload import Workload
 
@@ -30,7 +30,7 @@ class Story:
         alone = MeshPolicy(auto=False)
         self.county = simulation.add_node("office", roles=("county",), place="county", policy=alone)
         self.stolen, self.near = (simulation.add_node(n, policy=alone) for n in ("mu", "tam"))
-        self._work = Workload(simulation, [self.stolen], seeded(seed, "workload"))
+        self._work = Workload(simulation, [self.stolen], seeded_random(seed, "workload"))
         simulation.run_for(3_000)
         first = self.register()
         simulation.cut([self.stolen, self.near], [self.county])

@@ -7,7 +7,7 @@ from p2pmed.app.drives.bundle_import import import_bundle
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.prescriptions.rules import GIVEN
 from p2pmed.medical.supply.drugs.packs import Dispense
-from p2pmed.medical.supply.drugs.rows import OPENED, UNITS
+from p2pmed.medical.supply.drugs.rows import OPENED_PACK_TABLE, PACK_TABLE
 from p2pmed.mesh.county import anchored_height
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.testing.homes import local_network, until
@@ -74,7 +74,7 @@ async def _stick_is_anchored(village, county, stick) -> None:
 
 def _packs(node):
     state = node.final_state()
-    return dict(UNITS.scan(state)), dict(OPENED.scan(state))
+    return dict(PACK_TABLE.scan(state)), dict(OPENED_PACK_TABLE.scan(state))
 
 
 async def test_what_follows_a_dispensing_on_the_same_stick(tmp_path) -> None:

@@ -14,7 +14,7 @@ from p2pmed.errors import NotFound, Unavailable
 from p2pmed.ledger.author_log import copy_log_of, is_accounts_log, is_anchor_log
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.insurance.scheme.rules import SETTLED
+from p2pmed.medical.insurance.scheme.rules import SETTLEMENT_TABLE
 from p2pmed.medical.public_health.outbreaks.rules import steps
 from p2pmed.medical.record.erasure_rules import ShredReason, is_erased
 from p2pmed.medical.supply.drugs.packs import Dispense
@@ -282,8 +282,10 @@ async def test_a_patient_who_moves_is_followed_at_her_new_clinic_and_insured(cou
     _, claim = await claimed(mu, "Wang")
     await county.comes([mu], [insurer], insurer.scheme.book.waiting)
     await insurer.scheme.settle()
-    await county.comes([insurer], [], lambda: any(SETTLED.scan(county.office.final_state())))
-    await county.comes([], [mu], lambda: any(SETTLED.scan(mu.state())))
+    await county.comes(
+        [insurer], [], lambda: any(SETTLEMENT_TABLE.scan(county.office.final_state()))
+    )
+    await county.comes([], [mu], lambda: any(SETTLEMENT_TABLE.scan(mu.state())))
     assert mu.scheme.show(claim).checked
     assert not any(is_accounts_log(log.key) for log in mu.desk.logs)
 

@@ -36,7 +36,7 @@ def test_a_long_past_is_executed_a_part_at_a_time(monkeypatch: pytest.MonkeyPatc
     def counted(event: NodeEvent, now: Instant) -> list[NodeEffect]:
         effects = step(event, now)
         notices = [each.notice for each in effects if isinstance(each, events.Notify)]
-        told.append(sum(isinstance(notice, events.Final) for notice in notices))
+        told.append(sum(isinstance(notice, events.BlockFinalized) for notice in notices))
         return effects
 
     monkeypatch.setattr(late.replica, "step", counted)

@@ -20,7 +20,7 @@ from p2pmed.functions.answers import plain
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.revocation import Revocation, RevocationReason
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.care.prescriptions.rows import facts_of
+from p2pmed.medical.care.prescriptions.rows import prescription_facts
 from p2pmed.medical.exchange.province import answers, at_county
 from p2pmed.medical.exchange.province.at_province import ProvinceBooks
 from p2pmed.medical.exchange.province.letters import (
@@ -578,7 +578,9 @@ async def test_a_county_with_a_new_ledger_takes_the_old_ones_place(land: Land) -
 
     new = await land.node("county", "shan/east")
     await new.import_entries([e.raw for e in mu.desk.logs.entries(mu.desk.own_log, 0, 99)])
-    await until(lambda: facts_of(new.final_state(), issued.receipt.id).ended, "the village's log")
+    await until(
+        lambda: prescription_facts(new.final_state(), issued.receipt.id).ended, "the village's log"
+    )
     await new.service("province").join(land.invitation)
     await land.letters(new)
     assert [each.ruling for each in new.contradictions.decided().discrepancies] == ["first_stands"]

@@ -12,7 +12,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.mesh.membership import is_withdrawn, member
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
-from p2pmed.testing.clock import EPOCH_MS, SimEntropy, seeded
+from p2pmed.testing.clock import EPOCH_MS, SimEntropy, seeded_random
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.workload import Workload
 
@@ -111,7 +111,7 @@ def test_patients_whom_a_stolen_device_registered_before_stay_known_without_a_le
     """
     simulation, clinics, county = village()
     hospital = simulation.add_node("hospital", roles=("hospital",), place="county")
-    workload = Workload(simulation, clinics, seeded(5, "workload"))
+    workload = Workload(simulation, clinics, seeded_random(5, "workload"))
     for clinic in clinics:
         workload._register(clinic)
     simulation.run_for(5_000)

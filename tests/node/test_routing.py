@@ -14,7 +14,7 @@ from p2pmed.kinds.entry_ids import EntryId, NamedEntryId, UndoneEntryId
 from p2pmed.kinds.registry import Kind, Member, Registry
 from p2pmed.ledger.state import EmptyState, Layer
 from p2pmed.ledger.transaction import PLAIN, Entry, Envelope, LogKey
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.replica.county_sync import routing
 from p2pmed.replica.county_sync.routing import EntryRoute, Priority, facility_topic, route
 from p2pmed.replica.membership.revocation_cutoffs import HELD
@@ -169,7 +169,7 @@ def test_a_body_or_its_authors_role_can_make_a_fact(it):
     assert not it.route("a.price").is_fact
     for place, role in ("maker", "manufacturer"), ("mu", "clinic"):
         row = Member(place, (role,), place, bytes(32), bytes(32), bytes(16), 0)
-        MEMBERS.put(it.state, row, key(place))
+        MEMBER_TABLE.put(it.state, row, key(place))
     assert [it.route("a.lot", by).is_fact for by in ("maker", "mu", "new")] == [True, False, False]
 
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from p2pmed.ledger.author_log import place_of
+from p2pmed.ledger.author_log import entry_row_key
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.stubs import Why, make_stub
+from p2pmed.ledger.stubs import StubReason, make_stub
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.mesh.files import AttachmentAdd
 from p2pmed.node.home.config import Config
@@ -85,7 +85,7 @@ def test_a_peer_that_asks_for_a_rotten_entry_stops_nobody() -> None:
     one = nodes[1]
     assert one.replica is not None
     log_key = next(log_key for log_key in one.replica.logs if log_key.key.author == nodes[0].key)
-    place = place_of(log_key.number, 3)
+    place = entry_row_key(log_key.number, 3)
     before = one.disk.durable(Space.ENTRY, place)
     one.disk.rot(Space.ENTRY, place)
     late = simulation.add_node("late")
@@ -110,7 +110,9 @@ def test_an_entry_that_lacks_and_that_nobody_asks_for_is_found() -> None:
     log_key = next(log_key for log_key in logs if log_key.key.author == nodes[0].key)
     entry = logs.entry(log_key.key, 2)
     assert entry is not None
-    one.disk.stage(Space.ENTRY, place_of(log_key.number, 2), make_stub(entry.id, Why.AWAITED))
+    one.disk.stage(
+        Space.ENTRY, entry_row_key(log_key.number, 2), make_stub(entry.id, StubReason.AWAITED)
+    )
     logs.forget(entry.id)
     assert logs.entry(log_key.key, 2) is None
     assert simulation.run_until(lambda: logs.entry(log_key.key, 2) is not None, 120_000)
@@ -127,7 +129,7 @@ def test_long_entries_are_read_in_more_goes(monkeypatch, share: float, goes: lis
         simulation.submit(node, Draft(body=AttachmentAdd(file=b"f" * 32, size=1, copies=1)))
     simulation.run_for(1_000)
     [log_key] = node.core.logs
-    size = len(node.disk.get(Space.ENTRY, place_of(log_key.number, 6)))
+    size = len(node.disk.get(Space.ENTRY, entry_row_key(log_key.number, 6)))
     monkeypatch.setattr(scrubbing, "ENTRIES", 6)
     monkeypatch.setattr(scrubbing, "ENTRY_BYTES", int(1.5 * size * share))
     scrubber = make_scrubbing(node.core, node.disk, active=True)

@@ -60,7 +60,7 @@ class Village:
         return [
             verdict.code
             for notice in node.notices
-            if isinstance(notice, events.Final)
+            if isinstance(notice, events.BlockFinalized)
             for entry, verdict in zip(notice.entries, notice.verdicts, strict=True)
             if entry.kind == "mesh.change"
         ]

@@ -69,7 +69,9 @@ WEAK_WORDS = (
 @pytest.mark.promise("threats.md", "guessed secrets, a reused envelope")
 def test_a_weak_secret_is_refused(secret):
     with pytest.raises(Invalid) as raised:
-        chosen_secrets.check(secret, is_pin=secret in WEAK_PINS, names=["Khin Thanda"])
+        chosen_secrets.check_chosen_secret(
+            secret, is_pin=secret in WEAK_PINS, names=["Khin Thanda"]
+        )
     assert raised.value.code == "weak-secret"
 
 
@@ -84,7 +86,7 @@ async def test_a_weak_secret_of_an_earlier_version_works_and_is_a_finding(mu, mo
     assert (await hire(mu, words="password", words_again="password"))[0] == 400
     assert codes(mu.node) == set()
     with monkeypatch.context() as earlier:
-        earlier.setattr(chosen_secrets, "check", lambda secret, **how: None)
+        earlier.setattr(chosen_secrets, "check_chosen_secret", lambda secret, **how: None)
         await ask(mu.node, "staff.pin", words="4711")
     await work_as(mu.node.sessions, "4711", by_pin=True)
     assert codes(mu.node) == {"weak_secret"}

@@ -14,7 +14,7 @@ import skipping_time
 from p2pmed import MeshPolicy
 from p2pmed.app.drives import exchange
 from p2pmed.cli.doctor_peers import WARN, Line, without_repeats
-from p2pmed.functions.as_of import OWN
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW
 from p2pmed.gossip.messages import mark
 from p2pmed.medical.patient.chart.formatters import chart
 from p2pmed.medical.patient.registration.formatters import listed
@@ -145,7 +145,7 @@ def test_a_colleague_gets_the_time_and_the_warning_from_the_laptop_with_the_line
             desk.dial(f"127.0.0.1:{mu.port}")
             mu.findings.reports_begin.set()
             await desk.sync.received()
-            assert desk.desk.asking.as_of_own() == OWN
+            assert desk.desk.asking.as_of_own() == AS_OF_OWN_VIEW
             await ask(county, "general.online", on=False)
             move_wall(2 * HOUR_MS)
             await asyncio.sleep(70)
@@ -352,7 +352,7 @@ def test_an_idle_far_line_carries_little_and_a_recall_at_once(monkeypatch):
             await asyncio.sleep(1_800)
             assert sum(frames) / 2 * 48 * 30 < 30_000_000  # each is counted at both ends
             assert mu.neighbours.now()[0].up_ms >= 2_000_000
-            assert mu.desk.asking.as_of_own() == OWN
+            assert mu.desk.asking.as_of_own() == AS_OF_OWN_VIEW
             recall = await county.submit(Recall(gtin=GTIN, lot="L1", reason="contamination"))
             await asyncio.sleep(1)
             assert mu.find(recall.id)
@@ -427,7 +427,7 @@ def test_a_named_entry_that_does_not_come_dates_the_chart_before_the_time_is_old
         async with village_and_county() as (_, county, mu):
             await mu.sync.anchored()
             await mu.sync.received()
-            assert mu.desk.asking.as_of_own() == OWN
+            assert mu.desk.asking.as_of_own() == AS_OF_OWN_VIEW
             never = mark(county.desk.own_log, 10_000)
             monkeypatch.setattr(county.inner.core.sync_times, "_missing", lambda peer: [never])
             await asyncio.sleep(REQUEST_MS / 1_000 + 15)

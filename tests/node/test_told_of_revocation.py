@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
-from p2pmed.replica.county_sync.urgent_entries import Urgent, UrgentEntry
+from p2pmed.replica.county_sync.urgent_entries import UrgentEntries, UrgentEntry
 from p2pmed.testing.homes import local_network, until
 from p2pmed.transport.channel import NOT_ACCEPTED
 from p2pmed.wire import codec
@@ -79,7 +79,7 @@ async def test_a_revoked_only_validator_makes_nothing_final_that_it_calls_refuse
 @pytest.mark.promise("threats.md", "a stolen device, also one")
 async def test_a_laptop_that_is_refused_without_a_frame_says_so(monkeypatch):
     """A peer may have no revocation to show. The laptop then does not say "switch them on"."""
-    monkeypatch.setattr(Urgent, "revocation_for", lambda self, device: b"")
+    monkeypatch.setattr(UrgentEntries, "revocation_for", lambda self, device: b"")
     async with local_network("county", "clinic") as network:
         county, laptop = network.nodes
         await network.found_mesh()
@@ -95,7 +95,10 @@ async def test_only_a_signed_revocation_of_this_device_is_taken(monkeypatch):
     async with local_network("county", "clinic") as network:
         county, laptop = network.nodes
         calls = await parted(network, monkeypatch)
-        urgent, other = county.inner.core.component(Urgent), SimpleNamespace(key=bytes(range(32)))
+        urgent, other = (
+            county.inner.core.component(UrgentEntries),
+            SimpleNamespace(key=bytes(range(32))),
+        )
         assert urgent.revocation_for(laptop.key) == b""
         await county.submit(revocation(other))
         last = await county.submit(revocation(laptop))
@@ -110,5 +113,5 @@ async def test_only_a_signed_revocation_of_this_device_is_taken(monkeypatch):
             calls.laptop(county)
             assert await attempt == NOT_ACCEPTED
             await laptop.catch_up()
-            assert not laptop.inner.core.component(Urgent).ahead
+            assert not laptop.inner.core.component(UrgentEntries).ahead
         assert not laptop.status().revoked

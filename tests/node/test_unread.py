@@ -10,10 +10,10 @@ import pytest
 from toy_ledger import NETWORK, Writer, devices
 
 from p2pmed.errors import Invalid
-from p2pmed.ledger.author_log import place_of
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.author_log import entry_row_key
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.stubs import Why, make_stub
+from p2pmed.ledger.stubs import StubReason, make_stub
 from p2pmed.node.lifecycle.news import Unread
 from p2pmed.storage.memory import MemoryDisk
 from p2pmed.world import Space
@@ -29,12 +29,12 @@ class Node:
         self.logs = AuthorLogs(self.disk, NETWORK)
         self.logs.extend(ENTRIES)
         self.logs.settle(ENTRIES[0].log_key, len(ENTRIES))
-        self.gaps = Gaps(self.disk, self.logs)
+        self.gaps = EntryStubs(self.disk, self.logs)
         self.replica: Any = SimpleNamespace(logs=self.logs, gaps=self.gaps)
 
-    def lack(self, start: int, end: int, why: Why = Why.AWAITED) -> None:
+    def lack(self, start: int, end: int, why: StubReason = StubReason.AWAITED) -> None:
         for entry in ENTRIES[start:end]:
-            self.disk.stage(Space.ENTRY, place_of(0, entry.seq), make_stub(entry.id, why))
+            self.disk.stage(Space.ENTRY, entry_row_key(0, entry.seq), make_stub(entry.id, why))
             self.logs.forget(entry.id)
         self.gaps.open_hole(ENTRIES[0].log_key, start, end)
 
@@ -49,7 +49,7 @@ def test_what_a_snapshot_left_out_is_told_when_it_has_come() -> None:
     """
     node = Node()
     node.lack(3, 12)
-    node.lack(14, 16, Why.PRUNED)
+    node.lack(14, 16, StubReason.PRUNED)
     reader = Unread(node.replica, Unread(node.replica, None).cursor())
     from_start = Unread(node.replica, b"\x80")
     assert told(from_start) == [0, 1, 2, 12, 13, 16, 17, 18, 19]

@@ -176,7 +176,7 @@ async def test_a_seat_that_went_back_behind_its_ledgers_rules_needs_no_turn(
 ) -> None:
     async with local_network("clinic") as network:
         await network.found_mesh()
-        monkeypatch.setattr(update_slots, "registry_for_rules", lambda registry, rules: None)
+        monkeypatch.setattr(update_slots, "kinds_for_edition", lambda registry, rules: None)
         assert not await take_update_slot(network.nodes[0], 20)
 
 

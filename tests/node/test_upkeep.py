@@ -6,7 +6,7 @@ import asyncio
 from types import SimpleNamespace
 from typing import Any, cast
 
-from p2pmed.functions.upkeep import Upkeep
+from p2pmed.functions.upkeep import JobWaker
 
 
 class Told:
@@ -37,8 +37,8 @@ class Told:
         self.caught_up += 1
 
 
-def upkeep_of(node: Told) -> Upkeep:
-    return Upkeep(cast("Any", node), "access.revoke", "emergency.")
+def upkeep_of(node: Told) -> JobWaker:
+    return JobWaker(cast("Any", node), "access.revoke", "emergency.")
 
 
 def entries(*kinds: str) -> Any:

@@ -12,7 +12,7 @@ from p2pmed.mesh.seats import validator_status
 from p2pmed.replica import events
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.replica.membership.vote_keys import forget_votes
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.workload import Workload
 from p2pmed.values import replace
@@ -46,7 +46,9 @@ class Mesh:
         ]
         self.until(lambda: all(node.home is not None for node in self.seated))
         self.learners = [self.add(f"learner-{n}") for n in range(learners)]
-        self._workload = Workload(self.simulation, self.simulation.nodes, seeded(seed, "words"))
+        self._workload = Workload(
+            self.simulation, self.simulation.nodes, seeded_random(seed, "words")
+        )
 
     def add(self, name: str) -> SimNode:
         node = self.simulation.add_node(name, roles=self.roles)
@@ -126,7 +128,7 @@ class Mesh:
         return [
             verdict.code
             for notice in self.seated[0].notices
-            if isinstance(notice, events.Final)
+            if isinstance(notice, events.BlockFinalized)
             for entry, verdict in zip(notice.entries, notice.verdicts, strict=True)
             if entry.kind == kind
         ]

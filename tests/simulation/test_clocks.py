@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.hlc import hlc_ms
 from p2pmed.limits import HLC_AHEAD_MS_MAX
@@ -83,7 +83,7 @@ def _time_of_a_call(simulation: Simulation, node: SimNode) -> int:
     chain = node.home.chain
     assert simulation.run_until(lambda: chain.height_of(entry) is not None, 120_000)
     block = chain.block_at(chain.height_of(entry)).block
-    return decode_body(block.content, limit=1 << 20).summary.time - called
+    return decode_block_body(block.content, limit=1 << 20).summary.time - called
 
 
 @pytest.mark.parametrize("engine", ["bft", "raft"])

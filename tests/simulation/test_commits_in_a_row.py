@@ -7,7 +7,7 @@ from lone import FLUSH_MS, Mesh
 
 from p2pmed.replica.effects import COMMIT_WAIT_MS
 from p2pmed.replica.ordering.proposals import EARLY_ENTRIES_MAX
-from p2pmed.testing.defect_patches import Plant, sown
+from p2pmed.testing.defect_patches import InjectedDefect, sown
 from p2pmed.testing.node_defects import plant
 from p2pmed.world import Space
 
@@ -59,7 +59,7 @@ def test_a_lost_view_brings_the_quorum_rule_back_until_a_decision() -> None:
 @pytest.mark.parametrize("planted", ["", "early block sent plainly", "offer taken without bodies"])
 def test_raft_outlives_a_leader_that_is_lost_with_the_bodies_of_its_block(planted: str) -> None:
     """Its proposal arrives and its push does not; with either defect the mesh stalls for good."""
-    with sown(plant(planted) if planted else Plant()):
+    with sown(plant(planted) if planted else InjectedDefect()):
         mesh = Mesh("raft", 3)
         simulation, leader, (first, _) = mesh.simulation, mesh.leader, mesh.followers
         mesh.lost = lambda source, target, name: name == "Push"

@@ -78,7 +78,7 @@ class Crowd:
         return Counter(
             (entry.kind, verdict.code)
             for notice in node.notices
-            if isinstance(notice, events.Final)
+            if isinstance(notice, events.BlockFinalized)
             for entry, verdict in zip(notice.entries, notice.verdicts, strict=True)
             if entry.kind in ("mesh.ballot", "mesh.elect")
         )

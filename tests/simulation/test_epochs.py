@@ -14,7 +14,7 @@ from p2pmed.mesh.seat_changes import MeshLeave
 from p2pmed.mesh.seats import validator_status
 from p2pmed.replica import events
 from p2pmed.replica.membership.mesh_founding import MeshPolicy, Propose
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.simulation import SimNode
 from p2pmed.testing.workload import EXPIRY_DAY, GTIN
 from p2pmed.world import Space
@@ -192,7 +192,7 @@ def test_devices_that_fall_one_by_one_during_a_change_agree(engine: Engine) -> N
     for seed in range(1, 4):
         mesh = Mesh(4, engine, learners=1, seed=seed)
         mesh.join(mesh.learners[0])
-        dice = seeded(seed, "falls")
+        dice = seeded_random(seed, "falls")
         mesh.change(mesh.seated[0], add=(mesh.learners[0],))
         for _ in range(12):
             node = dice.choice(mesh.simulation.nodes)

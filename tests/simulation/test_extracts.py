@@ -9,7 +9,7 @@ from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReaso
 from p2pmed.ledger.author_log import accounts_log_of
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Layer
-from p2pmed.medical.insurance.scheme.rules import SETTLED, SchemeExtract, SchemeSettle
+from p2pmed.medical.insurance.scheme.rules import SETTLEMENT_TABLE, SchemeExtract, SchemeSettle
 from p2pmed.mesh.membership import is_revoked
 from p2pmed.replica import events
 from p2pmed.replica.county_sync.whole_logs.extracts import Extracts
@@ -35,7 +35,7 @@ def revocation(node: SimNode) -> Revocation:
 
 
 def decided(node: SimNode) -> list[tuple[str, ...]]:
-    return sorted(row.body.to for _, row in SETTLED.scan(node.home.chain.state))
+    return sorted(row.body.to for _, row in SETTLEMENT_TABLE.scan(node.home.chain.state))
 
 
 def test_a_place_gets_its_familys_decisions_also_earlier_ones_and_of_a_revoked_insurer() -> None:

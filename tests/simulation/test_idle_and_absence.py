@@ -10,7 +10,7 @@ from p2pmed.mesh.county import ANCHOR_TYPE
 from p2pmed.replica import events
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.replica.ordering.ledgers import GENESIS
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.village import Village
 from p2pmed.testing.workload import Workload
@@ -174,7 +174,7 @@ def test_an_idle_county_and_its_village_come_to_rest() -> None:
     policy = MeshPolicy(auto=True, size=3)
     village = [simulation.add_node(f"clinic-{i}", policy=policy) for i in range(3)]
     simulation.run_for(8_000)
-    workload = Workload(simulation, village, seeded(1, "workload"))
+    workload = Workload(simulation, village, seeded_random(1, "workload"))
     county = simulation.add_node(
         "county", roles=("county",), policy=MeshPolicy(follow=False), place="county"
     )

@@ -27,7 +27,7 @@ def call(mesh, node):
     simulation, seen = mesh.simulation, len(node.notices)
     began, calls = simulation.now, [(ANNOUNCE, RULES.schema_json, b""), ("add", b"[]", b"")]
     simulation.submit(node, p2pmed.Draft(body=RULES.group.body(1, msgspec.msgpack.encode(calls))))
-    answer = events.CallsDecided | events.Final
+    answer = events.CallsDecided | events.BlockFinalized
     assert simulation.run_until(
         lambda: any(isinstance(e, answer) for e in node.notices[seen:]), 9_000
     )

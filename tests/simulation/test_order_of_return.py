@@ -25,7 +25,7 @@ from p2pmed.wire import codec
 
 def verdicts(node: SimNode) -> dict[bytes, str]:
     """What was said final at ``node``, by id."""
-    finals = [notice for notice in node.notices if isinstance(notice, events.Final)]
+    finals = [notice for notice in node.notices if isinstance(notice, events.BlockFinalized)]
     return {
         entry.id: verdict.code
         for final in finals

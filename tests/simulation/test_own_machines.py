@@ -94,7 +94,7 @@ class Client:
             self.end(self.value())
         elif reply is not None:
             (entry,) = reply.entries
-            answer = events.CallsDecided | events.Final
+            answer = events.CallsDecided | events.BlockFinalized
             finals = [each for each in node.notices[self.seen :] if isinstance(each, answer)]
             if any(entry.id == each.id for final in finals for each in final.entries):
                 state = node.home.chain.state

@@ -5,7 +5,7 @@ from __future__ import annotations
 from p2pmed.mesh.county import anchored_height
 from p2pmed.replica import events
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.simulation import Simulation
 from p2pmed.testing.workload import Workload
 
@@ -24,7 +24,7 @@ def test_a_county_gets_back_what_a_villages_blocks_order() -> None:
     simulation.run_for(2_000)
     simulation.found(hospital, [], engine="raft", name="county")
     assert simulation.run_until(lambda: hospital.home is not None, 5_000)
-    work = Workload(simulation, clinics, seeded(3, "workload"))
+    work = Workload(simulation, clinics, seeded_random(3, "workload"))
     work._register(clinics[0])
     simulation.run_for(1_000)
     for _ in range(5):

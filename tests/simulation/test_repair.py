@@ -16,7 +16,7 @@ from p2pmed.replica.attachments.placement import AttachmentPolicy
 from p2pmed.replica.identity import MUTED
 from p2pmed.replica.membership.mesh_founding import MeshPolicy, Propose
 from p2pmed.replica.ordering.ledgers import HOME
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.village import Village
 from p2pmed.testing.workload import Workload
@@ -167,7 +167,7 @@ def succeeded(engine: Literal["bft", "raft"]) -> tuple[Simulation, list[SimNode]
         simulation.add_node(f"clinic-{n}", roles=("clinic", "manufacturer"), policy=policy)
         for n in range(6)
     ]
-    workload = Workload(simulation, seats, seeded(SEED, "workload"))
+    workload = Workload(simulation, seats, seeded_random(SEED, "workload"))
     assert simulation.run_until(lambda: all(node.home for node in seats), 60_000)
     for number in range(8):
         workload.write_at(seats[number % 6])

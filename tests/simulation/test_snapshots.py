@@ -7,7 +7,7 @@ from typing import Literal
 import pytest
 
 from p2pmed.engine import Instant
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.block_order import check_ordering, first_seq, ordering_of
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.replica import events
@@ -16,7 +16,7 @@ from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.replica.ordering.local_ledger import LocalLedger
 from p2pmed.replica.transfer.snapshot_server import OutlineAsk
 from p2pmed.replica.transfer.state_parts import Forked, Gathering
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.defect_patches import sown
 from p2pmed.testing.node_defects import plant
 from p2pmed.testing.simulation import SimNode, Simulation
@@ -96,7 +96,7 @@ def test_a_state_that_was_taken_over_is_judged_by_the_last_block_executed_on_it(
     node = simulation.add_node("hospital", policy=MeshPolicy(follow=False))
     simulation.found(node, [], engine="raft")
     assert simulation.run_until(lambda: node.home is not None, 5_000)
-    workload = Workload(simulation, [node], seeded(1, "workload"))
+    workload = Workload(simulation, [node], seeded_random(1, "workload"))
     for _ in range(3):
         workload.write_at(node)
         simulation.run_for(1_000)
@@ -189,7 +189,7 @@ def assert_provable(node: SimNode) -> None:
     for height in range(1, chain.height + 1):
         stored = chain.block_at(height)
         assert stored is not None
-        body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+        body = decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
         ordering = ordering_of(disk, logs, chain.ledger, height, body)
         assert ordering is not None
         starts = [first_seq(disk, chain.ledger, tip) for tip in body.tips]

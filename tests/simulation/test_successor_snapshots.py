@@ -10,7 +10,7 @@ from p2pmed.node.home.repair import repair
 from p2pmed.replica import events
 from p2pmed.replica.membership.mesh_founding import MeshPolicy, Propose
 from p2pmed.replica.ordering.ledgers import HOME
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.workload import Workload
 from p2pmed.world import Space
@@ -30,7 +30,7 @@ class Survivors:
             self.simulation.add_node(name, roles=("clinic", "manufacturer"), policy=policy)
             for name in ("one", "two", "three", "four")
         ]
-        self.workload = Workload(self.simulation, self.seats, seeded(7, "workload"))
+        self.workload = Workload(self.simulation, self.seats, seeded_random(7, "workload"))
         self.until(lambda: all(node.home is not None for node in self.seats))
         self.write(writes, *self.seats)
         assert self.simulation.run_until_settled(LIMIT_MS)

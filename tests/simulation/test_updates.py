@@ -17,7 +17,7 @@ from p2pmed.replica import events
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.replica.ordering import followers
 from p2pmed.replica.ordering.local_ledger import OTHER_RULES
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.workload import Workload
 from p2pmed.wire.codec import Text, Wire
@@ -55,7 +55,7 @@ class Mesh:
         policy = MeshPolicy(auto=True, size=seats, engine=engine)
         self.seats = [self.simulation.add_node(f"clinic-{n}", policy=policy) for n in range(seats)]
         self.until(lambda: all(node.home is not None for node in self.seats))
-        self.work = Workload(self.simulation, self.simulation.nodes, seeded(1, "words"))
+        self.work = Workload(self.simulation, self.simulation.nodes, seeded_random(1, "words"))
 
     def until(self, done: Any) -> None:
         assert self.simulation.run_until(done, LIMIT_MS)
@@ -83,7 +83,7 @@ class Mesh:
         found = [
             verdict.code
             for notice in first.notices
-            if isinstance(notice, events.Final)
+            if isinstance(notice, events.BlockFinalized)
             for entry, verdict in zip(notice.entries, notice.verdicts, strict=True)
             if entry.kind == "ward.bed" and entry.envelope.body == [ward]
         ]

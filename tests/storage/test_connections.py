@@ -20,7 +20,7 @@ from p2pmed.storage.connections import (
 )
 from p2pmed.storage.journal import Journal, JournalLimits
 from p2pmed.storage.memory import Batch
-from p2pmed.storage.reader import Reader
+from p2pmed.storage.reader import DatabaseReader
 from p2pmed.storage.schema import migrate
 from p2pmed.world import Space
 
@@ -33,7 +33,9 @@ def connection() -> Iterator[sqlite3.Connection]:
 
 
 def write_batch(batch, connection):
-    transact(Journal(Reader(connection), JournalLimits(), int).append(batch).write, connection)
+    transact(
+        Journal(DatabaseReader(connection), JournalLimits(), int).append(batch).write, connection
+    )
 
 
 def test_a_batch_is_written_whole_or_not_at_all(connection: sqlite3.Connection) -> None:
@@ -45,7 +47,7 @@ def test_a_batch_is_written_whole_or_not_at_all(connection: sqlite3.Connection) 
         write_batch(Batch(2, refused, 105), connection)
     connection.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, 10**9)
     assert not connection.in_transaction
-    reader = Reader(connection)
+    reader = DatabaseReader(connection)
     assert reader.scan(Space.META, b"", b"c", limit=9) == [(b"a", b"1")]
     assert reader.get(Space.ENTRY, b"c") is None
 
@@ -56,7 +58,10 @@ def test_deletes_and_upserts_of_both_tables(connection: sqlite3.Connection) -> N
         write_batch(Batch(1, {space: {b"a": b"1", b"b": b"1"}}, 0), connection)
         rows = {b"a": None, b"b": b"2", b"c": b"3", b"nothing": None}
         write_batch(Batch(2, {space: rows}, 0), connection)
-        assert Reader(connection).scan(space, b"", b"z", limit=9) == [(b"b", b"2"), (b"c", b"3")]
+        assert DatabaseReader(connection).scan(space, b"", b"z", limit=9) == [
+            (b"b", b"2"),
+            (b"c", b"3"),
+        ]
 
 
 @pytest.mark.promise("threats.md", "a power cut, or a kill")
@@ -65,12 +70,12 @@ def test_a_row_moved_to_another_key_is_rotten(connection: sqlite3.Connection) ->
     write_batch(Batch(1, {Space.PEER: {b"a": b"1"}}, 2), connection)
     connection.execute("UPDATE fresh SET key = ? WHERE key = ?", (b"b", b"a"))
     with pytest.raises(StorageError, match="a row of PEER is rotten"):
-        Reader(connection).get(Space.PEER, b"b")
+        DatabaseReader(connection).get(Space.PEER, b"b")
 
 
 def test_a_failing_read_is_a_storage_error(connection: sqlite3.Connection) -> None:
     """SQLite's own error becomes ours, for a point read and a scan."""
-    reader = Reader(connection)
+    reader = DatabaseReader(connection)
     connection.execute("DROP TABLE settled")
     with pytest.raises(StorageError, match="while reading"):
         reader.get(Space.META, b"a")

@@ -18,7 +18,7 @@ from p2pmed.storage.journal import Journal, JournalLimits, as_first_schema
 from p2pmed.storage.key_filter import KeyFilter
 from p2pmed.storage.mark import Mark, Traces
 from p2pmed.storage.memory import MemoryDisk, StagedMap
-from p2pmed.storage.reader import Reader
+from p2pmed.storage.reader import DatabaseReader
 from p2pmed.storage.report import sample
 from p2pmed.storage.runs import FAN_IN
 from p2pmed.storage.schema import DamagedPages, migrate
@@ -173,7 +173,7 @@ class Sorting:
 
     def __init__(self, connection):
         migrate(connection)
-        self.connection, self.reader = connection, Reader(connection)
+        self.connection, self.reader = connection, DatabaseReader(connection)
         limits = JournalLimits(rows=2, run_rows=1, small_file=0)
         self.journal = Journal(self.reader, limits, lambda: 1)
 
@@ -211,7 +211,7 @@ def test_folds_and_merges_keep_each_key_once_and_the_journal_short(sorting):
         sorting.write(**rows)
         sorting.sort()
         wanted |= {key.encode(): value for key, value in rows.items()}
-        assert sorting.seen() == sorting.seen(Reader(sorting.connection)) == wanted
+        assert sorting.seen() == sorting.seen(DatabaseReader(sorting.connection)) == wanted
         assert (len(sorting.reader.recent[LOCAL]), count(sorting.connection, "fresh") <= 3) == (
             0,
             True,

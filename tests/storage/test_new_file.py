@@ -10,7 +10,7 @@ import pytest
 
 from p2pmed.errors import ConfigError, StorageError
 from p2pmed.storage import new_file
-from p2pmed.storage.named_files import given_path, read_given, uploaded
+from p2pmed.storage.named_files import given_path, read_named_file, uploaded
 from p2pmed.storage.new_file import NewFile, keep_file, temporary_name, write_new_file
 from p2pmed.storage.scratch import Scratch
 from p2pmed.world import Space
@@ -58,9 +58,9 @@ def test_what_another_writer_left_under_the_temporary_name_is_kept(tmp_path):
 def test_an_upload_is_on_no_disk_reads_only_and_ends_with_its_request():
     with uploaded("list.csv", b"four") as path:
         assert (path.name, path.stat().st_size, Path(path).exists()) == ("list.csv", 4, False)
-        assert read_given(given_path(str(path)), 4, "list") == b"four"
+        assert read_named_file(given_path(str(path)), 4, "list") == b"four"
         with pytest.raises(ConfigError, match="longer than any list"):
-            read_given(path, 3, "list")
+            read_named_file(path, 3, "list")
         with pytest.raises(FileNotFoundError):
             path.open("wb")
     assert (path.exists(), type(given_path(str(path)))) == (False, type(Path()))

@@ -6,10 +6,10 @@ import pytest
 from toy_ledger import NETWORK, Writer, devices
 
 from p2pmed.engine import Instant
-from p2pmed.ledger.author_log import place_of
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.author_log import entry_row_key
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.stubs import Why, make_stub
+from p2pmed.ledger.stubs import StubReason, make_stub
 from p2pmed.ledger.transaction import Entry
 from p2pmed.replica.transfer.entry_fetcher import Filling
 from p2pmed.replica.transfer.snapshot_server import Bodies, BodyRequest, Giving
@@ -37,7 +37,7 @@ class Loser:
         self.entries = Writer(devices(1)[0]).many(40)
         self.giving = Giving(disk=MemoryDisk(), logs=logs_of(self.entries)[1], home=lambda: None)
         self.disk, self.logs = logs_of(self.entries)
-        self.gaps = Gaps(self.disk, self.logs)
+        self.gaps = EntryStubs(self.disk, self.logs)
         self.filling = Filling(self.gaps, NETWORK, cose.verify)
         log_key = self.logs.author_log(self.entries[0].log_key)
         assert log_key is not None
@@ -45,8 +45,8 @@ class Loser:
 
     def lose(self, seq: int) -> None:
         name = self.entries[seq].id
-        place = place_of(self.log_key.number, seq)
-        self.disk.stage(Space.ENTRY, place, make_stub(name, Why.AWAITED))
+        place = entry_row_key(self.log_key.number, seq)
+        self.disk.stage(Space.ENTRY, place, make_stub(name, StubReason.AWAITED))
         self.logs.forget(name)
         self.gaps.open_hole(self.log_key.key, seq, seq + 1)
         self.filling.wake(Instant(0))

@@ -10,7 +10,7 @@ import pytest
 from p2pmed.consensus.interface import Block, Header
 from p2pmed.engine import Instant
 from p2pmed.ledger import lthash
-from p2pmed.ledger.block import Body, Summary, content_hash, tips_root
+from p2pmed.ledger.block import BlockBody, Summary, content_hash, tips_root
 from p2pmed.ledger.block_order import Ordering
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.merkle import merkle_root
@@ -60,7 +60,7 @@ def _block() -> StoredBlock:
         version=1, ledger=LEDGER, epoch=0, view=1, height=1, parent=LEDGER, parent_view=0,
         proposer=0, content=content_hash(summary),
     )  # fmt: skip
-    return StoredBlock(block=Block(header, codec.encode(Body(summary=summary, tips=()))))
+    return StoredBlock(block=Block(header, codec.encode(BlockBody(summary=summary, tips=()))))
 
 
 class Story:

@@ -7,10 +7,10 @@ from toy_ledger import CREATED_MS, NETWORK, Device, Writer
 
 from p2pmed.consensus.interface import Block, Header
 from p2pmed.ledger import lthash
-from p2pmed.ledger.block import Body, Summary, Tip, tips_root
+from p2pmed.ledger.block import BlockBody, Summary, Tip, tips_root
 from p2pmed.ledger.block_order import Ordering, leads_to
 from p2pmed.ledger.execution import TIP_ROWS
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.parts import PartRef, pack
 from p2pmed.ledger.stored_blocks import StoredBlock, StoredRows
@@ -57,7 +57,7 @@ def _place(story: Forking) -> list[tuple[object, int]]:
     part = PartRef(start=b"", hash=hash_bytes(raw))
     story.disk.stage(Space.PART, part.hash, lthash.to_bytes(total) + raw)
     Placing.begin(story.disk, LEDGER, 1, total, [part])
-    placing = Placing(story.disk, story.logs, Gaps(story.disk, story.logs))
+    placing = Placing(story.disk, story.logs, EntryStubs(story.disk, story.logs))
     while placing.slice():
         pass
     return list(placing.finish())
@@ -100,7 +100,7 @@ def test_an_ordering_above_another_branch_does_not_lengthen_the_log() -> None:
         version=1, ledger=LEDGER, epoch=0, view=1, height=1, parent=LEDGER, parent_view=0,
         proposer=0, content=bytes(32),
     )  # fmt: skip
-    stored = StoredBlock(block=Block(header, codec.encode(Body(summary=summary, tips=(tip,)))))
+    stored = StoredBlock(block=Block(header, codec.encode(BlockBody(summary=summary, tips=(tip,)))))
     gathering = Gathering(
         disk=story.disk, logs=story.logs, line=[(LEDGER, 0)],
         block_at=lambda _, height: stored if height == 1 else None, own=state.rows, executed=0,

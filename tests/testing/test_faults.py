@@ -8,7 +8,7 @@ from typing import Literal
 import pytest
 from repeats import first
 
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.faults import KINDS, Mischief
 from p2pmed.testing.misdeeds import BFT_KINDS, LIES, RAFT_KINDS
 from p2pmed.testing.network import LinkFaults
@@ -31,16 +31,16 @@ def _story(kind: str, engine: Engine) -> Village:
     mischief = Mischief(
         village.simulation,
         village.nodes,
-        seeded(1, "swarm"),
+        seeded_random(1, "swarm"),
         days_alone_max=1,
         kinds=BFT_KINDS if engine == "bft" else RAFT_KINDS,
         lies=LIES,
         liar=liar,
     )
     for number in range(16):
-        village.workload.write(seeded(number, "write"))
+        village.workload.write(seeded_random(number, "write"))
         if number == 2 and kind in BFT_KINDS:
-            mischief.strike(kind, seeded(2, kind))
+            mischief.strike(kind, seeded_random(2, kind))
         village.simulation.run_for(750)
     return village
 
@@ -66,7 +66,7 @@ def test_weather_is_counted_by_message(kind: str) -> None:
     village = Village(3)
     assert village.form()
     village.simulation.faults = WEATHER[kind]
-    village.workload.write(seeded(1, "write"))
+    village.workload.write(seeded_random(1, "write"))
     village.simulation.run_for(3_000)
     assert village.simulation.injected[kind] > 5
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from p2pmed.testing.clock import Agenda, seeded
+from p2pmed.testing.clock import Agenda, seeded_random
 from p2pmed.testing.network import CLOG_BYTES_MAX, LinkFaults, SimNetwork
 
 
@@ -19,7 +19,7 @@ class Wires:
         self.told: list[tuple[str, int, int]] = []
         self.came: list[tuple[int, int, bytes]] = []
         self.struck: list[str] = []
-        self.network = SimNetwork(self.agenda, seeded(1, "net"), self, self.struck.append)
+        self.network = SimNetwork(self.agenda, seeded_random(1, "net"), self, self.struck.append)
         for _ in self.power:
             self.network.join()
         for number in range(3):

@@ -6,7 +6,7 @@ import pytest
 from repeats import first
 
 from p2pmed.testing import defect_patches
-from p2pmed.testing.defect_patches import Plant, sown
+from p2pmed.testing.defect_patches import InjectedDefect, sown
 from p2pmed.testing.node_defects import PLANTED, plant
 from p2pmed.testing.scenario import Play, SeedOptions
 from p2pmed.testing.scenarios import SCENARIOS, defects, play_of, scenario_of_defect
@@ -103,7 +103,7 @@ def test_what_nodes_share_changes_nothing_that_happens(monkeypatch: pytest.Monke
     """A seed's trace is the same, byte for byte, if each node works everything out by itself."""
 
     def trace() -> str:
-        with sown(Plant()):
+        with sown(InjectedDefect()):
             village = Village(4, engine="bft")
             assert village.form()
             for node in village.nodes:

@@ -10,7 +10,7 @@ from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock
 from p2pmed.ledger.transaction import Entry, Envelope, LogKey
 from p2pmed.replica import events
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.truths import Truths, certificate_fault, sum_of_rows
 from p2pmed.testing.village import Village
 from p2pmed.wire import codec, cose
@@ -22,17 +22,17 @@ def village() -> Village:
     made = Village(1)
     assert made.form()
     for number in range(12):
-        made.workload.write(seeded(number, "write"))
+        made.workload.write(seeded_random(number, "write"))
         made.simulation.run_for(300)
     assert made.simulation.run_until_settled(30_000)
     return made
 
 
-def _finals(village: Village) -> list[tuple[bytes, events.Final]]:
+def _finals(village: Village) -> list[tuple[bytes, events.BlockFinalized]]:
     node = village.nodes[0]
     found = []
     for notice in node.notices:
-        if isinstance(notice, events.Final):
+        if isinstance(notice, events.BlockFinalized):
             key = notice.ledger + notice.height.to_bytes(8, "big")
             raw = node.disk.durable(Space.BLOCK, key)
             assert raw is not None

@@ -8,7 +8,7 @@ import pytest
 
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.seats import validator_keys
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.faults import Mischief
 from p2pmed.testing.simulation import SimNode
 from p2pmed.testing.turnover import CHANGES, Turnover
@@ -25,11 +25,11 @@ class Calm:
         self.village = Village(1, engine=engine)
         assert self.village.form()
         simulation, nodes = self.village.simulation, self.village.nodes
-        self.mischief = Mischief(simulation, nodes, seeded(1, "calm"), apart=CHANGES)
+        self.mischief = Mischief(simulation, nodes, seeded_random(1, "calm"), apart=CHANGES)
         assert simulation.run_until_settled(30_000)
 
     def change(self, kind: str, number: int = 0) -> None:
-        self.mischief.strike(kind, seeded(number, kind))
+        self.mischief.strike(kind, seeded_random(number, kind))
         self.village.simulation.run_for(15_000)
         assert self.village.simulation.run_until_settled(30_000)
         assert not self.village.simulation.oracle.violations

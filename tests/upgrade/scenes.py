@@ -119,10 +119,10 @@ def test_an_election(world):
 
 
 def test_a_discrepancy_is_resolved(world):
-    from p2pmed.wire.hashing import digest
+    from p2pmed.wire.hashing import labelled_digest
 
     (county,), first, second = world.mesh("shan", "county"), b"1" * 32, b"2" * 32
-    name = digest("discrepancy", first + second)
+    name = labelled_digest("discrepancy", first + second)
     resolution = body("discrepancy.resolve", discrepancy=name, reason="seen")
     world.write(county, resolution)
     world.write(county, body("discrepancy.report", first=first, second=second, reason="twice"))

@@ -24,7 +24,7 @@ from p2pmed.mesh import outlines
 from p2pmed.mesh.machine import rules_name
 from p2pmed.mesh.machines import groups
 from p2pmed.mesh.machines.rows import UNREAD
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.posts import TOPICS
 from p2pmed.mesh.reclaims import inherits
 from p2pmed.node.machines.binding import _Caller
@@ -88,8 +88,8 @@ async def test_a_closed_clinics_patient_is_called_from_edition_6():
 
 def test_a_revoked_colleagues_spends_are_reclaimed_from_edition_8():
     state = Layer(EmptyState())
-    MEMBERS.put(state, member("shan/mu"), heir := b"h" * 32)
-    MEMBERS.put(state, member("shan/mu", revoked=True), gone := b"g" * 32)
+    MEMBER_TABLE.put(state, member("shan/mu"), heir := b"h" * 32)
+    MEMBER_TABLE.put(state, member("shan/mu", revoked=True), gone := b"g" * 32)
     assert [inherits(registry_of(each), state, heir, gone) for each in (7, 8)] == [False, True]
 
 

@@ -12,7 +12,7 @@ from p2pmed.app.admin.answer_types import BackupMade, StorageReport
 from p2pmed.app.backup.backup_file import copy_home, place_of
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.ledger.stubs import stub_id
 from p2pmed.ledger.transaction import open_entry
 from p2pmed.storage.named_files import local_path
@@ -95,7 +95,7 @@ class Storage:
         }
         return StorageReport(found)
 
-    @act(ADMINISTRATOR, alone=True, example="--dry-run", words=formatters.pruned, deletes=True)
+    @act(ADMIN_ROLES, alone=True, example="--dry-run", words=formatters.pruned, deletes=True)
     async def prune(
         self, *, dry: Annotated[bool, Says(option="dry-run", help="only say what might go")] = False
     ) -> Pruned:
@@ -142,7 +142,7 @@ class Backups:
         self._node = node
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="make",
         command="backup",
         alone=True,

@@ -10,7 +10,7 @@ from p2pmed.functions.desk import Device
 from p2pmed.identity.keys import short_id
 from p2pmed.mesh.colleagues import admitted_by
 from p2pmed.mesh.county import absorbing_ledger
-from p2pmed.mesh.seats import is_barred, validator_keys
+from p2pmed.mesh.seats import is_barred_from_voting, validator_keys
 from p2pmed.node.status.gap_questions import may_hold_work
 from p2pmed.sentences import join_sentences, say, say_check
 from p2pmed.values import Moment, Value
@@ -74,7 +74,8 @@ async def holdings_of(node: NodePort, device: bytes) -> Holdings:
         epoch, founding = core.chains.epoch(ledger), core.chains.founding(ledger)
         if epoch and founding and not absorbing_ledger(epoch) and device in validator_keys(epoch):
             others = sum(
-                n != device and not is_barred(node.state(), n) for n in validator_keys(epoch)
+                n != device and not is_barred_from_voting(node.state(), n)
+                for n in validator_keys(epoch)
             )
             validators.append(Seat(mesh=founding.genesis.name, others=others, quorum=epoch.quorum))
     logs = [log for log in core.logs if log.key.author == device and log.next_seq]

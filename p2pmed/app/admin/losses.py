@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, TypeAlias
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says
-from p2pmed.functions.typed_lookups import moment_ms
+from p2pmed.functions.typed_lookups import parse_clinic_time
 from p2pmed.functions.wide_parameters import IntOrDate
 from p2pmed.ledger.drafts import Draft
 from p2pmed.mesh.lost_work import LOST, STOLEN, CredentialLost, TheftNotice, stolen_since
@@ -22,7 +22,7 @@ def read_since(desk: Desk, text: str) -> int:
     """Read a past moment, or *never* as 0."""
     if text.strip().casefold() == "never":
         return 0
-    since_ms = moment_ms(desk.days, text, "since")
+    since_ms = parse_clinic_time(desk.days, text, "since")
     if since_ms > desk.now_ms():
         raise Invalid.of("since", "that is still to come")
     return since_ms

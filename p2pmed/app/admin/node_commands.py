@@ -16,7 +16,7 @@ from p2pmed.functions.answers import Written, outcome
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.keys import short_id
@@ -27,7 +27,7 @@ from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.colleagues import DEVICES_MAX, JOIN, FacilityKeep, admitted_by, is_dropped
+from p2pmed.mesh.colleagues import DEVICES_MAX, JOIN, FacilityKeep, admitted_by, has_lost_admission
 from p2pmed.mesh.membership import ORDERLY, is_distrusted, member
 from p2pmed.mesh.outcomes import is_awaited, is_spend, outcome_of, refused_spends
 from p2pmed.mesh.restore_gaps import GAP
@@ -229,7 +229,7 @@ class Itself:
             held[device] = held.get(device, 0) + next_seq
         return Logs(held)
 
-    @act(ADMINISTRATOR, alone=True, example="off", does="Save")
+    @act(ADMIN_ROLES, alone=True, example="off", does="Save")
     def online(self, on: Annotated[bool, Says(help="off is as pulling its cable")]) -> Online:
         """Take a running node off the network, or back."""
         self._node.inner.shell.set_online(on)
@@ -241,7 +241,7 @@ class Itself:
         return await holdings_of(self._node, device)
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         alone=True,
         example="'Mu clinic' --reason key_compromised",
         does="Withdraw",
@@ -278,7 +278,9 @@ class Itself:
         receipt = (await self._node.submit_drafts([*decision, Draft(body=body)]))[-1]
         await note_loss(self._node, device, since)
         await self._node.catch_up()
-        dropped = tuple(e for e in held.admitted if is_dropped(self._node.state(), e.device))
+        dropped = tuple(
+            e for e in held.admitted if has_lost_admission(self._node.state(), e.device)
+        )
         is_orderly = reason in ORDERLY and self._node.desk.knows(GAP, 1)
         return Revoked(
             device=device,
@@ -305,7 +307,7 @@ class Itself:
         self._node.desk.must_know([body])
         return [Draft(body=body)]
 
-    @act(ADMINISTRATOR, alone=True, example="'Mu clinic' 'Mu clinic'", does="Sign")
+    @act(ADMIN_ROLES, alone=True, example="'Mu clinic' 'Mu clinic'", does="Sign")
     async def replace(self, old: RevokedDevice, new: WorkingDevice) -> Receipt:
         """Make a device the successor of a revoked one of its place, with all that one's rights.
 
@@ -327,7 +329,7 @@ class Itself:
         return await self._node.submit(succession(old, gone, new, is_kit=False))
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         alone=True,
         example='drug.recall \'{"gtin": "09506000134352", "lot": "L1", "reason": "mould"}\'',
         reads_to="decide",

@@ -12,7 +12,7 @@ from p2pmed.discovery.records import network_tag
 from p2pmed.discovery.web_addresses import read_endpoint
 from p2pmed.errors import ConfigError
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.identity.keys import short_id
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.node.home.config import DEFAULT_PORT
@@ -174,7 +174,7 @@ class Nearby:
             )
         return Text(write_invitation(network_tag(self._node.network), port, hosts))
 
-    @act(ADMINISTRATOR, alone=True, example="192.168.1.5:7420", words=words.dialled, does="Save")
+    @act(ADMIN_ROLES, alone=True, example="192.168.1.5:7420", words=words.dialled, does="Save")
     async def dial(
         self, address: Address, *, forget: Annotated[bool, Says(help="no longer dial it")] = False
     ) -> Dialled | Forgotten:
@@ -185,7 +185,7 @@ class Nearby:
         await self._node.inner.shell.flush()
         return Forgotten(addresses) if forget else Dialled(addresses[0], addresses)
 
-    @act(ADMINISTRATOR, typed=False, does="Connect")
+    @act(ADMIN_ROLES, typed=False, does="Connect")
     async def attempt(self, address: Address) -> Tried:
         """Dial an address once, and say what came of it; nothing is remembered."""
         first = self._addresses(address)[0]

@@ -10,8 +10,8 @@ from p2pmed.errors import ConfigError, CredentialError, DecodeError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
-from p2pmed.functions.typed_lookups import find_one, moment_ms
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
+from p2pmed.functions.typed_lookups import find_by_id_prefix, parse_clinic_time
 from p2pmed.functions.wide_parameters import IntOrDate
 from p2pmed.identity.roots import (
     KEPT_MAX,
@@ -20,7 +20,7 @@ from p2pmed.identity.roots import (
     check_retirement,
     votes_needed,
 )
-from p2pmed.mesh.membership import incarnations, member
+from p2pmed.mesh.membership import device_incarnations, member
 from p2pmed.mesh.retirements import RootsRetire, roots_now
 from p2pmed.mesh.root_tables import RETIRED, TOPS, VotersRow
 from p2pmed.sentences import error_sentence, say
@@ -65,7 +65,7 @@ class Retired(Written, kw_only=True):
 
 
 def _before(desk: Desk, text: str) -> int:
-    return moment_ms(desk.days, text, "before")
+    return parse_clinic_time(desk.days, text, "before")
 
 
 def _bytes(desk: Desk, text: str) -> bytes:
@@ -132,7 +132,7 @@ class Roots:
             )
         now, state = self._now(), self._node.state()
         hint = "see `p2pmed network roots`"
-        retired = find_one({key: key for key in now.voters}, root, "root", hint)
+        retired = find_by_id_prefix({key: key for key in now.voters}, root, "root", hint)
         kept, keeps, ends = set[bytes](), list[str](), list[str]()
         for device, top in TOPS.scan(state):
             known = member(state, device)
@@ -140,7 +140,7 @@ class Roots:
                 continue
             if any(
                 row.time < before and self._is_final(row.opened_by)
-                for row in incarnations(state, device).values()
+                for row in device_incarnations(state, device).values()
             ):
                 keeps.append(known.name)
                 kept.add(top.page)
@@ -167,7 +167,7 @@ class Roots:
         entry = self._node.find(opening)
         return entry is not None and self._node.final_place(entry) is not None
 
-    @act(ADMINISTRATOR, example="retire.p2pmed --wait 10", words=formatters.retired)
+    @act(ADMIN_ROLES, example="retire.p2pmed --wait 10", words=formatters.retired)
     async def publish(self, statement: Signed) -> Retired:
         """Tell the network what its roots signed."""
         now = self._now()

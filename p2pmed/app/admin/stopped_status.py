@@ -19,12 +19,12 @@ from p2pmed.identity.roles import Role
 from p2pmed.ledger import lthash
 from p2pmed.ledger.author_log import AuthorLogRow
 from p2pmed.ledger.epochs import Epochs
-from p2pmed.ledger.execution import tip_in
+from p2pmed.ledger.execution import ordered_log_tip
 from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.stored_blocks import STATE_SUM, DurableState, carried_height
 from p2pmed.ledger.transaction import LogKey
-from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepancies
+from p2pmed.mesh.discrepancies import discrepancy_id, is_discrepancy_decided, open_discrepancies
 from p2pmed.mesh.membership import member
 from p2pmed.node.home.config import read_config
 from p2pmed.node.home.earlier_logs import former_logs
@@ -72,13 +72,15 @@ def status_at_rest(folder: Path) -> dict[str, Any]:
         author_logs = dict(_author_logs(disk))
         ledger = disk.get(Space.META, HOME)
         state = DurableState(disk, ledger or b"")
-        ordered = {log_key: tip_in(state, log_key)[0] if ledger else 0 for log_key in author_logs}
+        ordered = {
+            log_key: ordered_log_tip(state, log_key)[0] if ledger else 0 for log_key in author_logs
+        }
         known = member(state, device)
         disputes = {(row.first, row.second) for row in open_discrepancies(state)}
         disputes |= {
             (first, second)
             for first, second, _ in county_alarms(disk)
-            if not is_decided(state, discrepancy_id(first, second))
+            if not is_discrepancy_decided(state, discrepancy_id(first, second))
         }
         own = LogKey(device, incarnation)
         status: dict[str, Any] = {

@@ -24,7 +24,7 @@ from p2pmed.mesh.programs import PROGRAM
 from p2pmed.replica.attachments.name_tables import names_in
 from p2pmed.replica.attachments.neighbours import HELD
 from p2pmed.replica.network.attachments import AUTHOR, BACKED_UP, WANTED
-from p2pmed.storage.reader import Reader
+from p2pmed.storage.reader import DatabaseReader
 from p2pmed.storage.scratch import Scratch
 from p2pmed.storage.shelf import FOLDER, Shelf, held_in
 from p2pmed.values import Value
@@ -58,7 +58,7 @@ class Choice(Value):
 def choose_files(home: Path, database: sqlite3.Connection) -> Choice:
     """Choose the files of ``home`` by its ``database``. Raises ``OSError`` or ``sqlite3.Error``."""
     database.execute("BEGIN")
-    rows, elsewhere = Reader(database), names_in(Scratch(), b"e")
+    rows, elsewhere = DatabaseReader(database), names_in(Scratch(), b"e")
     elsewhere.update((name, None) for name in _names(rows, HELD))
     held = held_in(home / FOLDER) if (home / FOLDER).is_dir() else {}
     here, count = {}, 0
@@ -105,12 +105,12 @@ def put_files(source: sqlite3.Connection, home: Path) -> int:
     return whole
 
 
-def _names(rows: Reader, prefix: bytes) -> Iterator[bytes]:
+def _names(rows: DatabaseReader, prefix: bytes) -> Iterator[bytes]:
     """Names of files that rows under ``prefix`` end with."""
     return (name for name, _ in _rows(rows, prefix))
 
 
-def _rows(rows: Reader, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:
+def _rows(rows: DatabaseReader, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:
     start, end = prefix, prefix + b"\xff" * 65
     while found := rows.scan_unchecked(Space.LOCAL, start, end, limit=ROWS_A_PAGE):
         yield from ((key[-HASH_BYTES:], value) for key, value, _ in found)

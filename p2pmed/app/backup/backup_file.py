@@ -66,7 +66,7 @@ from p2pmed.errors import (
 from p2pmed.functions.hooks import load
 from p2pmed.ledger.author_log import AuthorLogRow
 from p2pmed.ledger.history import runs_of
-from p2pmed.ledger.stubs import Why, make_stub
+from p2pmed.ledger.stubs import StubReason, make_stub
 from p2pmed.node.home.enrolled_people import FILE as ENROLLED
 from p2pmed.node.home.enrolled_people import begin_enrolled
 from p2pmed.node.home.kinds import has_medicine
@@ -92,7 +92,7 @@ from p2pmed.storage.home import DATABASE, HomeFile, ReadOnlyDisk, lock_home
 from p2pmed.storage.home_folders import SITE, delete, is_vacant
 from p2pmed.storage.journal import as_first_schema
 from p2pmed.storage.new_file import keep_file, refuse_existing
-from p2pmed.storage.reader import Reader
+from p2pmed.storage.reader import DatabaseReader
 from p2pmed.storage.row_repair import MARK
 from p2pmed.storage.schema import (
     APPLICATION_ID,
@@ -333,7 +333,7 @@ def _copy(
 
 def _awaited(backup: sqlite3.Connection) -> int:
     """How many entries, blocks and foundings it should have and has not."""
-    stub, entry = make_stub(b"", Why.AWAITED), int(Space.ENTRY)
+    stub, entry = make_stub(b"", StubReason.AWAITED), int(Space.ENTRY)
     rows, awaited = backup.execute(
         "SELECT count(*), total(substr(value, 1, ?) = ?) FROM bulk WHERE space = ?",
         (len(stub), stub, entry),
@@ -342,7 +342,7 @@ def _awaited(backup: sqlite3.Connection) -> int:
     for (raw,) in backup.execute("SELECT value FROM kv WHERE space = ?", (int(Space.LANE),)):
         with suppress(DecodeError, TypeError):  # it counts as a damaged row
             expected += codec.decode(raw, AuthorLogRow).next_seq
-    noted = open_notes(disk := ReadOnlyDisk(Reader(backup)))
+    noted = open_notes(disk := ReadOnlyDisk(DatabaseReader(backup)))
     with suppress(CorruptRow):
         rows += sum(len(run.dropped) for _, run in runs_of(disk, Space.ENTRY))
     others = sum(space in (Space.BLOCK, Space.LEDGER) for space, _, _ in noted)

@@ -31,7 +31,7 @@ from p2pmed.app.backup.salvage import salvage
 from p2pmed.app.drives.exchange import bundles_in, exchange, exchanged
 from p2pmed.errors import ConfigError, Conflict, DiskFull, NotFound, P2pmedError
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR
+from p2pmed.functions.roles import ADMIN_ROLES
 from p2pmed.identity.credentials import open_credential
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.manifest import open_manifest
@@ -186,7 +186,7 @@ class Drives:
         """By drive: its backups and this node's damaged entries, when it was last attended to."""
         self._retry_at: dict[Path, float] = {}
 
-    @act(ADMINISTRATOR, example="", words=formatters.backed_up, does="Save")
+    @act(ADMIN_ROLES, example="", words=formatters.backed_up, does="Save")
     async def add(
         self,
         drive: Annotated[
@@ -202,7 +202,7 @@ class Drives:
                 answer = await in_thread(begin_daily, home, mount)
         return DailyBackupMade(answer)
 
-    @act(ADMINISTRATOR, example="", words=exchanged, does="Save", progress="report")
+    @act(ADMIN_ROLES, example="", words=exchanged, does="Save", progress="report")
     async def exchange(
         self,
         drive: Annotated[

@@ -19,7 +19,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.app.backup.backup_file import open_backup
 from p2pmed.app.backup.rotation import Backup, Target
 from p2pmed.errors import CredentialError, DecodeError, StorageError
-from p2pmed.ledger.author_log import AuthorLogRow, place_of
+from p2pmed.ledger.author_log import AuthorLogRow, entry_row_key
 from p2pmed.ledger.history import History
 from p2pmed.ledger.stubs import stub_id
 from p2pmed.ledger.transaction import LogKey
@@ -28,7 +28,7 @@ from p2pmed.replica.logs.backfill import Backfill
 from p2pmed.replica.maintenance.damage import sound_row, wanted_rows
 from p2pmed.replica.maintenance.scrubber import Scrubbing
 from p2pmed.storage.home import ReadOnlyDisk
-from p2pmed.storage.reader import Reader
+from p2pmed.storage.reader import DatabaseReader
 from p2pmed.storage.schema import checksum
 from p2pmed.wire import codec
 from p2pmed.world import Space
@@ -63,7 +63,7 @@ async def _take_from(node: OperatorPort, file: Path) -> bool:
     """Whether the backup could be read."""
     try:
         with closing(open_backup(file)) as connection:
-            near = await in_thread(Reader, connection)
+            near = await in_thread(DatabaseReader, connection)
             rows = History(near, getattr(node.desk.disk, "copies", None))
             await _take_entries(node, near, rows)
             await _take_ledgers(node, near, rows)
@@ -81,7 +81,7 @@ async def _take_from(node: OperatorPort, file: Path) -> bool:
     return True
 
 
-async def _take_entries(node: OperatorPort, near: Reader, rows: History) -> None:
+async def _take_entries(node: OperatorPort, near: DatabaseReader, rows: History) -> None:
     wanted = [key for space, key in wanted_rows(node.desk.disk) if space is Space.ENTRY]
     for key, raw in await in_thread(_all_sound, near, Space.LANE):
         there, here = (
@@ -99,7 +99,7 @@ async def _take_entries(node: OperatorPort, near: Reader, rows: History) -> None
                     log.warning("entries of a backup were refused: %s", error)
 
 
-async def _take_ledgers(node: OperatorPort, near: Reader, rows: History) -> None:
+async def _take_ledgers(node: OperatorPort, near: DatabaseReader, rows: History) -> None:
     """Foundings, damaged blocks from the highest down, and blocks above those that are here."""
     chains = node.desk.chains
     wanted = [key for space, key in wanted_rows(node.desk.disk) if space is Space.BLOCK]
@@ -126,7 +126,7 @@ def _sound(rows: History, space: Space, key: bytes) -> bytes | None:
     return sound_row(ReadOnlyDisk(rows), space, key)
 
 
-def _all_sound(rows: Reader, space: Space) -> list[tuple[bytes, bytes]]:
+def _all_sound(rows: DatabaseReader, space: Space) -> list[tuple[bytes, bytes]]:
     found = rows.scan_unchecked(space, b"", b"\xff" * 49, limit=-1)
     return [(key, raw) for key, raw, expected in found if checksum(space, key, raw) == expected]
 
@@ -136,7 +136,7 @@ def _batches(rows: History, log_key: int, seqs: range) -> Iterator[list[bytes]]:
     batch: list[bytes] = []
     size = 0
     for seq in seqs:
-        raw = _sound(rows, Space.ENTRY, place_of(log_key, seq))
+        raw = _sound(rows, Space.ENTRY, entry_row_key(log_key, seq))
         if raw is None or stub_id(raw) is not None:
             break
         batch.append(raw)

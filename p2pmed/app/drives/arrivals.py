@@ -18,7 +18,7 @@ from p2pmed.errors import ConfigError, CredentialError, DecodeError
 from p2pmed.gossip.messages import mark
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.county_sync.sync_times import SyncTimes
-from p2pmed.replica.events import FromDrive
+from p2pmed.replica.events import RunDriveStep
 from p2pmed.replica.transfer.bundle import BundleFrame, StateFrame
 from p2pmed.replica.transfer.bundle_frames import FileFrame
 
@@ -158,7 +158,7 @@ class Arrival:
         times = node.inner.core.component(SyncTimes)
         time_ms = min(visitor.note.time, node.inner.core.county_verdicts.answered_ms)
         if self._has_all and times.has_reached(marks):
-            await node.inner.ask(partial(FromDrive, take=partial(times.note, time_ms=time_ms)))
+            await node.inner.ask(partial(RunDriveStep, take=partial(times.note, time_ms=time_ms)))
 
     @property
     def _has_all(self) -> bool:

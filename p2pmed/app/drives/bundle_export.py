@@ -31,7 +31,7 @@ from p2pmed.app.drives.copies import copies_behind
 from p2pmed.app.drives.holdings import Spans, is_ledger
 from p2pmed.app.drives.state import line_of, order_pieces, state_height, state_pieces, wants_bodies
 from p2pmed.app.drives.stored_files import file_pieces
-from p2pmed.ledger.copies import COPIES
+from p2pmed.ledger.copies import COPIES_LOG_KEY
 from p2pmed.ledger.stored_blocks import Proof, StoredBlock
 from p2pmed.ledger.transaction import LogKey, open_entry
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
@@ -254,7 +254,7 @@ def _log_pieces(
         if raws:
             yield from writer.author_log(log_key, start, raws)
             yield from writer.author_log(
-                COPIES, 0, copies_behind(logs, log_key, start, start + len(raws))
+                COPIES_LOG_KEY, 0, copies_behind(logs, log_key, start, start + len(raws))
             )
         plan.left_out += not raws
         start += len(raws) or 1

@@ -39,14 +39,14 @@ from p2pmed.app.drives.state import StateReader
 from p2pmed.app.drives.stored_files import AttachmentImport
 from p2pmed.consensus.interface import Block
 from p2pmed.errors import REQUEST_ERRORS, ConfigError, CredentialError, DecodeError
-from p2pmed.ledger.copies import COPIES
+from p2pmed.ledger.copies import COPIES_LOG_KEY
 from p2pmed.ledger.genesis import FoundingProof, ledger_id
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, Proof, StoredBlock
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 from p2pmed.node.ports import FilesOperatorPort
 from p2pmed.replica.county_sync.copies.copy_keeper import CopyKeeper
-from p2pmed.replica.events import FromDrive
+from p2pmed.replica.events import RunDriveStep
 from p2pmed.replica.transfer.bundle import (
     AuthorLogFrame,
     BlockFrame,
@@ -215,7 +215,7 @@ class _Importer:
                 await self._flush_states()
             return
         await self._flush_states()
-        if isinstance(frame, AuthorLogFrame) and frame.log_key == COPIES:
+        if isinstance(frame, AuthorLogFrame) and frame.log_key == COPIES_LOG_KEY:
             await self._flush_entries()  # the takes that name them
             await self._add_copies(frame)
         elif isinstance(frame, AuthorLogFrame):
@@ -250,7 +250,7 @@ class _Importer:
         copies, keeper = inner.core.logs.copies.log_key, inner.core.component(CopyKeeper)
         before, offer = copies.next_seq, partial(keeper.offer, raws=frame.entries)
         try:
-            await inner.ask(partial(FromDrive, take=offer))
+            await inner.ask(partial(RunDriveStep, take=offer))
         except DecodeError as error:
             self._refuse({"log": "", "incarnation": "", "seq": 0, "reason": str(error)})
         self.new_entries += copies.next_seq - before

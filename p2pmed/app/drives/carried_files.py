@@ -27,7 +27,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 from p2pmed.replica.county_sync.copies.copy_server import CopyServer
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.events import FromDrive
+from p2pmed.replica.events import RunDriveStep
 from p2pmed.storage.new_file import write_new_file
 from p2pmed.values import Value
 from p2pmed.wire import codec
@@ -135,7 +135,7 @@ async def list_files(
     if named:
         await update_lists(node)
     for record in named:
-        await node.inner.ask(partial(FromDrive, take=partial(note, record)))
+        await node.inner.ask(partial(RunDriveStep, take=partial(note, record)))
     return tuple(dict.fromkeys(listed))
 
 

@@ -14,7 +14,7 @@ from p2pmed.app.drives.quota import Quota
 from p2pmed.ledger.author_log import is_copy_log
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.transaction import LogKey, open_entry
-from p2pmed.mesh.copies import named_by
+from p2pmed.mesh.copies import entries_taken_by
 from p2pmed.mesh.extracts import EXTRACTED_BYTES_MAX, Extract
 from p2pmed.replica import events
 from p2pmed.replica.county_sync.copies.copy_client import CopyClient
@@ -51,7 +51,7 @@ def is_listed(extracts: Sequence[Extract]) -> bool:
 async def update_lists(node: OperatorPort) -> bool:
     """Update this device's lists of entries for villages. Returns whether it finished in time."""
     server, began = node.inner.core.component(CopyServer), node.desk.clock.now()
-    await node.inner.ask(lambda request: events.FromDrive(request, server.begin))
+    await node.inner.ask(lambda request: events.RunDriveStep(request, server.begin))
     is_done = await node.inner.until(lambda: server.complete_at >= began, LISTING_S)
     await node.desk.flush()  # a position is told only once it is on the disk
     return is_done
@@ -86,9 +86,9 @@ async def take_listed(node: OperatorPort, extracts: Sequence[Extract], *, is_cou
         taken.append(client.take_brought(effects, brought.listing, entries, is_county=is_county))
 
     if is_county:
-        await node.inner.ask(partial(events.FromDrive, take=core.by_need.begin))
+        await node.inner.ask(partial(events.RunDriveStep, take=core.by_need.begin))
     for brought in _joined(extracts):
-        await node.inner.ask(partial(events.FromDrive, take=partial(take, brought)))
+        await node.inner.ask(partial(events.RunDriveStep, take=partial(take, brought)))
     return all(taken) and extracts[-1].entry == _END
 
 
@@ -104,5 +104,5 @@ def _joined(extracts: Iterable[Extract]) -> Iterator[_Brought]:
 def copies_behind(logs: AuthorLogs, log_key: LogKey, start: int, end: int) -> Iterator[bytes]:
     """The signed bytes of what a stretch of a copy log names; a bundle carries them behind it."""
     takes = logs.entries(log_key, start, end) if is_copy_log(log_key) else ()
-    named = (each.id for take in takes for each in named_by(take))
+    named = (each.id for take in takes for each in entries_taken_by(take))
     return (each.raw for each in map(logs.find_intact, named) if each is not None)

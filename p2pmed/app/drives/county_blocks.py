@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from p2pmed.gossip.messages import mark
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.county_sync.sync_times import SyncTimes
-from p2pmed.replica.events import FromDrive
+from p2pmed.replica.events import RunDriveStep
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import OperatorPort
@@ -30,7 +30,7 @@ async def note_county_blocks(
     times = node.inner.core.component(SyncTimes)
     for county in times.counties():
         if time_ms := await _proven_ms(node, county, left_out):
-            await node.inner.ask(partial(FromDrive, take=partial(times.note, time_ms=time_ms)))
+            await node.inner.ask(partial(RunDriveStep, take=partial(times.note, time_ms=time_ms)))
 
 
 async def _proven_ms(node: OperatorPort, county: bytes, left_out: Mapping[LogKey, int]) -> int:

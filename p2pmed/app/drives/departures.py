@@ -27,7 +27,7 @@ from p2pmed.app.drives.holdings import is_ledger
 from p2pmed.app.drives.notes import Visitor
 from p2pmed.app.drives.questions import ANSWERS, QUESTIONS, answers_file, questions_file
 from p2pmed.app.drives.quota import Quota
-from p2pmed.app.drives.space import Space, files_of, make_space
+from p2pmed.app.drives.space import DriveAllowance, files_of, make_space
 from p2pmed.app.drives.state import is_state_due
 from p2pmed.app.drives.wants import wants_on
 from p2pmed.errors import DiskFull
@@ -72,7 +72,7 @@ async def _write(
     node: FilesOperatorPort,
     own: Path,
     arrivals: Sequence[Arrival],
-    space: Space,
+    space: DriveAllowance,
     due: DueFiles,
     report: Callable[[dict[str, Any]], None],
 ) -> dict[str, Any]:
@@ -154,7 +154,7 @@ def _space_for_files(space: int, own: notes.Note, visitors: Sequence[Visitor]) -
 
 
 async def _fill(
-    node: OperatorPort, wants: Sequence[Want], space: Space, files: Iterable[bytes]
+    node: OperatorPort, wants: Sequence[Want], space: DriveAllowance, files: Iterable[bytes]
 ) -> Difference:
     """The bundle that fits beside these files. It always has the counties' foundings."""
     counties = list(node.inner.core.watches)

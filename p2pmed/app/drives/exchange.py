@@ -26,7 +26,7 @@ from p2pmed.identity.keys import short_id
 from p2pmed.mesh.county import anchored_height
 from p2pmed.node.status.progress import Report, report_figures, silent
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
-from p2pmed.replica.events import FromDrive
+from p2pmed.replica.events import RunDriveStep
 from p2pmed.sentences import join_sentences, say, say_check
 from p2pmed.system.files import rename
 
@@ -132,7 +132,7 @@ async def write_out(
     note = partial(
         openings.note_for_drive, present=[e.visitor.place for e in arrivals if e.visitor]
     )
-    await node.inner.ask(lambda request: FromDrive(request, note))
+    await node.inner.ask(lambda request: RunDriveStep(request, note))
     await leave_refusals(node, arrivals)
     left = await leave(node, own, arrivals, lambda reported: report_figures(report, reported))
     await leave_file_lists(node, arrivals)

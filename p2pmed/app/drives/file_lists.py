@@ -19,9 +19,9 @@ from p2pmed.app.drives import notes, signed_file
 from p2pmed.app.drives.arrivals import REFUSED, Arrival
 from p2pmed.app.drives.refusals import is_by_own_county
 from p2pmed.errors import StorageError
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.replica.attachments.events import Listed
-from p2pmed.replica.events import FromDrive
+from p2pmed.replica.events import RunDriveStep
 from p2pmed.replica.network.attachments import AttachmentDriver
 from p2pmed.storage.new_file import write_new_file
 from p2pmed.wire import codec
@@ -47,7 +47,7 @@ async def leave_file_lists(node: OperatorPort, arrivals: Sequence[Arrival]) -> N
     if not notes.is_county(node):
         return
     copies, authors_at = node.desk.files.copies, dict[str, list[bytes]]()
-    for device, row in MEMBERS.scan(node.state()):
+    for device, row in MEMBER_TABLE.scan(node.state()):
         if copies.shares.has_files(device):
             authors_at.setdefault(row.place, []).append(device)
     for each in arrivals:
@@ -79,5 +79,5 @@ async def take_file_list(node: OperatorPort, own: Path) -> None:
                 authors, files = frozenset(said.authors), frozenset(said.files)
                 listed = Listed(file.signer, said.time, authors, files)
                 take = partial(node.inner.core.component(AttachmentDriver).run, event=listed)
-                await node.inner.ask(lambda request: FromDrive(request, take))
+                await node.inner.ask(lambda request: RunDriveStep(request, take))
                 await node.desk.flush()

@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import Final, TypeAlias
 
 from p2pmed.errors import DecodeError
-from p2pmed.ledger.copies import COPIES
+from p2pmed.ledger.copies import COPIES_LOG_KEY
 from p2pmed.ledger.genesis import FoundingProof, ledger_id
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.node.ports import NodePort
@@ -79,7 +79,7 @@ class Spans:
 
 def span_of(frame: BundleFrame) -> tuple[bytes, int, int] | None:
     """The series and positions that a frame claims; ``None`` for any other frame."""
-    if isinstance(frame, AuthorLogFrame) and frame.log_key != COPIES:
+    if isinstance(frame, AuthorLogFrame) and frame.log_key != COPIES_LOG_KEY:
         return frame.log_key.to_bytes(), frame.start, frame.start + len(frame.entries)
     if isinstance(frame, BlockFrame):
         return frame.ledger, max(0, frame.height - 1), frame.height

@@ -24,7 +24,7 @@ from p2pmed.limits import CREDENTIAL_CHAIN_MAX
 from p2pmed.node.ports import NodePort
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Labelled, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 MAGIC: Final = b"p2pmed-parcel\x01"
 DOMAIN: Final = "parcel"
@@ -61,7 +61,7 @@ class Packer:
         self._key, self._number = node.desk.entropy.token(sealing.KEY_BYTES), 0
         raw = codec.encode(label)
         signature = cose.sign(
-            digest(DOMAIN, raw),
+            labelled_digest(DOMAIN, raw),
             seed=node.keys.signing_seed,
             signer=node.key,
             external=_external(node, type(label)),
@@ -188,7 +188,7 @@ class Parcel:
             signed = read_signed(self._label)
             by = cose.open_signed(signed.signature, external=_external(self._node, kind))
             is_signed = cose.verify(by.signer, by.signature, by.to_be_signed)
-            if not is_signed or by.payload != digest(DOMAIN, signed.label):
+            if not is_signed or by.payload != labelled_digest(DOMAIN, signed.label):
                 raise DecodeError("a signature that does not hold")
             trust.authenticate(by.signer, signed.chain)  # a stranger's label is never decoded
             read = partial(codec.decode, signed.label, kind, limit=LABEL_BYTES_MAX)

@@ -35,7 +35,7 @@ from p2pmed.replica.county_sync.anchors.proofs import (
 )
 from p2pmed.replica.county_sync.copies.copy_server import CopyServer
 from p2pmed.replica.county_sync.sync_times import SyncTimes
-from p2pmed.replica.county_sync.urgent_entries import Urgent, UrgentEntry
+from p2pmed.replica.county_sync.urgent_entries import UrgentEntries, UrgentEntry
 from p2pmed.replica.county_sync.whole_logs.extracts import ExtractClient, ExtractServer
 from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, FilterServer
 from p2pmed.replica.county_sync.whole_logs.shared_logs import Concerns, SharedLogs
@@ -145,7 +145,7 @@ class PartList:
 
     def _urgent(self) -> Iterator[UrgentEntry]:
         """The newest first; but for those that every reader has in its logs."""
-        for entry, message in reversed(list(self._core.component(Urgent).for_all())):
+        for entry, message in reversed(list(self._core.component(UrgentEntries).for_all())):
             held = [each.held.get(entry.log_key.to_bytes(), 0) for each in self._readers]
             if min(held, default=0) <= entry.seq:
                 yield message
@@ -278,7 +278,7 @@ class OwnPart:
 
     async def finish(self) -> None:
         """The bundle is imported: take what stands beside it. Raises what a false proof raises."""
-        await self._node.inner.ask(lambda request: events.FromDrive(request, self._take))
+        await self._node.inner.ask(lambda request: events.RunDriveStep(request, self._take))
         for extracts in self._listings:
             self.is_whole &= await copies.take_listed(
                 self._node, extracts, is_county=self.is_vouched
@@ -287,7 +287,7 @@ class OwnPart:
     def _take(self, effects: StepEffects) -> None:
         core, is_county = self._node.inner.core, self.is_countys
         for each in self._listed.urgent:
-            core.component(Urgent).take(effects, each)
+            core.component(UrgentEntries).take(effects, each)
         proofs = core.component(AnchorProofClient)
         missing = list(proofs.lacking())
         for part in self._parts if core.scope.limited else ():  # else it holds the anchor logs

@@ -26,7 +26,7 @@ from p2pmed.errors import DecodeError
 from p2pmed.gossip.messages import Mark, mark
 from p2pmed.identity.roles import Role
 from p2pmed.ledger.author_log import is_side_log
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.county_sync.copies.need_mode import LISTINGS_TOPIC, listings_thing
 from p2pmed.replica.county_sync.device_news import DeviceNews
@@ -37,11 +37,11 @@ from p2pmed.replica.county_sync.questions.question_carrier import Questions
 from p2pmed.replica.county_sync.questions.signed_answers import Answer, Question
 from p2pmed.replica.county_sync.questions.visitor_rights import VisitorRights
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.events import FromDrive
+from p2pmed.replica.events import RunDriveStep
 from p2pmed.values import Value
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import OperatorPort
@@ -79,7 +79,7 @@ class DriveQuestions(Value):
 
 
 def _digest(questions: tuple[Question, ...]) -> bytes:
-    return digest(DOMAIN, codec.encode(questions))
+    return labelled_digest(DOMAIN, codec.encode(questions))
 
 
 async def questions_file(
@@ -94,7 +94,7 @@ async def questions_file(
     core, now = node.inner.core, node.desk.clock.wall_ms()
     if core.scope.is_county:
         return None
-    await node.inner.ask(partial(FromDrive, take=partial(_ask_routine_questions, node)))
+    await node.inner.ask(partial(RunDriveStep, take=partial(_ask_routine_questions, node)))
     rights, due = core.component(VisitorRights), core.kept_answers.open_questions(now)
     named = set(due)
     rest = [each for each in core.kept_answers.kept.values() if each not in named]
@@ -128,7 +128,7 @@ def _readers(node: OperatorPort, counties: Iterable[bytes]) -> list[bytes]:
     validators = (
         e for epoch in map(core.chains.epoch, core.watches) if epoch for e in validator_keys(epoch)
     )
-    members = (key for key, row in MEMBERS.scan(node.state()) if Role.COUNTY in row.roles)
+    members = (key for key, row in MEMBER_TABLE.scan(node.state()) if Role.COUNTY in row.roles)
     known = dict.fromkeys((*counties, *validators, *members))
     return [each for each in known if not core.trust.is_revoked(each)][:READERS_MAX]
 
@@ -161,7 +161,7 @@ async def read_questions(node: OperatorPort, bundle: Path) -> DriveQuestions | N
             relay.take(stated)
         relay.note_arrived(effects)
 
-    await node.inner.ask(partial(FromDrive, take=note))
+    await node.inner.ask(partial(RunDriveStep, take=note))
     clear = [each for each in requested.questions if each.topic not in (SEALED, LOG_ENDS)]
     is_sealed = any(each.topic == SEALED for each in requested.questions)
     secret = await in_thread(
@@ -195,5 +195,5 @@ async def take_answers(node: OperatorPort, bundle: Path) -> bool:
         taken.append(node.inner.core.component(Questions).take(effects, answer))
 
     for answer in found:
-        await node.inner.ask(partial(FromDrive, take=partial(take, answer)))
+        await node.inner.ask(partial(RunDriveStep, take=partial(take, answer)))
     return any(each and each.asked.is_record for each in taken)

@@ -17,7 +17,7 @@ from p2pmed.app.drives.parcel import is_parcel
 from p2pmed.app.health.reports import report_health
 from p2pmed.errors import ConfigError
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR
+from p2pmed.functions.roles import ADMIN_ROLES
 from p2pmed.node.status.progress import Report, report_figures, silent
 from p2pmed.storage.named_files import local_path
 
@@ -32,7 +32,7 @@ class Bundles:
         self._node = node
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example="/media/stick/mu-2024-05.bundle --since /media/stick/old.bundle",
         words=formatters.exported,
         progress="report",
@@ -80,7 +80,7 @@ class Bundles:
         return BundleWritten(written)
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="import",
         example="/media/stick/mu-2024-05.bundle",
         words=formatters.imported,
@@ -106,7 +106,7 @@ class Bundles:
         left_out = reported["refusals"] or reported["waiting"] or reported["halted"]
         return BundleImported(reported, whole=reported["complete"] and not left_out)
 
-    @act(ADMINISTRATOR, example="--json > county-has.json", words=formatters.held)
+    @act(ADMIN_ROLES, example="--json > county-has.json", words=formatters.held)
     def have(self) -> Holdings:
         """List what is here, for --since of somebody else's export."""
         return Holdings(describe_known(self._node))

@@ -9,11 +9,11 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.errors import DecodeError
 from p2pmed.kinds.registry import Member
 from p2pmed.node.ports import NodePort
-from p2pmed.storage.named_files import read_given
+from p2pmed.storage.named_files import read_named_file
 from p2pmed.values import Value
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 BYTES_MAX: Final = 256 * 1024 * 1024
 
@@ -28,7 +28,9 @@ def signed(node: NodePort, purpose: str, contents: Wire) -> bytes:
     """The bytes of such a file."""
     raw, external = codec.encode(contents), cose.external_data(purpose, node.network)
     seed = node.keys.signing_seed
-    signature = cose.sign(digest(purpose, raw), seed=seed, signer=node.key, external=external)
+    signature = cose.sign(
+        labelled_digest(purpose, raw), seed=seed, signer=node.key, external=external
+    )
     return codec.encode(_Signed(node.inner.core.identity.chain, raw, signature))
 
 
@@ -36,7 +38,7 @@ async def read_file(file: Path) -> bytes | None:
     """The bytes of a file beside a bundle; ``None`` if there is none. Raises ``ConfigError``."""
     if not await in_thread(file.is_file):
         return None
-    return await in_thread(read_given, file, BYTES_MAX, "file beside a bundle")
+    return await in_thread(read_named_file, file, BYTES_MAX, "file beside a bundle")
 
 
 class Opened(Value):
@@ -58,7 +60,7 @@ def opened(node: NodePort, purpose: str, raw: bytes) -> Opened:
     file = codec.decode(raw, _Signed, limit=BYTES_MAX)
     said = cose.open_signed(file.signature, external=cose.external_data(purpose, node.network))
     is_signed = cose.verify(said.signer, said.signature, said.to_be_signed)
-    if not is_signed or said.payload != digest(purpose, file.contents):
+    if not is_signed or said.payload != labelled_digest(purpose, file.contents):
         raise DecodeError("a file beside a bundle with a false signature")
     signer, trust = said.signer, node.inner.core.trust
     by = node.inner.core.moved_devices.placed(signer, trust.opener(file.chain, signer))

@@ -26,7 +26,7 @@ SPARE: Final = 8
 """One part in so many stays free for a device that nobody expects."""
 
 
-class Space(Value):
+class DriveAllowance(Value):
     """What one device may write, beside its note."""
 
     share: int
@@ -38,10 +38,10 @@ class Space(Value):
         """The room that files of these sizes take."""
         return _in_blocks(sizes, self.block)
 
-    def smaller(self) -> Space:
+    def smaller(self) -> DriveAllowance:
         """For another attempt, after the drive has filled up."""
         most = self.most // 2 if self.most > FREE_SPACE_MIN // 4 else 0
-        return Space(min(self.share, most), most, self.block)
+        return DriveAllowance(min(self.share, most), most, self.block)
 
 
 def files_of(bundle: Path) -> list[Path]:
@@ -51,7 +51,7 @@ def files_of(bundle: Path) -> list[Path]:
 
 def make_space(
     own: Path, spent: Sequence[Path], to_come: Mapping[Path, bool] | None, *, is_short: bool
-) -> Space:
+) -> DriveAllowance:
     """Delete the ``spent`` bundles and own old files if room is short, and take a share; blocking.
 
     ``to_come`` has the bundles that will be written before a county empties the drive, and whether
@@ -80,7 +80,7 @@ def make_space(
                 file.unlink()
         share = usable // 2 if to_come is None else _share(usable, to_come, block)
     share, most = (min(each, SHARE_MAX) // block * block for each in (share, usable // 2))
-    return Space(share, max(share, most), block)
+    return DriveAllowance(share, max(share, most), block)
 
 
 def _share(usable: int, to_come: Mapping[Path, bool], block: int) -> int:

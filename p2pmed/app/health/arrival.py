@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.seats import validator_keys
 
 if TYPE_CHECKING:
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 def places_without(node: NodePort, entry: Entry) -> list[str]:
     """The other facilities below this node's place of which no device is known to hold an entry."""
     own, holders = node.inner.core.scope.own_place, {node.key, *_holders(node, entry)}
-    members = [(key, row) for key, row in MEMBERS.scan(node.state()) if not row.revoked]
+    members = [(key, row) for key, row in MEMBER_TABLE.scan(node.state()) if not row.revoked]
     caring = {row.place for _, row in members if not CARE_ROLES.isdisjoint(row.roles)}
     having = {row.place for key, row in members if key in holders}
     return sorted(place for place in caring - having if place_covers(own, place))

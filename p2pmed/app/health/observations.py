@@ -25,9 +25,9 @@ from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Readable
 from p2pmed.mesh.colleagues import is_applicant, is_refused
 from p2pmed.mesh.county import anchored_height
-from p2pmed.mesh.expulsions import is_put_out
+from p2pmed.mesh.expulsions import is_expelled
 from p2pmed.mesh.health import REPORTS, Reported, last_report
-from p2pmed.mesh.membership import MEMBERS, is_turned_away, revocation_of
+from p2pmed.mesh.membership import MEMBER_TABLE, is_turned_away, revocation_of
 from p2pmed.mesh.programs import version_of
 from p2pmed.mesh.renewals import valid_until
 from p2pmed.mesh.restore_gaps import RESTORE_GAPS
@@ -48,7 +48,7 @@ def observe(
     is_linked: Callable[[bytes], bool] = lambda device: False,
 ) -> Iterator[Observed]:
     """Every member but ``me``."""
-    for device, row in MEMBERS.scan(state):
+    for device, row in MEMBER_TABLE.scan(state):
         if device == me:
             continue
         revocation = logs.find_intact(revocation_of(state, device)) if row.revoked else None
@@ -60,7 +60,7 @@ def observe(
             credential_ms=valid_until(state, device, row),
             version=version_of(state, device),
             revoked=row.revoked,
-            is_put_out=is_put_out(state, row),
+            is_put_out=is_expelled(state, row),
             revoked_ms=revocation.envelope.wall if revocation else 0,
             connected=is_linked(device),
             written_ms=written_ms,

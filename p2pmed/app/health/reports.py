@@ -21,7 +21,7 @@ from p2pmed.mesh.health import (
     Trouble,
     is_code,
 )
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.node.home.restore_gap import write_gaps
 from p2pmed.replica.county_sync.sync_times import SyncTimes
 from p2pmed.replica.maintenance.findings import NodeFinding, judge
@@ -108,5 +108,5 @@ def _is_only_reader(node: NodePort) -> bool:
     scope = node.inner.core.scope
     return Role.COUNTY in scope.roles and not any(
         row.place == scope.own_place and not row.revoked and device != node.key
-        for device, row in MEMBERS.scan(node.state())
+        for device, row in MEMBER_TABLE.scan(node.state())
     )

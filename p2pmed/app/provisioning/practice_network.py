@@ -16,7 +16,7 @@ from p2pmed.identity.credentials import Credential, Validity
 from p2pmed.identity.enrolment import answer_to_text, request_from_text
 from p2pmed.identity.manifest import PRACTICE
 from p2pmed.node.home.setup import DAY_MS, enrol, request_text
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 CREATED_MS: Final = 1_767_225_600_000
 """2026-01-01: the same for everybody, as all else in the manifest."""
@@ -31,7 +31,7 @@ class _Public:
 
     def token(self, size: int) -> bytes:
         """At most 32 bytes."""
-        self._last = digest("p2pmed practice", self._last)
+        self._last = labelled_digest("p2pmed practice", self._last)
         return self._last[:size]
 
 

@@ -18,7 +18,7 @@ from p2pmed.app.staff.device_port import staff_of
 from p2pmed.app.staff.staff_roles import keep_roles, roles_at
 from p2pmed.errors import ConfigError, Conflict, DecodeError, Locked
 from p2pmed.identity import sealing
-from p2pmed.identity.key_stretching import CHEAP, USUAL
+from p2pmed.identity.key_stretching import CHEAP, USUAL_STRETCH_COST
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.staff import (
@@ -63,7 +63,7 @@ class SpareKeys:
 
     def __init__(self, home: Path, county_seed: bytes) -> None:
         self._home = home
-        self._key = sealing.derive(county_seed, salt=b"", info=b"p2pmed/1 adopted home")[:32]
+        self._key = sealing.derive_hkdf(county_seed, salt=b"", info=b"p2pmed/1 adopted home")[:32]
 
     def _read(self) -> _Spare | None:
         with suppress(DecodeError):
@@ -96,7 +96,7 @@ class SpareKeys:
             pepper, entropy = files.pepper_of(self._home), SystemEntropy()
             for raw in [raw for e, raw in files.every_staff(self._home) if e.person == keys.person]:
                 made = with_passphrase(
-                    raw, passphrase, opened, pepper=pepper, entropy=entropy, cost=USUAL
+                    raw, passphrase, opened, pepper=pepper, entropy=entropy, cost=USUAL_STRETCH_COST
                 )
                 files.keep_staff(self._home, made)
         # Last: while the keystore has the old passphrase, the next start does all this again.
@@ -104,7 +104,7 @@ class SpareKeys:
 
     def passphrase_for(self, person: bytes) -> str:
         """What opens the staff file that stands for one of the county's people."""
-        return sealing.derive(self._key, salt=person, info=b"p2pmed/1 county staff")[:32].hex()
+        return sealing.derive_hkdf(self._key, salt=person, info=b"p2pmed/1 county staff")[:32].hex()
 
     def add(self, person: StaffFile) -> None:
         """Make that staff file. Raises ``ConfigError`` if the spare keys open no records."""

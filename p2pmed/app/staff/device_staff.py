@@ -139,7 +139,7 @@ class DeviceStaff:
         """Raise ``Invalid`` for a weak new passphrase or PIN; ``field`` is its argument."""
         known = (*names, self._node.desk.describe(self._node.key).name or "")
         await asyncio.to_thread(
-            chosen_secrets.check, secret, is_pin=is_pin, names=known, field=field
+            chosen_secrets.check_chosen_secret, secret, is_pin=is_pin, names=known, field=field
         )
 
     async def open_typed(

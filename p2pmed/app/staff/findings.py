@@ -10,7 +10,7 @@ from p2pmed.app.staff.device_port import staff_of
 from p2pmed.app.staff.security_log import FAILURES, SecurityEvent
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.mesh.colleagues import is_applicant, rightful
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.node.status.awaited_records import unrevoked_predecessor
 from p2pmed.replica.maintenance.findings import NodeFinding
 from p2pmed.sentences import say
@@ -109,7 +109,9 @@ def _twins(node: NodePort) -> Iterator[tuple[str, str, str]]:
         yield "twin_accounts", says, do
     state = node.desk.so_far
     if (me := member(state, node.key)) and me.place and node.desk.is_invited(node.key):
-        there = [key for key, e in MEMBERS.scan(state) if e.place == me.place and not e.revoked]
+        there = [
+            key for key, e in MEMBER_TABLE.scan(state) if e.place == me.place and not e.revoked
+        ]
         lost = unrevoked_predecessor(node)  # it has a finding of its own
         there = [each for each in sorted({*there} - {lost}) if not is_applicant(state, each)]
         if len(there) > 1 and rightful(state, there, node.desk.is_invited) != there:

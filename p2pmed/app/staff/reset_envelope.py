@@ -29,7 +29,7 @@ from p2pmed.app.staff.tokens import ended_with
 from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, Conflict, Locked, StorageError
 from p2pmed.functions.roles import NO_ROLE
-from p2pmed.identity.key_stretching import CHEAP, USUAL, Cost
+from p2pmed.identity.key_stretching import CHEAP, USUAL_STRETCH_COST, Cost
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.keystore import open_keystore
 from p2pmed.identity.staff import StaffFile, make_staff, open_staff, read_staff, with_passphrase
@@ -133,7 +133,13 @@ async def _change_default(node: NodePort, old: str, new: str) -> None:
             await staff_of(node.sessions).set_passphrase(here[0], new)
             continue
         made = await asyncio.to_thread(
-            with_passphrase, raw, new, opened, pepper=pepper, entropy=SystemEntropy(), cost=USUAL
+            with_passphrase,
+            raw,
+            new,
+            opened,
+            pepper=pepper,
+            entropy=SystemEntropy(),
+            cost=USUAL_STRETCH_COST,
         )
         files.keep_staff(home, made)
 
@@ -157,7 +163,7 @@ def first_envelope(home: Path, passphrase: str, *, cheap: bool = False) -> str:
             pepper=pepper,
             created_ms=SystemClock().wall_ms(),
             entropy=entropy,
-            cost=CHEAP if cheap else USUAL,
+            cost=CHEAP if cheap else USUAL_STRETCH_COST,
         )
         files.keep_staff(home, made)
         replace_file(home / ENVELOPE, seal_secret(keys.to_secret_bytes(), words, cheap))
@@ -176,7 +182,7 @@ def _keep_keys(node: NodePort, name: str, passphrase: str) -> None:
 
 
 def open_envelope(
-    home: Path, secret: str, passphrase: str, *, name: str = "", cost: Cost = USUAL
+    home: Path, secret: str, passphrase: str, *, name: str = "", cost: Cost = USUAL_STRETCH_COST
 ) -> str:
     """Give a stopped home, and its staff member ``name``, a new passphrase; who that was.
 
@@ -218,7 +224,14 @@ async def use_envelope(
         ):  # one at a time, so they work once
             secret, keys = await asyncio.to_thread(_unsealed, sessions.folder, secret)
             made = await asyncio.to_thread(
-                _new_file, sessions.folder, secret, keys, passphrase, name, USUAL, coming
+                _new_file,
+                sessions.folder,
+                secret,
+                keys,
+                passphrase,
+                name,
+                USUAL_STRETCH_COST,
+                coming,
             )
             if start:  # first, so that a power cut leaves the envelope valid
                 await _set_start(node, passphrase, ENVELOPE)

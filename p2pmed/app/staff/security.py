@@ -13,7 +13,7 @@ from p2pmed.app.staff.security_log import Line, SecurityEvent
 from p2pmed.app.staff.staff_roles import limits_somebody
 from p2pmed.errors import NotFound
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR
+from p2pmed.functions.roles import ADMIN_ROLES
 from p2pmed.mesh.kit_list import listed_kits
 from p2pmed.values import Value
 
@@ -63,7 +63,7 @@ class Security:
     def __init__(self, node: NodePort) -> None:
         self._node = node
 
-    @act(ADMINISTRATOR, words=words.events, does="")
+    @act(ADMIN_ROLES, words=words.events, does="")
     async def log(
         self,
         *,
@@ -78,7 +78,7 @@ class Security:
         )
         return Events(tuple(lines[::-1][:count]), broken_at)
 
-    @act(ADMINISTRATOR, words=words.sessions, does="")
+    @act(ADMIN_ROLES, words=words.sessions, does="")
     def sessions(self) -> OpenSessions:
         """Who is signed in."""
         now = time.monotonic()
@@ -89,7 +89,7 @@ class Security:
             )
         )
 
-    @act(ADMINISTRATOR, example="Aye", words=words.sessions, does="Stop")
+    @act(ADMIN_ROLES, example="Aye", words=words.sessions, does="Stop")
     def end(self, name: Annotated[str, Says(help="the person's name", limit=64)]) -> OpenSessions:
         """Sign a person out of every browser."""
         sessions = self._must_be_known()

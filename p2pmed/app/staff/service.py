@@ -22,7 +22,7 @@ from p2pmed.app.staff.takeover_code import check_code, take_over_code
 from p2pmed.errors import ConfigError, Conflict, Invalid, NotFound, StorageError
 from p2pmed.functions.argument_types import DeviceKey, People
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, StaffRole, covered_by
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, StaffRole, covered_by
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.key_stretching import CHARS_MAX
 from p2pmed.node.roles import require
@@ -199,7 +199,7 @@ class Staff:
         for home in self._node.inner.adoptions.homes():
             yield from ((each.name, "adopted", home.name) for each in own_staff(home))
 
-    @act(ADMINISTRATOR, example="Aye --role nurse")
+    @act(ADMIN_ROLES, example="Aye --role nurse")
     async def add(
         self, name: Name, *, words: NewPassphrase, roles: Roles = (), given: Given = None
     ) -> Person:
@@ -225,7 +225,7 @@ class Staff:
         is_kept = bool(roles) and covered_by(held) != covered_by(roles)
         return Person(person, (*map(str, held),), kept_her_roles=is_kept)
 
-    @act(ADMINISTRATOR, example="'Dr Hla' 'Mu clinic, desk'")
+    @act(ADMIN_ROLES, example="'Dr Hla' 'Mu clinic, desk'")
     def code(self, name: Name, device: DeviceKey) -> TakeOverCode:
         """Get the code with which an administrator takes over another laptop of the clinic."""
         self._node.sessions.must_be_open()
@@ -248,7 +248,7 @@ class Staff:
         end_envelope(self._node)  # with its words, the leaver could reset this very account
         return Person(person, (*map(str, roles_at(sessions.folder).get(name, ())),))
 
-    @act(ADMINISTRATOR, example="Aye --person aye.keys", words=words.people)
+    @act(ADMIN_ROLES, example="Aye --person aye.keys", words=words.people)
     def enrol(
         self, name: Name, *, people: Annotated[People, Says(help="the key file", items=1)]
     ) -> Everybody:
@@ -262,7 +262,7 @@ class Staff:
         staff_of(self._node.sessions).people.enrol(name, people[0].person)
         return self.list()
 
-    @act(ADMINISTRATOR, example="Aye --role nurse --role pharmacist", words=words.people)
+    @act(ADMIN_ROLES, example="Aye --role nurse --role pharmacist", words=words.people)
     def role(self, name: Name, *, roles: Roles = ()) -> Everybody:
         """Say what a person may do, on all laptops of the clinic."""
         sessions = self._node.sessions
@@ -290,7 +290,7 @@ class Staff:
         keep_roles(home, file.name, roles)
         return file.name
 
-    @act(ADMINISTRATOR, typed=False, words=words.safeguards)
+    @act(ADMIN_ROLES, typed=False, words=words.safeguards)
     def safeguards(self, name: Name) -> Safeguards:
         """What ends with the keys of a person who is to be removed, or to get new ones."""
         if self._has_no_account(name):
@@ -299,7 +299,7 @@ class Staff:
         applications = self._node.applications
         return Safeguards(tuple(row for each in applications for row in each.safeguards(file)))
 
-    @act(ADMINISTRATOR, example="Aye", words=words.ended, confirm="safeguards")
+    @act(ADMIN_ROLES, example="Aye", words=words.ended, confirm="safeguards")
     async def reset(self, name: Name, *, words: NewPassphrase) -> Ended:
         """New keys for a person who forgot the passphrase, who must change the new one at once."""
         hanging = self.safeguards(name).safeguards
@@ -317,7 +317,7 @@ class Staff:
             staff_of(self._node.sessions).people.keys_of(name)
         ) or self._view().is_only_elsewhere(name)
 
-    @act(ADMINISTRATOR, example="Aye", words=words.ended, confirm="safeguards")
+    @act(ADMIN_ROLES, example="Aye", words=words.ended, confirm="safeguards")
     def remove(self, name: Name) -> Ended:
         """Remove a person from all laptops of the clinic; their key files and tokens end too."""
         sessions = self._node.sessions
@@ -364,7 +364,7 @@ class Staff:
         await staff_of(self._node.sessions).change_pin(words)
         return SessionStatus(self._node.sessions._status())
 
-    @act(ADMINISTRATOR, words=words.envelope)
+    @act(ADMIN_ROLES, words=words.envelope)
     async def envelope(self) -> OneTimePassphrase:
         """Words for a sealed envelope: the way back when nobody remembers a passphrase."""
         return OneTimePassphrase(await make_envelope(self._node))

@@ -17,7 +17,7 @@ from p2pmed.app.staff.security_log import SecurityEvent
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.roles import manages
 from p2pmed.functions.staff_list import Report, person_of
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.wire.typed_codes import encode_crockford, read_crockford
 
 if TYPE_CHECKING:
@@ -80,4 +80,4 @@ def _owner_of(sessions: Sessions, typed: str, administrators: Iterable[str]) -> 
 
 
 def _code(report: Report, name: str) -> bytes:
-    return digest("take over", report.secret + person_of(name).encode())[:CODE_BYTES]
+    return labelled_digest("take over", report.secret + person_of(name).encode())[:CODE_BYTES]

@@ -28,7 +28,7 @@ from p2pmed.app.staff.security_log import SecurityEvent
 from p2pmed.app.staff.staff_roles import limits_somebody
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, StorageError
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.key_stretching import CHARS_MAX
 from p2pmed.node.functions import functions
@@ -149,7 +149,7 @@ class Tokens:
         """For the newest transactions that programs wrote, the ``id`` of the token."""
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="create",
         example="'lab program' --may 'claim.*' --staff 'Ma Aye' --pin",
         does="Make",
@@ -249,7 +249,7 @@ class Tokens:
         kept = self._kept()
         return AllTokens(tuple(_token_of(row, ended=not self._holds(row, kept)) for row in kept))
 
-    @act(ADMINISTRATOR, example="'lab program'", does="Stop")
+    @act(ADMIN_ROLES, example="'lab program'", does="Stop")
     def revoke(self, name: Annotated[str, Says(help="the program's")]) -> AllTokens:
         """Revoke a program's token at once."""
         kept = self._kept()

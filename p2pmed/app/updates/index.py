@@ -25,7 +25,7 @@ from p2pmed.identity.release import Release
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
-from p2pmed.wire.hashing import digest, hash_bytes
+from p2pmed.wire.hashing import hash_bytes, labelled_digest
 
 INDEX_BYTES_MAX: Final = 4 * 1024 * 1024
 """Unpacked; that of a drive for every system has a tenth of it."""
@@ -94,7 +94,7 @@ def _described(path: Path) -> Package:
 
 def index_release(release: Release, packages: tuple[Package, ...]) -> Release:
     """What an authority signs for the index of ``release``."""
-    return replace(release, files=digest("p2pmed index", codec.encode(packages)))
+    return replace(release, files=labelled_digest("p2pmed index", codec.encode(packages)))
 
 
 def read_index(packed: bytes, signed: Release) -> Index:

@@ -29,11 +29,11 @@ from p2pmed.exports import running_version
 from p2pmed.functions.answers import Written
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.release import Release, ReleaseSigned, check_release, version_order
 from p2pmed.mesh.files import AttachmentDrop
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.programs import OFFERS, PROGRAM, ProgramRelease, turn_of, version_of
 from p2pmed.mesh.retirements import roots_now
 from p2pmed.sentences import say
@@ -109,7 +109,7 @@ class Updates:
 
     # --- offering ---------------------------------------------------------------------------
 
-    @act(ADMINISTRATOR, example="/media/stick/p2pmed", words=formatters.offered, progress="report")
+    @act(ADMIN_ROLES, example="/media/stick/p2pmed", words=formatters.offered, progress="report")
     async def offer(
         self,
         folder: Annotated[
@@ -248,7 +248,7 @@ class Updates:
                     version=version_of(node.state(), device),
                     here=device in here,
                 )
-                for device, row in MEMBERS.scan(node.state())
+                for device, row in MEMBER_TABLE.scan(node.state())
                 if device != node.key and not row.revoked
             ),
             updating=name_of(self._node, holder) if holder else "",

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import REQUEST_ERRORS, Conflict, StorageError
 from p2pmed.exports import running_version
 from p2pmed.identity.keys import short_id
-from p2pmed.mesh.machine import registry_for_rules
+from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.programs import ProgramRuns, ProgramTurn, SlotTaken, turn_of, version_of
 from p2pmed.sentences import say
@@ -77,7 +77,7 @@ async def take_update_slot(
 def _votes(node: NodePort, home: LocalLedger) -> bool:
     """After going back, a program may not know its ledger's rules; nobody misses its vote then."""
     rules = home.chain.rules
-    is_too_old = rules and registry_for_rules(node.inner.core.registry, rules) is None
+    is_too_old = rules and kinds_for_edition(node.inner.core.registry, rules) is None
     return home.seat is not None and not is_too_old
 
 
@@ -113,7 +113,7 @@ async def keep_announcing(node: NodePort) -> None:
 def _knows(node: NodePort, rules: bytes) -> bool:
     """Whether the ledger's rules have the types by which versions are told and turns taken."""
     newest = node.inner.core.registry
-    known = registry_for_rules(newest, rules) if rules else newest
+    known = kinds_for_edition(newest, rules) if rules else newest
     return known is not None and known.find("program.runs", 1) is not None
 
 

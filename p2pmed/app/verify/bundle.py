@@ -26,7 +26,7 @@ from p2pmed.identity.credentials import check_chain, open_credential
 from p2pmed.identity.manifest import Manifest, open_manifest
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger import lthash
-from p2pmed.ledger.copies import COPIES
+from p2pmed.ledger.copies import COPIES_LOG_KEY
 from p2pmed.ledger.genesis import FoundingProof, check_founding, ledger_id
 from p2pmed.ledger.parts import PartRef, open_part
 from p2pmed.ledger.stored_blocks import Proof
@@ -127,7 +127,7 @@ class _BundleAudit:
             )
 
     def _take(self, frame: BundleFrame, checks: SignatureChecks) -> None:
-        if isinstance(frame, AuthorLogFrame) and frame.log_key != COPIES:
+        if isinstance(frame, AuthorLogFrame) and frame.log_key != COPIES_LOG_KEY:
             self._author_log(frame, checks)
         elif isinstance(frame, LedgerFrame):
             self._founding(frame)

@@ -15,7 +15,7 @@ from p2pmed.app.verify.source import Source
 from p2pmed.consensus.interface import Block, Header, header_digest
 from p2pmed.consensus.proofs import check_next, check_proof
 from p2pmed.errors import CredentialError, DecodeError
-from p2pmed.ledger.block import Body, content_hash, decode_body, tips_root
+from p2pmed.ledger.block import BlockBody, content_hash, decode_block_body, tips_root
 from p2pmed.ledger.genesis import FoundingProof, check_founding, ledger_id
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, Proof, StoredBlock, proof_of
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
@@ -46,7 +46,7 @@ class BlockChecks(MutableStruct):
     unproven: list[int] = field(default_factory=list)
     signatures: int = 0
 
-    def take(self, block: Block, proof: Proof | None) -> Body:
+    def take(self, block: Block, proof: Proof | None) -> BlockBody:
         """The next block's content. Raises ``CredentialError`` or ``DecodeError``."""
         header = block.header
         digest = header_digest(header)
@@ -67,15 +67,15 @@ class BlockChecks(MutableStruct):
             self.epoch = body.next_epoch
         return body
 
-    def _content(self, block: Block) -> Body:
-        body = decode_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+    def _content(self, block: Block) -> BlockBody:
+        body = decode_block_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX)
         if content_hash(body.summary) != block.header.content:
             raise CredentialError("its content is not what its header commits to")
         if tips_root(body.tips) != body.summary.tips:
             raise CredentialError("its tips are not what its summary commits to")
         return body
 
-    def _check_proof(self, header: Header, body: Body, proof: Proof) -> None:
+    def _check_proof(self, header: Header, body: BlockBody, proof: Proof) -> None:
         if proof.tail and body.next_epoch is None:
             raise CredentialError("its proof has a tail, and it does not end its epoch")
         self.signatures += len(proof.certificate.signatures)
@@ -158,7 +158,7 @@ class _LedgerAudit:
                 "the index of tips has rows that no block orders",
             )
 
-    def _tips(self, ledger: Ledger, height: int, body: Body, where: str) -> int:
+    def _tips(self, ledger: Ledger, height: int, body: BlockBody, where: str) -> int:
         """The tips of a block against the index of tips, and against the logs here."""
         for tip in body.tips:
             key = ledger.id + tip.log_key.to_bytes() + tip.seq.to_bytes(8, "big")

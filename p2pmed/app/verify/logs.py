@@ -19,7 +19,7 @@ from p2pmed.app.verify.source import Source
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.author_log import AuthorLogRow
 from p2pmed.ledger.spans import places_in, row_for
-from p2pmed.ledger.stubs import Why, make_stub, stub_id
+from p2pmed.ledger.stubs import StubReason, make_stub, stub_id
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LogKey, open_entry
 from p2pmed.values import MutableStruct
 from p2pmed.wire import codec, cose
@@ -161,7 +161,7 @@ class _LogAudit:
             log.head = None
         before, log.next_seq, log.head = log.head, seq + 1, None
         if known is not None:
-            self._awaited += raw == make_stub(known, Why.AWAITED)
+            self._awaited += raw == make_stub(known, StubReason.AWAITED)
             self._stub(log, key, known, where)
             return
         try:

@@ -23,9 +23,9 @@ from p2pmed.errors import DecodeError, P2pmedError, counted_noun
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger import lthash
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.chain import Chain
-from p2pmed.ledger.execution import tip_in
+from p2pmed.ledger.execution import ordered_log_tip
 from p2pmed.ledger.genesis import Genesis
 from p2pmed.ledger.inheritance import inherit
 from p2pmed.ledger.logs import AuthorLogs
@@ -295,7 +295,7 @@ class _Replay:
     def _comes_later(self, entry_id: bytes) -> bool:
         """Whether a block above the last executed one orders it: a snapshot is being fetched."""
         place = self._logs.place(entry_id)
-        return place is not None and tip_in(self._state, place[0])[0] <= place[1]
+        return place is not None and ordered_log_tip(self._state, place[0])[0] <= place[1]
 
 
 def _differences(chain: Chain, block: Block) -> list[str]:
@@ -304,7 +304,7 @@ def _differences(chain: Chain, block: Block) -> list[str]:
     The chain answers ``INVALID`` without saying why, since no voter needs to know.
     """
     try:
-        body = decode_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+        body = decode_block_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX)
     except DecodeError:
         return []
     again = chain.execute_again(block, body)
@@ -361,7 +361,7 @@ def _certified_root(source: Source, ledger: Ledger, height: int) -> bytes | None
         if raw is None:
             return None
         block = codec.decode(raw, StoredBlock, limit=STORED_BYTES_MAX).block
-        return decode_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary.state
+        return decode_block_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary.state
     except DecodeError:
         return None
 

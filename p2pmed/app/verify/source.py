@@ -20,7 +20,7 @@ from typing import Any, Final
 
 from p2pmed.app.verify.findings import DO_FETCH, DO_ROW, Findings, place_name
 from p2pmed.ledger.history import Copies, History
-from p2pmed.storage.reader import Reader
+from p2pmed.storage.reader import DatabaseReader
 from p2pmed.storage.schema import APPLICATION_ID, SCHEMA_VERSION, checksum, read_only_uri
 from p2pmed.world import Space, is_bulky
 
@@ -38,7 +38,7 @@ class Source:
 
     def __init__(self, connection: sqlite3.Connection, findings: Findings) -> None:
         self._connection = connection
-        self._rows = Reader(connection)
+        self._rows = DatabaseReader(connection)
         self._findings = findings
         self._unreadable: set[str] = set()
 

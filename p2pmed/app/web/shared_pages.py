@@ -22,10 +22,10 @@ from p2pmed.app.web.tls import Authority, is_private, make_authority
 from p2pmed.errors import INPUT_ERRORS, ConfigError, DecodeError
 from p2pmed.extras import OptionalExtra
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, CARE
 from p2pmed.identity import sealing
 from p2pmed.sentences import join_sentences, say
-from p2pmed.storage.named_files import local_path, read_given
+from p2pmed.storage.named_files import local_path, read_named_file
 from p2pmed.system.local_time import utc_at
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
@@ -121,7 +121,7 @@ class Pages:
         self.server: Serve | None = None
         """Set by a running web server: listens as it is told, or raises ``ConfigError``."""
 
-    @act(CARE | ADMINISTRATOR, words=answer_lines, does="Start")
+    @act(CARE | ADMIN_ROLES, words=answer_lines, does="Start")
     async def share(
         self,
         *,
@@ -159,7 +159,7 @@ class Pages:
                 raise
         return self.show()
 
-    @act(ADMINISTRATOR, example="fullchain.pem --key privkey.pem", words=answer_lines, does="Save")
+    @act(ADMIN_ROLES, example="fullchain.pem --key privkey.pem", words=answer_lines, does="Save")
     async def certificate(
         self,
         file: Annotated[
@@ -179,7 +179,7 @@ class Pages:
         if (shared := self.shared()) is None:
             raise ConfigError("the pages are not shared", hint="run `p2pmed pages share` first")
         if files := [each for each in (file, key) if each]:
-            pem = b"\n".join(read_given(each, FILE_BYTES_MAX, "certificate") for each in files)
+            pem = b"\n".join(read_named_file(each, FILE_BYTES_MAX, "certificate") for each in files)
             own = read_certificate(pem, host, desk.now_ms())
             sealed = self._sealed(own.key, own.chain[0])
             raw = codec.encode(_Own(own.host, own.chain, sealed, own.until_ms))
@@ -207,7 +207,7 @@ class Pages:
             own_until=str(utc_at(kept.until_ms).date()) if kept else "",
         )
 
-    @act(ADMINISTRATOR, words=answer_lines, does="Stop")
+    @act(ADMIN_ROLES, words=answer_lines, does="Stop")
     async def stop(
         self,
         *,
@@ -280,7 +280,7 @@ class Pages:
 
     @property
     def _key(self) -> bytes:
-        return sealing.derive(self._node.keys.signing_seed, salt=b"", info=_INFO)[:32]
+        return sealing.derive_hkdf(self._node.keys.signing_seed, salt=b"", info=_INFO)[:32]
 
     async def _set(self, shared: Shared | None) -> None:
         raw = codec.encode(shared) if shared else None

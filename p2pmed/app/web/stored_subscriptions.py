@@ -13,7 +13,7 @@ import msgspec
 
 from p2pmed.errors import DecodeError, Denied
 from p2pmed.functions.desk import Rows
-from p2pmed.identity.sealing import derive, open_sealed, seal
+from p2pmed.identity.sealing import derive_hkdf, open_sealed, seal
 from p2pmed.values import Value, replace
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ class Kept[T: Lasting]:
         self._kind = kind
         self._shape = shape
         info = f"p2pmed subscriptions of {kind}".encode()
-        self._key = derive(node.keys.signing_seed, salt=b"", info=info)[:32]
+        self._key = derive_hkdf(node.keys.signing_seed, salt=b"", info=info)[:32]
 
     async def all(self) -> dict[str, T]:
         """By their names; one whose program may no longer ask is over."""

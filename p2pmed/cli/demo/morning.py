@@ -9,7 +9,7 @@ from typing import Any, TypeAlias
 
 from p2pmed.cli.demo.village import Village
 from p2pmed.errors import ConfigError
-from p2pmed.medical.countries import GENERAL
+from p2pmed.medical.countries import GENERAL_COUNTRY
 
 OperationCaller: TypeAlias = Callable[..., Awaitable[dict[str, Any]]]
 """One operation of a node, by its name and values."""
@@ -17,7 +17,7 @@ OperationCaller: TypeAlias = Callable[..., Awaitable[dict[str, Any]]]
 
 async def fill_store(request: OperationCaller, village: Village) -> None:
     """Adopt the country's starter set, and take in medicines and vaccines as of last year."""
-    if village.country != GENERAL:
+    if village.country != GENERAL_COUNTRY:
         await request("medicines.country", country=village.country)
     await request("medicines.adopt")
     today = date.today()

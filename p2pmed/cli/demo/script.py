@@ -33,7 +33,7 @@ from p2pmed.cli.demo.story import PATIENCE_S, Story, submit, submit_final
 from p2pmed.cli.demo.village import Village, village_in
 from p2pmed.errors import ConfigError, P2pmedError, counted_noun
 from p2pmed.functions.columns import money_text
-from p2pmed.medical.countries import GENERAL
+from p2pmed.medical.countries import GENERAL_COUNTRY
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
@@ -51,7 +51,12 @@ RECORD_SUFFIXES: Final = (".json", ".json.gz")
 
 
 async def play(
-    *, records: Path | None, patients: int, folder: Path | None, quiet: bool, country: str = GENERAL
+    *,
+    records: Path | None,
+    patients: int,
+    folder: Path | None,
+    quiet: bool,
+    country: str = GENERAL_COUNTRY,
 ) -> dict[str, Any]:
     """Play the whole story; the report. Raises ``P2pmedError`` if it cannot begin.
 

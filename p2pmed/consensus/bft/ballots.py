@@ -16,7 +16,7 @@ Rules:
   both nullify and finalize.
 * While ``muted`` nothing is signed. After a loss nothing is signed that a forgotten vote could
   contradict (``greeting``).
-* Nothing is ever signed at or below ``Live.low``.
+* Nothing is ever signed at or below ``UndecidedChain.low``.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from enum import Enum
 from typing import Final
 
 from p2pmed.consensus.bft.journal import Journal
-from p2pmed.consensus.bft.live import Live, drop_views
+from p2pmed.consensus.bft.live import UndecidedChain, drop_views
 from p2pmed.consensus.bft.messages import VOTES_MAX, Certificates, Vote, Votes
 from p2pmed.consensus.bft.outbox import Outbox
 from p2pmed.consensus.bft.tally import Ballot, Tally
@@ -90,7 +90,7 @@ class Ballots:
         seat: int,
         signer: Signer,
         verify: VerifySignature,
-        live: Live,
+        live: UndecidedChain,
         journal: Journal,
         outbox: Outbox,
         all_well: Callable[[], bool],
@@ -365,7 +365,7 @@ class Ballots:
         return True
 
     def forget(self) -> None:
-        """Views up to the floor are decided, and those up to ``Live.low`` out of reach."""
+        """Views up to the floor are decided, those up to ``UndecidedChain.low`` out of reach."""
         self._journal.forget(self._live.floor)
         low = self._live.low
         drop_views(self._tallies, low)

@@ -29,7 +29,7 @@ from p2pmed.consensus.bft.execution import Execution
 from p2pmed.consensus.bft.first_vote import Greeting, Phase
 from p2pmed.consensus.bft.intake import Intake
 from p2pmed.consensus.bft.journal import Journal
-from p2pmed.consensus.bft.live import Live
+from p2pmed.consensus.bft.live import UndecidedChain
 from p2pmed.consensus.bft.news import REQUEST_MS, News
 from p2pmed.consensus.bft.outbox import Outbox
 from p2pmed.consensus.bft.pacemaker import DELTA_MS, Pacemaker
@@ -87,7 +87,7 @@ class BftEngine:
     ) -> None:
         epoch.check()
         self._epoch, self._own_index, self._rng, self._now = epoch, seat, rng, now
-        live = self._live = Live(epoch, tip, tip_certificate)
+        live = self._live = UndecidedChain(epoch, tip, tip_certificate)
         outbox = self._outbox = Outbox()
         self._news = News(live, outbox, seat)
         self._execution = Execution(live, application)

@@ -11,14 +11,14 @@ Rules:
 
 from __future__ import annotations
 
-from p2pmed.consensus.bft.live import Live
+from p2pmed.consensus.bft.live import UndecidedChain
 from p2pmed.consensus.interface import Application, Block, BlockCheck
 
 
 class Execution:
-    """Verdicts on live blocks; the valid ones are remembered in ``Live.valid``."""
+    """Verdicts on live blocks; the valid ones are remembered in ``UndecidedChain.valid``."""
 
-    def __init__(self, live: Live, application: Application) -> None:
+    def __init__(self, live: UndecidedChain, application: Application) -> None:
         self._live = live
         self._application = application
         self._unsure: dict[bytes, None] = {}

@@ -47,7 +47,7 @@ from typing import Final
 
 from p2pmed.consensus.bft.ballots import SKIP_MAX, Ballots
 from p2pmed.consensus.bft.journal import Journal
-from p2pmed.consensus.bft.live import Live
+from p2pmed.consensus.bft.live import UndecidedChain
 from p2pmed.consensus.bft.messages import Decided, Hello, HelloAnswer, Vote
 from p2pmed.consensus.bft.news import REQUEST_MS, Limit
 from p2pmed.consensus.bft.outbox import Outbox
@@ -76,7 +76,7 @@ class Greeting:
         self,
         *,
         epoch: Epoch,
-        live: Live,
+        live: UndecidedChain,
         ballots: Ballots,
         journal: Journal,
         outbox: Outbox,

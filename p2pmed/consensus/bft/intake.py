@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from p2pmed.consensus.bft.ballots import AHEAD_MAX, Ballots, Outcome
 from p2pmed.consensus.bft.first_vote import Greeting, Phase
-from p2pmed.consensus.bft.live import Live
+from p2pmed.consensus.bft.live import UndecidedChain
 from p2pmed.consensus.bft.messages import (
     CONTENT_BYTES_MAX,
     Body,
@@ -46,7 +46,7 @@ class Intake:
     def __init__(
         self,
         *,
-        live: Live,
+        live: UndecidedChain,
         ballots: Ballots,
         proposals: Proposals,
         rounds: Rounds,

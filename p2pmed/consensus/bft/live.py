@@ -51,7 +51,7 @@ class Parent(Value):
     height: int
 
 
-class Live:
+class UndecidedChain:
     """The undecided part of the chain."""
 
     def __init__(self, epoch: Epoch, tip: Header | None, certificate: Certificate | None) -> None:

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.consensus.bft.live import Live
+from p2pmed.consensus.bft.live import UndecidedChain
 from p2pmed.consensus.bft.messages import (
     CERTIFICATES_MAX,
     REQUEST_BLOCKS_MAX,
@@ -68,7 +68,7 @@ class Limit:
 class News:
     """Questions and answers about the live part of the chain."""
 
-    def __init__(self, live: Live, outbox: Outbox, validator_index: int) -> None:
+    def __init__(self, live: UndecidedChain, outbox: Outbox, validator_index: int) -> None:
         self._live, self._outbox, self._own_index = live, outbox, validator_index
         self._recent: dict[bytes, Block] = {}
         self._questions = Limit(REQUEST_MS)

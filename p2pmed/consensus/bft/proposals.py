@@ -19,7 +19,7 @@ from collections.abc import Callable
 
 from p2pmed.consensus.bft.ballots import Ballots
 from p2pmed.consensus.bft.execution import Execution
-from p2pmed.consensus.bft.live import Footing, Live, MissingCertificate, Parent
+from p2pmed.consensus.bft.live import Footing, MissingCertificate, Parent, UndecidedChain
 from p2pmed.consensus.bft.messages import CONTENT_BYTES_MAX, JUSTIFICATION_MAX, Proposal
 from p2pmed.consensus.bft.outbox import Outbox
 from p2pmed.consensus.interface import Application, Block, BlockCheck, Header, header_digest
@@ -36,7 +36,7 @@ class Proposals:
         epoch: Epoch,
         seat: int,
         application: Application,
-        live: Live,
+        live: UndecidedChain,
         ballots: Ballots,
         execution: Execution,
         outbox: Outbox,

@@ -26,7 +26,7 @@ from typing import Final
 
 from p2pmed.consensus.bft.ballots import Ballots
 from p2pmed.consensus.bft.first_vote import ROUND_MAX
-from p2pmed.consensus.bft.live import Live
+from p2pmed.consensus.bft.live import UndecidedChain
 from p2pmed.consensus.bft.messages import Decided, Hello, HelloAnswer
 from p2pmed.consensus.bft.news import REQUEST_MS
 from p2pmed.consensus.bft.outbox import Outbox
@@ -42,7 +42,7 @@ READS_MAX: Final = 256
 """Reads that wait at once; more are refused."""
 
 
-def head_of(live: Live, ballots: Ballots) -> tuple[Decided, ...]:
+def head_of(live: UndecidedChain, ballots: Ballots) -> tuple[Decided, ...]:
     """The highest block that we decided, voted to finalize or may have; with its proof."""
     found: list[tuple[int, Decided]] = []
     if live.tip is not None and live.tip_certificate is not None:
@@ -61,7 +61,7 @@ class Reads:
     """Reads of one node that wait for their height."""
 
     def __init__(
-        self, *, epoch: Epoch, live: Live, ballots: Ballots, outbox: Outbox, rng: Rng
+        self, *, epoch: Epoch, live: UndecidedChain, ballots: Ballots, outbox: Outbox, rng: Rng
     ) -> None:
         self._needed = epoch.quorum - 1
         self._live, self._ballots, self._outbox, self._rng = live, ballots, outbox, rng

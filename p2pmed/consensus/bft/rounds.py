@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from p2pmed.consensus.bft.ballots import SKIP_MAX, Ballots
 from p2pmed.consensus.bft.execution import Execution
-from p2pmed.consensus.bft.live import Live
+from p2pmed.consensus.bft.live import UndecidedChain
 from p2pmed.consensus.bft.news import News
 from p2pmed.consensus.bft.outbox import Outbox
 from p2pmed.consensus.bft.pacemaker import Pacemaker
@@ -25,7 +25,7 @@ class Rounds:
     def __init__(
         self,
         *,
-        live: Live,
+        live: UndecidedChain,
         ballots: Ballots,
         proposals: Proposals,
         execution: Execution,

@@ -30,7 +30,7 @@ from p2pmed.consensus.group.rosters import RosterChain
 from p2pmed.errors import InvalidTransaction
 from p2pmed.values import replace
 from p2pmed.wire import cose
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 BATCH_BYTES_MAX: Final = 62 * 1024
 BLOCK_BYTES_MAX: Final = 128 * 1024
@@ -124,7 +124,7 @@ class ProposalPool:
 
     def _statement(self, batch: CommandBatch) -> bytes:
         unsigned = replace(batch, signature=b"")
-        return digest("consensus batch", self._rosters.group + encode(unsigned))
+        return labelled_digest("consensus batch", self._rosters.group + encode(unsigned))
 
     def is_authentic(self, batch: CommandBatch) -> bool:
         """Whether a batch really comes from the author that it names."""

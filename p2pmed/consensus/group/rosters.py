@@ -23,14 +23,14 @@ from p2pmed.consensus.proofs import check_seal
 from p2pmed.errors import CredentialError
 from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.quorum.certificate import Epoch, Validator
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 ADDRESS_FAULT: Final = f"addresses are distinct numbers from 0 to {ADDRESS_MAX}"
 
 
 def seal_hash(content: bytes, roster: GroupRoster) -> bytes:
     """Compute the content hash of an epoch's last block, which also covers the next member list."""
-    return digest("consensus seal", content + encode(roster))
+    return labelled_digest("consensus seal", content + encode(roster))
 
 
 def roster_fault(roster: GroupRoster, before: GroupRoster) -> str:

@@ -27,7 +27,7 @@ from p2pmed.consensus.group.rosters import RosterChain
 from p2pmed.errors import StorageError
 from p2pmed.values import Redacted, field
 from p2pmed.wire import cose
-from p2pmed.wire.hashing import digest, hash_bytes
+from p2pmed.wire.hashing import hash_bytes, labelled_digest
 
 
 class HeldSnapshot(Redacted):
@@ -56,7 +56,7 @@ class HeldSnapshot(Redacted):
 
 
 def _head_digest(head: SnapshotHead) -> bytes:
-    return digest("consensus state", encode(head))  # the base's digest names the group
+    return labelled_digest("consensus state", encode(head))  # the base's digest names the group
 
 
 class SnapshotStore:

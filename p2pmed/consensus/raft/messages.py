@@ -17,7 +17,7 @@ from p2pmed.limits import BATCH_ENTRIES_MAX
 from p2pmed.quorum.certificate import Certificate, Epoch
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Bytes64, NonNegativeInt, OptionalId, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 
 class RequestPreVote(Wire, tag=1):
@@ -222,7 +222,7 @@ _MESSAGES: Final = codec.Tagged[Message](Message)
 
 def mesh_tag(epoch: Epoch) -> bytes:
     """16 bytes that stand for the ledger and the epoch's number."""
-    return digest("p2pmed raft mesh", epoch.ledger + epoch.number.to_bytes(8, "big"))[:16]
+    return labelled_digest("p2pmed raft mesh", epoch.ledger + epoch.number.to_bytes(8, "big"))[:16]
 
 
 def encode(message: Message) -> bytes:

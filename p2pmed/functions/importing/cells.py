@@ -96,7 +96,7 @@ class RowCells(dict[str, str]):
             try:
                 msgspec.convert(values[field.name], field.type)
             except msgspec.ValidationError:
-                raise cannot_be(self.where, field.name, self[field.name]) from None
+                raise invalid_cell_error(self.where, field.name, self[field.name]) from None
         return of(**values)
 
 
@@ -139,7 +139,9 @@ def one_of(name: str, found: str, choices: Collection[str]) -> str:
     return found
 
 
-def cannot_be(where: str, column: str, word: object, allowed: Iterable[str] = ()) -> Invalid:
+def invalid_cell_error(
+    where: str, column: str, word: object, allowed: Iterable[str] = ()
+) -> Invalid:
     """The refusal of a word, with those that may stand there."""
     hint = say("it may have {0}", ", ".join(allowed)) if allowed else ""
     return Invalid(say("{0}: {1} cannot be {2}", where, column, repr(word)), hint=hint)

@@ -11,10 +11,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, Literal
 
 from p2pmed.errors import Invalid, P2pmedError
-from p2pmed.functions.importing.fields import Fields, folded_name
+from p2pmed.functions.importing.fields import ImportFields, folded_name
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 LABELS: Final = {
     "yes": say("Yes"),
@@ -79,7 +79,7 @@ class Summary(Redacted, kw_only=True):
 
 def fingerprint(*parts: object) -> str:
     """Stands for text of a file wherever that is stored: any cell may be somebody's name."""
-    return digest("import", ascii(parts).encode()).hex()[:32]
+    return labelled_digest("import", ascii(parts).encode()).hex()[:32]
 
 
 def how_to_answer(key: str, options: Sequence[str]) -> str:
@@ -145,7 +145,7 @@ class ImportChoices:
             if head.strip():
                 self.chosen[folded_name(head)] = field.strip()
 
-    def recognise(self, fields: Fields, head: Sequence[str]) -> None:
+    def recognise(self, fields: ImportFields, head: Sequence[str]) -> None:
         """Look up the layouts for a head."""
         self.head = fingerprint(fields.kind, *map(folded_name, head))
         self.labels = {**self.labels, **LABELS, **fields.labels}

@@ -20,7 +20,7 @@ from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.importing import dates, grids
 from p2pmed.functions.importing.choices import ImportChoices, SkippedLine
 from p2pmed.functions.importing.dates import ISO
-from p2pmed.functions.importing.fields import NAME_MAX, SKIP, Fields, fits, folded_name
+from p2pmed.functions.importing.fields import NAME_MAX, SKIP_COLUMN, ImportFields, fits, folded_name
 from p2pmed.functions.importing.headings import joined_headings, were_merged
 from p2pmed.functions.importing.unread import Fault, ask_about_unread, read_lines
 from p2pmed.functions.saved_tables import HIDDEN, MERGED, STRUCK, split_sheets
@@ -41,7 +41,7 @@ _ERROR: Final = re.compile(r"#(N/A|DIV/0!|NAME\?|(NULL|NUM|REF|VALUE|SPILL|CALC)
 
 
 @dataclass(slots=True, repr=False)
-class Row:
+class SheetRow:
     """A line of the table; it has at least as many cells as the head."""
 
     number: int
@@ -58,7 +58,7 @@ class Row:
         raise Invalid(say("{0}: not a date", self.stamp.date), code="not-a-date")
 
 
-def sheets_in(text: str, fields: Fields, choices: ImportChoices) -> list[grids.Grid]:
+def sheets_in(text: str, fields: ImportFields, choices: ImportChoices) -> list[grids.Grid]:
     """Where each sheet has its table. Raises ``ConfigError`` at once for too many lines."""
     text = text.replace("\r\n", "\n").replace("\r", "\n").replace("\0", "")
     if text.count("\n") > 2 * fields.lines_max + grids.TITLES_MAX:
@@ -75,7 +75,7 @@ def sheets_in(text: str, fields: Fields, choices: ImportChoices) -> list[grids.G
     ]
 
 
-def table_in(text: str, fields: Fields, choices: ImportChoices) -> MappedSheet:
+def table_in(text: str, fields: ImportFields, choices: ImportChoices) -> MappedSheet:
     """The file's table; if several sheets have one, that is a question."""
     numbered = enumerate(sheets_in(text, fields, choices), 1)
     sheets = {str(at): each for at, each in sorted(numbered, key=lambda each: each[1].is_hidden)}
@@ -98,7 +98,7 @@ def _ask_for_sheet(sheets: Mapping[str, grids.Grid], proposed: str, choices: Imp
     return name
 
 
-def _too_long(fields: Fields) -> Invalid:
+def _too_long(fields: ImportFields) -> Invalid:
     said = say("table: more than {0} lines", fields.lines_max)
     return Invalid(said, hint="export a shorter time", code="too-long")
 
@@ -107,10 +107,10 @@ class MappedSheet:
     """One sheet's table. A function calls ``read_columns``, then the other steps that it needs."""
 
     def __init__(
-        self, grid: grids.Grid, fields: Fields, choices: ImportChoices, sheet: str = ""
+        self, grid: grids.Grid, fields: ImportFields, choices: ImportChoices, sheet: str = ""
     ) -> None:
         self.grid, self.fields, self.choices, self.sheet = grid, fields, choices, sheet
-        self.places: dict[str, list[int]] = {name: [] for name in (*fields.fields, SKIP)}
+        self.places: dict[str, list[int]] = {name: [] for name in (*fields.fields, SKIP_COLUMN)}
         self.skipped: list[int] = []
         self._was: dict[tuple[str, str], str] = {}
         """By column and rewritten cell: what the file has there."""
@@ -123,7 +123,7 @@ class MappedSheet:
         body = "\n" * start + "\n".join(grid.lines[start:])
         lines = grids.lines_of(body, grid.separator, singly=fields.is_report)
         most = min(fields.rows_max, fields.lines_max)
-        self.rows = [Row(*each) for each in islice(lines, most + 1)]
+        self.rows = [SheetRow(*each) for each in islice(lines, most + 1)]
         self._written = self.above.pop()[1] if self.above else []
         if len(self.rows) > most:
             raise _too_long(fields)
@@ -140,7 +140,7 @@ class MappedSheet:
         for row in self.rows:
             row.cells += [""] * (len(self.head) - len(row.cells))
         for line in self.above:
-            self.leave_out(Row(*line), TITLE)
+            self.leave_out(SheetRow(*line), TITLE)
         self._ask_about_hidden()
         sample = self.rows[:: len(self.rows) // grids.SAMPLE + 1]
         self.shapes = [_shape(e.cells[at] for e in sample) for at in range(len(self.head))]
@@ -185,7 +185,7 @@ class MappedSheet:
             return
         question = say("hidden lines: {0}, from line {1} on. Read them?", len(hidden), min(hidden))
         key = f"{self.sheet}/hidden"
-        if self.choices.ask(key, question, (SKIP, "keep"), holds_for="file") == SKIP:
+        if self.choices.ask(key, question, (SKIP_COLUMN, "keep"), holds_for="file") == SKIP_COLUMN:
             self._remove(dict.fromkeys(hidden, say("hidden in the file")))
 
     def _ask_about_struck(self) -> None:
@@ -196,7 +196,7 @@ class MappedSheet:
                 "struck-out lines: {0}, from line {1} on. Read them?", len(struck), struck[0]
             )
             key = f"{self.sheet}/struck"
-            if self.choices.ask(key, said, (SKIP, "keep"), holds_for="file") != "keep":
+            if self.choices.ask(key, said, (SKIP_COLUMN, "keep"), holds_for="file") != "keep":
                 self._remove(dict.fromkeys(struck, say("struck out in the file")))
 
     def _ask_about_merged(self) -> None:
@@ -222,7 +222,7 @@ class MappedSheet:
             why = say("the column {0} shows an error", repr(self.keys[at]))
             ask_about_unread(self, [Fault(row, why, [at]) for row in failed])
 
-    def _find_counted_dates(self, sample: Sequence[Row]) -> None:
+    def _find_counted_dates(self, sample: Sequence[SheetRow]) -> None:
         """In a file without written dates, a column of serial days or Unix times may have them."""
         for at, name in enumerate(self.head):
             cells = [row.cells[at] for row in sample if row.cells[at]]
@@ -245,7 +245,7 @@ class MappedSheet:
                 head = [*head[:at], *[""] * (len(middle) - len(head)), *head[at:]]
         return head or [""] * max((len(row.cells) for row in self.rows), default=0)
 
-    def cell(self, row: Row, field: str) -> str:
+    def cell(self, row: SheetRow, field: str) -> str:
         """Empty if the field has no column."""
         return row.cells[self.places[field][0]] if self.places[field] else ""
 
@@ -334,7 +334,10 @@ class MappedSheet:
                     row.cells[at] = choices.ask(name, said, (), holds_for="file")
             if f"#{line}" in choices.chosen:
                 said = say("line {0}: {1}", line, " · ".join(filter(None, row.cells))[:NAME_MAX])
-                if choices.ask(f"#{line}", said, (SKIP, "keep"), holds_for="file") == SKIP:
+                if (
+                    choices.ask(f"#{line}", said, (SKIP_COLUMN, "keep"), holds_for="file")
+                    == SKIP_COLUMN
+                ):
                     gone[row.number] = say("you have left it out")
         self._remove(gone)
 
@@ -365,7 +368,7 @@ class MappedSheet:
         choices = self.choices
         unread = {
             self.keys[at]: at
-            for at in self.places[SKIP]
+            for at in self.places[SKIP_COLUMN]
             if self.shapes[at] and folded_name(self.keys[at]) not in choices.chosen
             if not choices.known(self.keys[at])
         }
@@ -384,18 +387,18 @@ class MappedSheet:
         for row in self.rows if earlier else ():
             if self.cell(row, field).strip("-–. "):
                 row.cells[at] = self.cell(row, field)
-        self.places[SKIP].remove(at)
+        self.places[SKIP_COLUMN].remove(at)
         self.places[field] = [at]
         self.choices.learn(self.keys[at], "" if earlier else field)
         self.choices.made[key] = replace(self.choices.made[key], answer=field)
 
-    def _is_total(self, row: Row) -> bool:
+    def _is_total(self, row: SheetRow) -> bool:
         is_called_so = fits(TOTAL, next(filter(None, row.cells)))
         key, *others = self.fields.needs[0]  # a line with a date or a code of its own is none
         return is_called_so and bool(others or not re.search(r"\d", self.cell(row, key)))
 
     def _is_free(self, field: str) -> bool:
-        return field == SKIP or not self.places[field] or self.fields.fields[field].many
+        return field == SKIP_COLUMN or not self.places[field] or self.fields.fields[field].many
 
     def _place_given(self) -> list[int]:
         """Place the columns that a person or a layout names; returns the others."""
@@ -499,9 +502,9 @@ class MappedSheet:
                 "keep",
                 usual="keep",
             )
-            like = [Row(*e) for e in self.above if grids.date_at(e[1]) in self.places["date"]]
+            like = [SheetRow(*e) for e in self.above if grids.date_at(e[1]) in self.places["date"]]
             why, is_few = say("it stands above the table's head"), 2 * len(like) <= len(self.rows)
-            self.ask_about("/above", [(row, why) for row in like], usual=SKIP * is_few)
+            self.ask_about("/above", [(row, why) for row in like], usual=SKIP_COLUMN * is_few)
 
     # --- words, dates and lines -------------------------------------------------------------
 
@@ -513,7 +516,7 @@ class MappedSheet:
         ``propose`` replaces the declared words, and gives ``None`` for a cell that is no word.
         """
         declared, meant, choices = self.fields.fields[field], dict[str, str](), self.choices
-        options = tuple(dict.fromkeys((*declared.words, SKIP)))
+        options = tuple(dict.fromkeys((*declared.words, SKIP_COLUMN)))
         is_private = not any(declared.words.values())  # names of people: no layout holds for them
         if is_private and len({self.cell(row, field) for row in self.rows} - {""}) < 2:
             return {}
@@ -532,7 +535,7 @@ class MappedSheet:
                         usual=usual,
                         holds_for="file" if is_private or is_other else "head",
                     )
-            gone = [row for row in self.rows if own.get(row.cells[at]) == SKIP]
+            gone = [row for row in self.rows if own.get(row.cells[at]) == SKIP_COLUMN]
             self._remove({row.number: f"{key}: {row.cells[at][:NAME_MAX]}" for row in gone})
             meant |= own
         return meant
@@ -559,7 +562,7 @@ class MappedSheet:
     def read_dates(self, given: DateOrder | None = None) -> None:
         """Give each row its ``stamp``, from the fields ``date``, ``time`` and ``half``."""
         places = self.columns("date", "time", "half")
-        key, last, fields = self.keys[places[0]], Row(0, []), self.fields
+        key, last, fields = self.keys[places[0]], SheetRow(0, []), self.fields
         self.rewrite(places[0], dates.encode_counts(self.choices, key, self.distinct(places[0])))
         for row in self.rows:
             stamp = grids.stamp_in(" ".join(filter(None, map(row.cells.__getitem__, places))))
@@ -571,7 +574,7 @@ class MappedSheet:
                 row.stamp, last = stamp, row
         numbers = self.holding("number")
 
-        def is_remark(row: Row) -> bool:
+        def is_remark(row: SheetRow) -> bool:
             if row.stamp.date or re.match(r"\d+[-/.:]\w|#", "".join(row.cells[e] for e in places)):
                 return False
             is_after = fields.is_report and row.number > last.number
@@ -589,7 +592,7 @@ class MappedSheet:
                 raise Invalid(say("{0}: not a date", key), code="not-a-date")
             return ISO.format(*parts)
 
-        def read(row: Row) -> None:
+        def read(row: SheetRow) -> None:
             row.stamp = replace(row.stamp, date=year_first(row.stamp.date))
 
         if order is not None:
@@ -603,19 +606,19 @@ class MappedSheet:
                 self.retyped(at, cell, cell)
 
     def ask_about(
-        self, key: str, faults: Sequence[tuple[Row, str]], *more: str, usual: str = ""
+        self, key: str, faults: Sequence[tuple[SheetRow, str]], *more: str, usual: str = ""
     ) -> str:
         """Ask whether the file is loaded without these rows; the answer."""
         if not faults:
             return ""
-        (row, why), options = faults[0], (SKIP, *more)
+        (row, why), options = faults[0], (SKIP_COLUMN, *more)
         said = say("line {0}: {1} (such lines: {2})", row.number, why, len(faults))
         answer = self.choices.ask(key, said, options, usual=usual, holds_for="file")
         if answer not in more:
             self._remove({row.number: why for row, why in faults})
         return answer
 
-    def drop(self, is_so: Callable[[Row], bool], why: str) -> None:
+    def drop(self, is_so: Callable[[SheetRow], bool], why: str) -> None:
         """Leave out the rows of which something is true."""
         self._remove({row.number: why for row in self.rows if is_so(row)})
 
@@ -626,7 +629,7 @@ class MappedSheet:
             self.leave_out(row, reasons[row.number])
         self.rows = [row for row in self.rows if row.number not in reasons]
 
-    def leave_out(self, row: Row, why: str) -> None:
+    def leave_out(self, row: SheetRow, why: str) -> None:
         """List a line as not loaded."""
         text = " · ".join(filter(None, row.cells))[: 2 * NAME_MAX]
         if not text.startswith("sep="):

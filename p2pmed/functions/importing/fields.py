@@ -17,7 +17,7 @@ import msgspec
 
 from p2pmed.values import Value
 
-SKIP: Final = "skip"
+SKIP_COLUMN: Final = "skip"
 """The meaning of a column that is not read, and of a word whose lines are left out."""
 NAME_MAX: Final = 100
 
@@ -68,7 +68,7 @@ class Layout(Value):
     answers: dict[str, str]
 
 
-class Fields(Value, kw_only=True):
+class ImportFields(Value, kw_only=True):
     """One kind of table."""
 
     kind: str
@@ -78,7 +78,7 @@ class Fields(Value, kw_only=True):
     lines_max: int
     rows_max: int = 2**62
     """A lower limit for the one sheet that is read, if there is one."""
-    rest: str = SKIP
+    rest: str = SKIP_COLUMN
     """The field of columns that nothing is known about."""
     sole: str = ""
     """The field of a file's only column of numbers."""
@@ -93,7 +93,7 @@ class Fields(Value, kw_only=True):
     """Further vocabulary, for the function's own use."""
 
     @classmethod
-    def beside(cls, module: str, name: str) -> Fields:
+    def beside(cls, module: str, name: str) -> ImportFields:
         """Read the TOML file ``name`` in the package of ``module``."""
         return msgspec.toml.decode((files(module.rpartition(".")[0]) / name).read_bytes(), type=cls)
 

@@ -10,7 +10,7 @@ from io import StringIO
 from typing import Final, TypeAlias
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.importing.fields import NAME_MAX, SKIP
+from p2pmed.functions.importing.fields import NAME_MAX, SKIP_COLUMN
 from p2pmed.functions.saved_tables import HIDDEN
 from p2pmed.functions.sheet_files import unguarded
 from p2pmed.functions.typed_dates import Stamp, date_meanings, read_stamp
@@ -117,7 +117,7 @@ def find_grid(text: str, named: Callable[[str], str], *, is_dated: bool) -> Grid
     lines = text.split("\n")
 
     def fields(cells: Sequence[str]) -> set[str]:
-        return set(map(named, cells[:COLUMNS_MAX])) - {"", SKIP}
+        return set(map(named, cells[:COLUMNS_MAX])) - {"", SKIP_COLUMN}
 
     for separators in (SEPARATORS, " ") if is_dated else ():
         if found := [e for each in separators if (e := _above_dates(lines, each, fields))]:

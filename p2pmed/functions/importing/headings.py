@@ -7,11 +7,11 @@ from collections import Counter
 from collections.abc import Sequence
 from itertools import zip_longest
 
-from p2pmed.functions.importing.fields import Fields
+from p2pmed.functions.importing.fields import ImportFields
 from p2pmed.functions.importing.grids import shape_of
 
 
-def were_merged(upper: Sequence[str], lower: Sequence[str], fields: Fields) -> bool:
+def were_merged(upper: Sequence[str], lower: Sequence[str], fields: ImportFields) -> bool:
     """Whether two lines of a CSV file have the gaps that merged headings leave."""
     pairs = [*zip_longest(upper, lower, fillvalue="")]
     # A letter for each column: text above, below, in both lines, or in none.
@@ -21,7 +21,7 @@ def were_merged(upper: Sequence[str], lower: Sequence[str], fields: Fields) -> b
     return has_gaps and are_words and any(map(fields.named, upper))
 
 
-def joined_headings(upper: Sequence[str], lower: Sequence[str], fields: Fields) -> list[str]:
+def joined_headings(upper: Sequence[str], lower: Sequence[str], fields: ImportFields) -> list[str]:
     """One heading for each column. A lower cell is empty if the upper one covers both rows."""
     pairs, group = list[tuple[str, str]](), ""
     for top, low in zip_longest(upper, lower, fillvalue=""):
@@ -34,11 +34,11 @@ def joined_headings(upper: Sequence[str], lower: Sequence[str], fields: Fields) 
     return [_heading(top, low, fields, needs_top=top in needed) for top, low in pairs]
 
 
-def _field(cell: str, fields: Fields) -> str:
+def _field(cell: str, fields: ImportFields) -> str:
     return (fields.named(cell) or (0, ""))[1]
 
 
-def _heading(top: str, low: str, fields: Fields, *, needs_top: bool) -> str:
+def _heading(top: str, low: str, fields: ImportFields, *, needs_top: bool) -> str:
     both, name = f"{top} {low}".strip(), _field(low, fields)
     if not name or needs_top or _field(both, fields):
         return both

@@ -196,7 +196,10 @@ class Run:
         self.choices.must_all_be_used()
         if not self.writes:
             raise Previewed
-        desk, kept = self._desk, Summary(lines=self.summary.lines)  # this row is not encrypted
+        desk, kept = (
+            self._desk,
+            Summary(lines=self.summary.lines),
+        )  # this row is not encrypted
         if self.kind != "register":
             into = self.summary.into if self.kind == "logger" else ""
             kept = replace(kept, first=self.summary.first, last=self.summary.last, into=into)

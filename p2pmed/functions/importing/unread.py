@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from p2pmed.errors import REQUEST_ERRORS
 from p2pmed.functions.importing import grids
-from p2pmed.functions.importing.fields import SKIP, folded_name
+from p2pmed.functions.importing.fields import SKIP_COLUMN, folded_name
 
 if TYPE_CHECKING:
-    from p2pmed.functions.importing.column_mapping import MappedSheet, Row
+    from p2pmed.functions.importing.column_mapping import MappedSheet, SheetRow
 
 EMPTY: Final = "empty"
 UNKNOWN: Final = "unknown"
@@ -24,7 +24,7 @@ UNKNOWN: Final = "unknown"
 class Fault(NamedTuple):
     """A line that is refused."""
 
-    row: Row
+    row: SheetRow
     why: str
     suspects: Sequence[int]
     """The columns that may be the cause."""
@@ -32,7 +32,7 @@ class Fault(NamedTuple):
 
 def read_lines[T](
     table: MappedSheet,
-    read: Callable[[Row], T],
+    read: Callable[[SheetRow], T],
     key: str = "",
     *,
     binding: Collection[str] = (),
@@ -61,7 +61,7 @@ def read_lines[T](
 
 def ask_about_unread(
     table: MappedSheet, faults: Sequence[Fault], key: str = "", *, is_named_later: bool = False
-) -> list[Row]:
+) -> list[SheetRow]:
     """Ask, and follow the answers. Returns the rows that lost a cell, and are to be read again."""
     choices, whole = table.choices, f"{key}/unread"
     by_column: dict[int | None, list[Fault]] = {}
@@ -84,7 +84,7 @@ def ask_about_unread(
             table.ask_about(name, lines)
             continue
         stand_in = table.fields.fields[_field_at(table, at)].if_unread
-        if table.ask_about(name, lines, UNKNOWN if stand_in else EMPTY) not in ("", SKIP):
+        if table.ask_about(name, lines, UNKNOWN if stand_in else EMPTY) not in ("", SKIP_COLUMN):
             for row, _ in lines:
                 row.cells[at] = stand_in
                 again.append(row)
@@ -95,7 +95,7 @@ def _field_at(table: MappedSheet, at: int) -> str:
     return next(name for name, places in table.places.items() if at in places)
 
 
-def is_optional(table: MappedSheet, row: Row, at: int) -> bool:
+def is_optional(table: MappedSheet, row: SheetRow, at: int) -> bool:
     """Whether the cell is filled, and the line has all needed fields without it."""
     field = _field_at(table, at)
     groups = (group for group in table.fields.needs if field in group)
@@ -105,7 +105,11 @@ def is_optional(table: MappedSheet, row: Row, at: int) -> bool:
 
 
 def _blamed(
-    table: MappedSheet, row: Row, read: Callable[[Row], object], why: str, binding: Collection[str]
+    table: MappedSheet,
+    row: SheetRow,
+    read: Callable[[SheetRow], object],
+    why: str,
+    binding: Collection[str],
 ) -> list[int]:
     """The cells without which the line is read; failing that, is refused for another reason."""
     repaired, changed = [], []

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 
 if TYPE_CHECKING:
     from p2pmed.medical.catalogue.diagnoses import (
@@ -25,31 +25,31 @@ if TYPE_CHECKING:
         reasons_in,
         typed_diagnosis,
     )
-    from p2pmed.medical.catalogue.lookup import Catalogue, shipped_catalogue
+    from p2pmed.medical.catalogue.lookup import ConceptCatalogue, shipped_catalogue
     from p2pmed.medical.catalogue.results import (
         LabResult,
-        is_test,
-        result_in,
-        result_of,
-        typed_result,
+        is_lab_test,
+        lab_result_in,
+        lab_result_of,
+        parse_lab_result,
     )
-    from p2pmed.medical.catalogue.rows import PROBLEMS, ConceptRow
+    from p2pmed.medical.catalogue.rows import PROBLEM_KINDS, ConceptRow
 
 __all__ = [
-    "PROBLEMS",
-    "Catalogue",
+    "PROBLEM_KINDS",
     "Certainty",
+    "ConceptCatalogue",
     "ConceptRow",
     "Diagnosis",
     "LabResult",
     "diagnosis_in",
-    "is_test",
+    "is_lab_test",
+    "lab_result_in",
+    "lab_result_of",
+    "parse_lab_result",
     "reasons_in",
-    "result_in",
-    "result_of",
     "shipped_catalogue",
     "typed_diagnosis",
-    "typed_result",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())

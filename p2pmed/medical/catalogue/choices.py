@@ -10,19 +10,19 @@ from typing import Final
 
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.medical.catalogue.diagnoses import Certainty, Diagnosis, typed_diagnosis
-from p2pmed.medical.catalogue.lookup import Catalogue
+from p2pmed.medical.catalogue.lookup import ConceptCatalogue
 from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.catalogue.proposals import proposed_problems, proposed_test
 from p2pmed.medical.catalogue.results import (
-    TESTS,
+    TEST_KINDS,
     GivenNumber,
     LabResult,
-    result_of,
-    typed_result,
+    lab_result_of,
+    parse_lab_result,
     unit_of,
 )
-from p2pmed.medical.catalogue.rows import PROBLEMS, ConceptRow
-from p2pmed.medical.catalogue.suitability import ANYONE, Who
+from p2pmed.medical.catalogue.rows import PROBLEM_KINDS, ConceptRow
+from p2pmed.medical.catalogue.suitability import ANYONE, SexAndAge
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 
@@ -59,13 +59,18 @@ def without_choice(text: str) -> str:
     return _CHOICE.sub("", text)
 
 
-def typed(catalogue: Catalogue, kind: str, text: str) -> Diagnosis | LabResult:
+def typed(catalogue: ConceptCatalogue, kind: str, text: str) -> Diagnosis | LabResult:
     """What the text of a ``test``, a ``reason`` or a ``diagnosis`` means."""
-    return typed_result(catalogue, text) if kind == "test" else typed_diagnosis(catalogue, text)
+    return parse_lab_result(catalogue, text) if kind == "test" else typed_diagnosis(catalogue, text)
 
 
 def meaning_of(
-    catalogue: Catalogue, kind: str, text: str, language: str = "en", *, who: Who = ANYONE
+    catalogue: ConceptCatalogue,
+    kind: str,
+    text: str,
+    language: str = "en",
+    *,
+    who: SexAndAge = ANYONE,
 ) -> Meaning:
     """What a text counts as, or else what it may for a patient like ``who``."""
     if kind in SUBSTANCES:
@@ -84,12 +89,12 @@ def as_written(found: Diagnosis | LabResult) -> str:
 
 
 def meaning_in(
-    catalogue: Catalogue,
+    catalogue: ConceptCatalogue,
     kind: str,
     found: Diagnosis | LabResult,
     language: str = "en",
     *,
-    who: Who = ANYONE,
+    who: SexAndAge = ANYONE,
     words: str = "",
 ) -> Meaning:
     """The same for a diagnosis or a test that was read already."""
@@ -102,29 +107,34 @@ def meaning_in(
         named = partial(proposed_problems, catalogue, found.words, is_reason=kind == "reason")
         held = [*named()]
         rows = [row for row in (*named(), *named(in_any_sense=True)) if who.may_have(row.code)]
-        rows += [*catalogue.suggest(found.words, PROBLEMS, OFFERED, who), catalogue.rows["other"]]
+        rows += [
+            *catalogue.suggest(found.words, PROBLEM_KINDS, OFFERED, who),
+            catalogue.rows["other"],
+        ]
         options = [Option(row.id, row.name(language)) for row in rows]
     proposed = "; ".join(row.name(language) for row in held)
     return Meaning(kind=kind, words=words, options=tuple(dict.fromkeys(options)), proposed=proposed)
 
 
 def _test_options(
-    catalogue: Catalogue, found: LabResult, language: str, who: Who
+    catalogue: ConceptCatalogue, found: LabResult, language: str, who: SexAndAge
 ) -> tuple[list[ConceptRow], list[Option]]:
     """What a test counts as while it waits, and what may be chosen for it."""
     proposed = None if found.row or found.codes else proposed_test(catalogue, found).row
     held = [proposed] if proposed else []
-    rows = [found.row] if found.row else catalogue.suggest(found.words, TESTS, OFFERED // 2, who)
+    rows = (
+        [found.row] if found.row else catalogue.suggest(found.words, TEST_KINDS, OFFERED // 2, who)
+    )
     rows = [*(row for row in held if who.may_have(row.code)), *rows]
     rows += [] if found.row else [catalogue.rows["other-test"]]
     return held, [each for row in rows for each in _results(catalogue, row, found, language)]
 
 
 def _results(
-    catalogue: Catalogue, row: ConceptRow, test: LabResult, language: str
+    catalogue: ConceptCatalogue, row: ConceptRow, test: LabResult, language: str
 ) -> Iterator[Option]:
     """The test with the typed result; or else with each of its results, or in each of its units."""
-    if label := result_of(catalogue, row, test.given or test.said).counts_as(language):
+    if label := lab_result_of(catalogue, row, test.given or test.said).counts_as(language):
         yield Option(row.id, label)
         if test.said:
             return
@@ -132,7 +142,7 @@ def _results(
     undone = ["not done"] * bool(test.said)
     results: list[str | GivenNumber] = [*answers, *_amounts(row, test), *undone]
     for result in results:
-        if label := result_of(catalogue, row, result).counts_as(language):
+        if label := lab_result_of(catalogue, row, result).counts_as(language):
             text = result if isinstance(result, str) else result.text
             shown = label if isinstance(result, str) else f"{row.name(language)}: {text}"
             yield Option(f"{row.id}: {text}", shown)
@@ -149,7 +159,7 @@ def _amounts(row: ConceptRow, test: LabResult) -> list[GivenNumber]:
     return [replace(each, unit=unit) for each in numbers for unit in units] if row.units else []
 
 
-def picked(catalogue: Catalogue, kind: str, pick: str) -> Diagnosis | LabResult:
+def picked(catalogue: ConceptCatalogue, kind: str, pick: str) -> Diagnosis | LabResult:
     """What a row's id, name or code means. Raises ``NotFound``."""
     name, colon, rest = pick.strip().partition(":")
     found = typed(catalogue, kind, f"(#{name}){colon}{rest}" if name in catalogue.rows else pick)
@@ -160,7 +170,7 @@ def picked(catalogue: Catalogue, kind: str, pick: str) -> Diagnosis | LabResult:
 
 
 def chosen(
-    catalogue: Catalogue, kind: str, text: str, picks: Sequence[str], certainty: str = ""
+    catalogue: ConceptCatalogue, kind: str, text: str, picks: Sequence[str], certainty: str = ""
 ) -> list[str]:
     """``text`` with the choice of each pick, as a visit takes it.
 
@@ -186,13 +196,13 @@ def chosen(
 
 
 def chosen_test(
-    catalogue: Catalogue, name: str, said: str, picks: Sequence[str]
+    catalogue: ConceptCatalogue, name: str, said: str, picks: Sequence[str]
 ) -> tuple[str, str]:
     """Look up a test whose name and result were typed in separate fields."""
     meant = [picked(catalogue, "test", each) for each in picks]
     if len(meant) > 1:
         raise Invalid(say("a test counts as one row"))
-    own = result_of(catalogue, name, said)
+    own = lab_result_of(catalogue, name, said)
     return next((_parts(own, each) for each in meant if isinstance(each, LabResult)), (name, said))
 
 

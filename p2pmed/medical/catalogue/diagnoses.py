@@ -8,11 +8,16 @@ from enum import StrEnum
 from functools import cache
 from typing import Any, Final
 
-from p2pmed.medical.catalogue.lookup import Catalogue, shipped_catalogue, standard_codes, words_of
+from p2pmed.medical.catalogue.lookup import (
+    ConceptCatalogue,
+    concept_wording,
+    shipped_catalogue,
+    standard_codes,
+)
 from p2pmed.medical.catalogue.name_spelling import normalised_name
-from p2pmed.medical.catalogue.rows import ICD_CODE, OWN, PROBLEMS, ConceptRow, system_of
-from p2pmed.medical.fhir.common_elements import own_codes
-from p2pmed.medical.fhir.display.codes import codes_in, codings_of
+from p2pmed.medical.catalogue.rows import ICD_CODE, OWN, PROBLEM_KINDS, ConceptRow, system_of
+from p2pmed.medical.fhir.common_elements import resource_codes
+from p2pmed.medical.fhir.display.codes import codings_of, concept_codes
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.repeats import cached_by_resource
 from p2pmed.medical.record.typed.fields import HL7_CODE_SYSTEMS, ICD_10
@@ -42,7 +47,7 @@ _VERTEBRA: Final = re.compile(r".+\([Tt]1[012]\)")
 """Behind words these are the last thoracic vertebrae, far more often than ICD-10's T10 to T12."""
 _SIDE: Final = re.compile(r"^[左右双]侧?|[ ,，(（]*(?:[很极]?高|中|低)危组?[)）]?$")
 """The side before a Chinese name, or the risk group behind it: neither changes its code."""
-REASON: Final = "29299-5"
+VISIT_REASON_CODE: Final = "29299-5"
 CAUSE_OF_DEATH: Final = "79378-6"
 """LOINC: the code of an Observation, and the category of a Condition."""
 _OF_A_VISIT: Final = re.compile("Encounter/[0-9a-f]{32}")
@@ -82,7 +87,7 @@ class Diagnosis(Redacted, kw_only=True):
         name = f"{name} {self._own_code}".strip()
         return "" if self.waits else f"{name}, {sure.name(language)}" if sure else name
 
-    def concept(self, catalogue: Catalogue) -> dict[str, Any]:
+    def concept(self, catalogue: ConceptCatalogue) -> dict[str, Any]:
         """The words and the code, as FHIR."""
         if not self.codes or (self.words and not self._own_code):
             name = self.row.en if self.row and self.row.kind == "complaint" else ""
@@ -91,7 +96,7 @@ class Diagnosis(Redacted, kw_only=True):
         coding = {"coding": [{"system": ICD_10, "code": self._own_code or self.codes[0]}]}
         return coding | {"text": self.words} if self.words else coding
 
-    def as_reason(self, catalogue: Catalogue) -> dict[str, Any]:
+    def as_reason(self, catalogue: ConceptCatalogue) -> dict[str, Any]:
         """The same for a visit's reason, which has no field for a certainty."""
         is_denied = self.certainty is Certainty.RULED_OUT
         return (
@@ -109,7 +114,7 @@ class Diagnosis(Redacted, kw_only=True):
         return {"coding": [coding | chosen]} if code else None
 
 
-def typed_diagnosis(catalogue: Catalogue, text: str) -> Diagnosis:
+def typed_diagnosis(catalogue: ConceptCatalogue, text: str) -> Diagnosis:
     """What a text means by the choice that it carries, or by an exact name."""
     text = " ".join(text.split())
     match = _CHOICE.fullmatch(text)
@@ -125,7 +130,7 @@ def typed_diagnosis(catalogue: Catalogue, text: str) -> Diagnosis:
 
 
 def diagnosis_with(
-    catalogue: Catalogue, text: str, code: str = "", certainty: Certainty | None = None
+    catalogue: ConceptCatalogue, text: str, code: str = "", certainty: Certainty | None = None
 ) -> Diagnosis:
     """What words mean beside a code of ICD-10, or ``#`` and a row's id. They are never split.
 
@@ -140,7 +145,7 @@ def diagnosis_with(
 
 
 def _coded(
-    catalogue: Catalogue, text: str, chosen: str, code: str, sure: Certainty | None
+    catalogue: ConceptCatalogue, text: str, chosen: str, code: str, sure: Certainty | None
 ) -> Diagnosis | None:
     """``None`` if the code, or the ``chosen`` row's id, is not that of a problem."""
     named, row = _named(catalogue, text), catalogue.rows.get(chosen) or catalogue.by_code(code)
@@ -148,7 +153,7 @@ def _coded(
     row = named.row if code and own == code else row
     # "Fever (T39.5)" is a temperature: the words name a row, and the code is of another chapter.
     is_strange = code and own is not None and not (row or sure) and own[:1] != code[0]
-    if is_strange or (row and row.kind not in PROBLEMS):
+    if is_strange or (row and row.kind not in PROBLEM_KINDS):
         return None
     return _as_coded(named, row, code, sure)
 
@@ -165,7 +170,7 @@ def _as_coded(
     )
 
 
-def diagnosis_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Diagnosis:
+def diagnosis_in(catalogue: ConceptCatalogue, members: Mapping[str, Any]) -> Diagnosis:
     """What a stored Condition means; for any other concept, pass ``{"code": concept}``."""
     found = _meant(catalogue, members.get("code"))
     if "verificationStatus" not in members:
@@ -183,12 +188,12 @@ def diagnosis_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Diagnosis:
 
 
 @cached_by_resource
-def _meant(catalogue: Catalogue, concept: Any) -> Diagnosis:
-    row, codes = catalogue.row_in(concept, PROBLEMS), tuple(standard_codes(concept))
+def _meant(catalogue: ConceptCatalogue, concept: Any) -> Diagnosis:
+    row, codes = catalogue.row_in(concept, PROBLEM_KINDS), tuple(standard_codes(concept))
     ids = (each.get("code") for each in codings_of(concept) if each.get("system") == OWN)
     if row and row.code and row.code not in codes and row.id in ids:
         codes = (row.code,)  # the row was chosen, and its code has been corrected since
-    found = Diagnosis(words=words_of(concept), row=row, codes=codes)
+    found = Diagnosis(words=concept_wording(concept), row=row, codes=codes)
     if (named := _named(catalogue, found.words)).row and named.row is row:
         found = replace(found, certainty=named.certainty)
     elif found.waits:
@@ -198,10 +203,10 @@ def _meant(catalogue: Catalogue, concept: Any) -> Diagnosis:
     return found
 
 
-def reasons_in(catalogue: Catalogue, members: Mapping[str, Any]) -> list[Diagnosis]:
+def reasons_in(catalogue: ConceptCatalogue, members: Mapping[str, Any]) -> list[Diagnosis]:
     """Why somebody came, by an Encounter or by the Observation that holds a restricted reason."""
     concepts = json_objects(members.get("reasonCode"))
-    if REASON in own_codes(members):
+    if VISIT_REASON_CODE in resource_codes(members):
         concepts = [members.get("valueCodeableConcept") or {"text": members.get("valueString")}]
     if not concepts:
         return []
@@ -211,18 +216,22 @@ def reasons_in(catalogue: Catalogue, members: Mapping[str, Any]) -> list[Diagnos
 
 def is_cause_of_death(members: Mapping[str, Any]) -> bool:
     """Whether a Condition was recorded as what the patient died of."""
-    return any(CAUSE_OF_DEATH in codes_in(each) for each in json_objects(members.get("category")))
+    return any(
+        CAUSE_OF_DEATH in concept_codes(each) for each in json_objects(members.get("category"))
+    )
 
 
 def _codes(row: ConceptRow | None) -> tuple[str, ...]:
     return (row.code,) if row and row.code else ()
 
 
-def _named(catalogue: Catalogue, text: str) -> Diagnosis:
+def _named(catalogue: ConceptCatalogue, text: str) -> Diagnosis:
     """A row's name, alone or beside a certainty's. Of other words only a doubt is kept."""
     sure = Certainty.DIAGNOSED
     for name, certainty in _readings(text):
-        if row := catalogue.named(name, PROBLEMS) or catalogue.named(_SIDE.sub("", name), PROBLEMS):
+        if row := catalogue.named(name, PROBLEM_KINDS) or catalogue.named(
+            _SIDE.sub("", name), PROBLEM_KINDS
+        ):
             return Diagnosis(words=text, row=row, codes=_codes(row), certainty=certainty)
         sure = certainty if certainty is Certainty.SUSPECTED else sure
     return Diagnosis(words=text, certainty=sure)

@@ -17,7 +17,7 @@ from p2pmed.medical.catalogue.rows import ConceptRow, Name
 from p2pmed.mesh.colleagues import facility_places
 from p2pmed.mesh.membership import member
 from p2pmed.wire.codec import Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 ROWS_MAX: Final = 100
 AUTHORS: Final = role_texts(Role.CLINIC, Role.HOSPITAL, Role.COUNTY, Role.PHARMACY)
@@ -93,4 +93,4 @@ def row_for_place(state: Readable, place: str, row_id: str) -> ConceptRow | None
 
 
 def key_of(text: str) -> bytes:
-    return digest("catalogue", text.encode())[:16]
+    return labelled_digest("catalogue", text.encode())[:16]

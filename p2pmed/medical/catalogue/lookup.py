@@ -11,10 +11,17 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.medical.catalogue.name_spelling import normalised_name
-from p2pmed.medical.catalogue.rows import LANGUAGES, OWN, PROBLEMS, ConceptRow, row_of, system_of
+from p2pmed.medical.catalogue.rows import (
+    LANGUAGES,
+    OWN,
+    PROBLEM_KINDS,
+    ConceptRow,
+    row_of,
+    system_of,
+)
 from p2pmed.medical.catalogue.suggestions import Index
-from p2pmed.medical.catalogue.suitability import ANYONE, Who
-from p2pmed.medical.countries import GENERAL, text_of
+from p2pmed.medical.catalogue.suitability import ANYONE, SexAndAge
+from p2pmed.medical.countries import GENERAL_COUNTRY, text_of
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.repeats import cached_by_resource
@@ -61,15 +68,15 @@ def standard_codes(concept: Any) -> Iterator[str]:
             yield code
 
 
-def words_of(concept: Any) -> str:
+def concept_wording(concept: Any) -> str:
     """What the author wrote; earlier versions stored words such as ``T2DM`` as a code."""
     return concept_text(concept).removesuffix(" (ICD-10)")
 
 
-class Catalogue:
+class ConceptCatalogue:
     """Rows by id, name and code. A later row extends an earlier one of its id."""
 
-    def __init__(self, rows: Iterable[ConceptRow], base: Catalogue | None = None) -> None:
+    def __init__(self, rows: Iterable[ConceptRow], base: ConceptCatalogue | None = None) -> None:
         self.rows: dict[str, ConceptRow] = dict(base.rows) if base else {}
         self._names: dict[str, tuple[str, ...]] = dict(base._names) if base else {}
         self._codes: dict[str, str] = dict(base._codes) if base else {}
@@ -99,7 +106,7 @@ class Catalogue:
             elif row.code:  # the same illness: its translations stay
                 self.rows[row.id] = msgspec.structs.replace(old, days=row.days)
                 self.defaults.remove(row.id)
-        if row.kind in PROBLEMS:  # a test or a service may share its name with an illness
+        if row.kind in PROBLEM_KINDS:  # a test or a service may share its name with an illness
             self._free_names(row)
         self._free_codes(row)
 
@@ -122,7 +129,7 @@ class Catalogue:
             self._default_names.remove(key)
             self._names[key] = self._names[key][1:]
 
-    def with_defaults(self, rows: Iterable[ConceptRow]) -> Catalogue:
+    def with_defaults(self, rows: Iterable[ConceptRow]) -> ConceptCatalogue:
         """A catalogue with further problems and names, which give way to any later row.
 
         A county or clinic may have defined the same before they shipped, and its meaning stays.
@@ -132,9 +139,9 @@ class Catalogue:
         made._default_names |= made._names.keys() - self._names.keys()
         return made
 
-    def extended(self, rows: Iterable[ConceptRow]) -> Catalogue:
+    def extended(self, rows: Iterable[ConceptRow]) -> ConceptCatalogue:
         """A catalogue with further rows."""
-        return Catalogue(rows, self)
+        return ConceptCatalogue(rows, self)
 
     def of(self, *kinds: str) -> list[ConceptRow]:
         """The rows of some kinds."""
@@ -165,7 +172,7 @@ class Catalogue:
     def row_in(self, concept: Any, kinds: Collection[str]) -> ConceptRow | None:
         """The row of a FHIR concept: by its codes, or by a name that they do not contradict."""
         ids = (text_or_empty(e.get("code")) for e in codings_of(concept) if e.get("system") == OWN)
-        codes, named = list(standard_codes(concept)), self.named(words_of(concept), kinds)
+        codes, named = list(standard_codes(concept)), self.named(concept_wording(concept), kinds)
         if named and system_of(named.code) in map(system_of, codes) and named.code not in codes:
             named = None
         agreed = named if named and named.code in codes else None
@@ -190,7 +197,7 @@ class Catalogue:
         return {"coding": codings, "text": text}
 
     def suggest(
-        self, text: str, kinds: Collection[str], count: int = 8, who: Who = ANYONE
+        self, text: str, kinds: Collection[str], count: int = 8, who: SexAndAge = ANYONE
     ) -> list[ConceptRow]:
         """Rows that loose words may mean, the likeliest first. They are for a person to choose."""
         near = self.index.find(text, lambda e: e.kind in kinds and who.may_have(e.code), count)
@@ -211,18 +218,18 @@ def _extended(row: ConceptRow, by: ConceptRow) -> ConceptRow:
     return msgspec.structs.replace(row, **said | kept | {"kind": row.kind})
 
 
-def shipped_catalogue(country: str = GENERAL) -> Catalogue:
+def shipped_catalogue(country: str = GENERAL_COUNTRY) -> ConceptCatalogue:
     """The rows that ship, with those of a country. No clinician has confirmed them."""
     return _shipped(country)
 
 
 @cache
-def _shipped(country: str) -> Catalogue:
+def _shipped(country: str) -> ConceptCatalogue:
     lines = csv.DictReader(text_of(country, "catalogue.csv").splitlines())
-    if country == GENERAL:
+    if country == GENERAL_COUNTRY:
         more = csv.DictReader(text_of(country, "defaults.csv").splitlines())
         defaults = (_credited(each) if each["code"] else row_of(each) for each in more)
-        return Catalogue(map(_credited, lines)).with_defaults(defaults)
+        return ConceptCatalogue(map(_credited, lines)).with_defaults(defaults)
     return shipped_catalogue().extended(map(row_of, lines))
 
 

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable
 from typing import Any, Final, Protocol
 
 from p2pmed.medical.catalogue.name_spelling import searchable
-from p2pmed.medical.catalogue.rows import SUBSTANCE
+from p2pmed.medical.catalogue.rows import SUBSTANCE_SYSTEM
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.values import Redacted
@@ -19,7 +19,7 @@ PRODUCT: Final = "urn:p2pmed:product"
 """The code system of ``substances|strength|form``, such as ``hydrocortisone|1%|cream``."""
 UNKNOWN: Final = "~"
 """Before a writer's own words, which stand in for substances or a form that nobody named."""
-OTHER: Final = "other-medicine"
+OTHER_MEDICINE_CODE: Final = "other-medicine"
 """Two medicines that are coded so have nothing in common."""
 CARRIERS: Final = frozenset({"sodium-chloride", "dextrose", "ringer-lactate"})
 """The infusion fluids of the starter sets."""
@@ -54,7 +54,7 @@ class ProductCode(Redacted, kw_only=True):
 
     def concept(self, text: str) -> dict[str, Any]:
         """A FHIR concept with the writer's words, and the codes unless it waits."""
-        codings = [{"system": SUBSTANCE, "code": each} for each in self.substances]
+        codings = [{"system": SUBSTANCE_SYSTEM, "code": each} for each in self.substances]
         coding = [*codings, {"system": PRODUCT, "code": self.code}]
         return {"coding": coding, "text": text} if codings else {"text": text}
 
@@ -86,7 +86,7 @@ def stands_in(name: str, text: str) -> bool:
     return any("".join(words[at:to]) == key for at in starts for to in range(at, len(words) + 1))
 
 
-def codes_of(concept: Any, system: str) -> tuple[str, ...]:
+def codes_of_system(concept: Any, system: str) -> tuple[str, ...]:
     """A FHIR concept's codes of one system."""
     codes = (text_or_empty(e.get("code")) for e in codings_of(concept) if e.get("system") == system)
     return tuple(dict.fromkeys(filter(None, codes)))
@@ -110,9 +110,9 @@ class StoredCodes:
 
     def medicine(self, concept: Any) -> ProductCode:
         """The product of a FHIR concept."""
-        words, substances = concept_text(concept), codes_of(concept, SUBSTANCE)
+        words, substances = concept_text(concept), codes_of_system(concept, SUBSTANCE_SYSTEM)
         own = UNKNOWN + words.casefold(), "", ""
-        stored = (code.rsplit("|", 2) for code in codes_of(concept, PRODUCT))
+        stored = (code.rsplit("|", 2) for code in codes_of_system(concept, PRODUCT))
         base, strength, form = next((parts for parts in stored if len(parts) == 3), own)
         return ProductCode(
             base=base,

@@ -12,10 +12,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cache
 from typing import Final
 
-from p2pmed.medical.catalogue.lookup import Catalogue, shipped_catalogue
+from p2pmed.medical.catalogue.lookup import ConceptCatalogue, shipped_catalogue
 from p2pmed.medical.catalogue.name_spelling import CHARS_MAX, every_word
-from p2pmed.medical.catalogue.results import TESTS, LabResult, answers_in
-from p2pmed.medical.catalogue.rows import PROBLEMS, ConceptRow
+from p2pmed.medical.catalogue.results import TEST_KINDS, LabResult, answers_in
+from p2pmed.medical.catalogue.rows import PROBLEM_KINDS, ConceptRow
 from p2pmed.medical.fhir.display.no_allergy import says_none
 from p2pmed.values import Redacted, replace
 
@@ -105,7 +105,7 @@ class _Mention(Redacted, kw_only=True):
 
 
 def proposed_problems(
-    catalogue: Catalogue, text: str, *, is_reason: bool = False, in_any_sense: bool = False
+    catalogue: ConceptCatalogue, text: str, *, is_reason: bool = False, in_any_sense: bool = False
 ) -> list[ConceptRow]:
     """The illnesses that words name; for a reason, or without any illness, the complaints too.
 
@@ -118,15 +118,15 @@ def proposed_problems(
     return rows if is_reason else [row for row in rows if row.kind == "illness"] or rows
 
 
-def names_and_rest(catalogue: Catalogue, text: str) -> tuple[list[ConceptRow], list[str]]:
+def names_and_rest(catalogue: ConceptCatalogue, text: str) -> tuple[list[ConceptRow], list[str]]:
     """The problems that a text names in any sense, and its words that are not understood."""
     words = every_word(text)
-    names = [*_names(catalogue, words, PROBLEMS)]
+    names = [*_names(catalogue, words, PROBLEM_KINDS)]
     unknown, _ = _other_words(words, {start: end for start, end, _ in names})
     return [row for *_, row in names], [words[at] for at in sorted(unknown)]
 
 
-def _only_of_others(catalogue: Catalogue, text: str) -> set[str]:
+def _only_of_others(catalogue: ConceptCatalogue, text: str) -> set[str]:
     """The ids of the illnesses that a text names only as a relative's or a contact's."""
     others, own = set[str](), set[str]()
     for words in map(every_word, _SENTENCE.split(text[:CHARS_MAX])):
@@ -184,7 +184,7 @@ def _begins_with_denial(clause: str) -> bool:
 
 
 @cache
-def _allergy_texts() -> Catalogue:
+def _allergy_texts() -> ConceptCatalogue:
     """A catalogue of words for an allergy. The longest match wins: *allergic* rhinitis is none."""
     names = ("allergy", "allergies", "allergic to", "allergie", "allergique à", "allergique au")
     more = ("alergia", "alérgico a", "alérgica a", "过敏", "حساسية")
@@ -194,7 +194,7 @@ def _allergy_texts() -> Catalogue:
         "allergic reaction",
     )
     shock += ("Stevens-Johnson", "angioedema", "angiooedema")
-    return Catalogue(
+    return ConceptCatalogue(
         (
             ConceptRow(
                 id="allergy",
@@ -213,16 +213,18 @@ def _is_meant(mention: _Mention, is_reason: bool) -> bool:
     return is_reason or mention.row.kind != "complaint" or not mention.follows_unknown
 
 
-def proposed_test(catalogue: Catalogue, test: LabResult) -> LabResult:
+def proposed_test(catalogue: ConceptCatalogue, test: LabResult) -> LabResult:
     """A test that nobody has coded, with the one row in its name and its result's exact row."""
-    rows = [*{each.row.id: each.row for each in _mentions(catalogue, test.words, TESTS)}.values()]
+    rows = [
+        *{each.row.id: each.row for each in _mentions(catalogue, test.words, TEST_KINDS)}.values()
+    ]
     row = rows[0] if len(rows) == 1 else None
     allowed = row.results if row else ("positive", "negative")
     answers = [each for each in answers_in(catalogue, test.said) if each.id in allowed]
     return replace(test, row=row, answer=answers[0] if len(answers) == 1 else None)
 
 
-def _mentions(catalogue: Catalogue, text: str, kinds: Collection[str]) -> Iterator[_Mention]:
+def _mentions(catalogue: ConceptCatalogue, text: str, kinds: Collection[str]) -> Iterator[_Mention]:
     """The longest name wins."""
     words, clauses = list[str](), list[int]()
     for number, clause in enumerate(_CLAUSE.split(text[:CHARS_MAX])):
@@ -271,7 +273,7 @@ def _phrases(listed: str) -> frozenset[tuple[str, ...]]:
 
 
 def _names(
-    catalogue: Catalogue, words: Sequence[str], kinds: Collection[str]
+    catalogue: ConceptCatalogue, words: Sequence[str], kinds: Collection[str]
 ) -> Iterator[tuple[int, int, ConceptRow]]:
     start = 0
     while start < len(words):

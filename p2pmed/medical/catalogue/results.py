@@ -10,11 +10,16 @@ from functools import cache
 from itertools import islice, zip_longest
 from typing import Any, Final
 
-from p2pmed.medical.catalogue.lookup import Catalogue, shipped_catalogue, standard_codes, words_of
+from p2pmed.medical.catalogue.lookup import (
+    ConceptCatalogue,
+    concept_wording,
+    shipped_catalogue,
+    standard_codes,
+)
 from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.catalogue.rows import ConceptRow
 from p2pmed.medical.fhir.common_elements import quantity_of
-from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.codes import concept_codes
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.specimens import SpecimenKind, specimen_kind, specimen_of
 from p2pmed.medical.fhir.display.values import choice_text
@@ -24,7 +29,7 @@ from p2pmed.medical.fhir.whole_reports import has_unread_fields
 from p2pmed.medical.record.typed.fields import UCUM, without_empty
 from p2pmed.values import Redacted, replace
 
-TESTS: Final = ("test", "service")
+TEST_KINDS: Final = ("test", "service")
 """The kinds that may have a result."""
 NOT_DONE: Final = "not-done"
 """A result that every one of them may have."""
@@ -187,7 +192,7 @@ class LabResult(Redacted, kw_only=True):
             said = f"{self.comparator}{self.value:f} {unit_of(self.row)}"
         return f"{self.row.name(language)}: {said}".rstrip(": ")
 
-    def members(self, catalogue: Catalogue) -> dict[str, Any]:
+    def members(self, catalogue: ConceptCatalogue) -> dict[str, Any]:
         """The ``code`` and the value of its Observation."""
         found: dict[str, Any] = {"code": catalogue.concept(self.row, self.words)}
         if self.answer:
@@ -204,7 +209,7 @@ class LabResult(Redacted, kw_only=True):
             found["note"] = [{"text": self.said}]
         return found | {"valueQuantity": {"value": self.value, **bound, **unit}}
 
-    def _as_given(self, catalogue: Catalogue) -> dict[str, Any]:
+    def _as_given(self, catalogue: ConceptCatalogue) -> dict[str, Any]:
         if self.given:
             return {"valueQuantity": self.given.quantity()}
         if self.said:
@@ -226,7 +231,7 @@ def unit_of(row: ConceptRow) -> str:
     return re.sub("[{}_]", "", row.units[0]) if row.units else ""
 
 
-def key_of_test(catalogue: Catalogue, row: str, name: str, result: str) -> tuple[str, ...]:
+def key_of_test(catalogue: ConceptCatalogue, row: str, name: str, result: str) -> tuple[str, ...]:
     """Equal for repeats of one test. X-rays of two parts differ only in their result."""
     known = catalogue.rows.get(row)
     if known is None or row == "other-test":
@@ -234,16 +239,18 @@ def key_of_test(catalogue: Catalogue, row: str, name: str, result: str) -> tuple
     return (row, result) if known.kind == "service" else (row,)
 
 
-def is_test(members: Mapping[str, Any]) -> bool:
+def is_lab_test(members: Mapping[str, Any]) -> bool:
     """Whether a resource is filed as a laboratory's."""
-    return any("laboratory" in codes_in(each) for each in json_objects(members.get("category")))
+    return any(
+        "laboratory" in concept_codes(each) for each in json_objects(members.get("category"))
+    )
 
 
 def may_be_test(members: Mapping[str, Any]) -> bool:
     """Also of an Observation without a category, if its unit is one of a test's concentrations."""
     quantity = {} if members.get("category") else quantity_of(members) or {}
     return (
-        is_test(members)
+        is_lab_test(members)
         or _unit(text_or_empty(quantity.get("code") or quantity.get("unit"))) in _units()
     )
 
@@ -254,8 +261,8 @@ def _units() -> frozenset[str]:
     return frozenset(_unit(each) for each in units if "/" in each)
 
 
-def result_of(
-    catalogue: Catalogue, name: str | ConceptRow, value: GivenNumber | str = ""
+def lab_result_of(
+    catalogue: ConceptCatalogue, name: str | ConceptRow, value: GivenNumber | str = ""
 ) -> LabResult:
     """What a test and its result mean. The name is never split, and a number stays a number.
 
@@ -264,30 +271,30 @@ def result_of(
     if isinstance(name, ConceptRow):
         test = LabResult(words=name.name(), row=name)
     else:
-        words, row = _chosen(catalogue, " ".join(name.split()), TESTS)
-        row = row or catalogue.named(_SYMBOLS.get(words.casefold(), words), TESTS)
+        words, row = _chosen(catalogue, " ".join(name.split()), TEST_KINDS)
+        row = row or catalogue.named(_SYMBOLS.get(words.casefold(), words), TEST_KINDS)
         test = LabResult(words=words, row=row)
     if isinstance(value, str):
         return _result(catalogue, replace(test, said=" ".join(value.split())))
     return _with_number(_with_codes(replace(test, said=value.text, given=value)), value)
 
 
-def typed_result(catalogue: Catalogue, text: str) -> LabResult:
+def parse_lab_result(catalogue: ConceptCatalogue, text: str) -> LabResult:
     """What a line such as ``Malaria test: negative`` means."""
-    return result_of(catalogue, *_apart(catalogue, text))
+    return lab_result_of(catalogue, *_apart(catalogue, text))
 
 
-def named_test(catalogue: Catalogue, text: str) -> LabResult:
+def named_test(catalogue: ConceptCatalogue, text: str) -> LabResult:
     """The test that some words are about, without a result."""
-    return result_of(catalogue, _apart(catalogue, text)[0])
+    return lab_result_of(catalogue, _apart(catalogue, text)[0])
 
 
-def is_line(catalogue: Catalogue, name: str) -> bool:
+def is_line(catalogue: ConceptCatalogue, name: str) -> bool:
     """Whether a test's name alone would be taken for a name with a result."""
     return bool(_apart(catalogue, name)[1])
 
 
-def _apart(catalogue: Catalogue, text: str) -> tuple[str, str]:
+def _apart(catalogue: ConceptCatalogue, text: str) -> tuple[str, str]:
     """The name and the result of a line. It is parted only before what can be a result."""
     text = " ".join(text.split())
     if (whole := _listed_name(catalogue, text)) is not None:
@@ -303,23 +310,23 @@ def _apart(catalogue: Catalogue, text: str) -> tuple[str, str]:
     return _one_part(catalogue, text)
 
 
-def _one_part(catalogue: Catalogue, text: str) -> tuple[str, str]:
-    is_name = result_of(catalogue, text).row is not None
+def _one_part(catalogue: ConceptCatalogue, text: str) -> tuple[str, str]:
+    is_name = lab_result_of(catalogue, text).row is not None
     return (text, "") if is_name else _without_colon(catalogue, text) or (text, "")
 
 
-def _listed_name(catalogue: Catalogue, text: str) -> tuple[str, str] | None:
+def _listed_name(catalogue: ConceptCatalogue, text: str) -> tuple[str, str] | None:
     """A name of the catalogue that has a colon itself, and what follows it."""
     for colon in (None, *reversed([*_COLON.finditer(text, 0, NAME_CHARS_MAX)])):
         name, said = (text[: colon.start()], text[colon.end() :]) if colon else (text, "")
-        if _COLON.search(name) and result_of(catalogue, name).row:
+        if _COLON.search(name) and lab_result_of(catalogue, name).row:
             return name, said
     return None
 
 
-def _may_be_result(catalogue: Catalogue, name: str, said: str) -> bool:
+def _may_be_result(catalogue: ConceptCatalogue, name: str, said: str) -> bool:
     """Any words can be a result, unless they are known to go on with a test's name."""
-    test = result_of(catalogue, name).row
+    test = lab_result_of(catalogue, name).row
     if said.strip().casefold() in _NOT_YET or (_DURATION.search(said) and not _has_figure(said)):
         return False
     if _has_figure(said) or answers_in(catalogue, said) or _CHOICE.fullmatch(said):
@@ -332,8 +339,8 @@ def _may_be_result(catalogue: Catalogue, name: str, said: str) -> bool:
     return not (is_ratio or (_is_measured(catalogue, name) and _is_measured(catalogue, said)))
 
 
-def _is_measured(catalogue: Catalogue, name: str) -> bool:
-    row = catalogue.named(name, TESTS)
+def _is_measured(catalogue: ConceptCatalogue, name: str) -> bool:
+    row = catalogue.named(name, TEST_KINDS)
     return bool(row and row.units) or name.casefold().rpartition(" ")[2] in _IN_RATIOS
 
 
@@ -341,21 +348,21 @@ def _has_figure(said: str) -> bool:
     return _FIGURE.search(_DURATION.sub("", said)) is not None
 
 
-def unparted_test(catalogue: Catalogue, test: LabResult) -> ConceptRow | None:
+def unparted_test(catalogue: ConceptCatalogue, test: LabResult) -> ConceptRow | None:
     """The listed test before the colon of a name that was kept whole: the rest may be a result."""
     name, *rest = _COLON.split(test.words, maxsplit=1)
-    return catalogue.named(name, TESTS) if rest and not (test.row or test.said) else None
+    return catalogue.named(name, TEST_KINDS) if rest and not (test.row or test.said) else None
 
 
-def _without_colon(catalogue: Catalogue, text: str) -> tuple[str, str] | None:
+def _without_colon(catalogue: ConceptCatalogue, text: str) -> tuple[str, str] | None:
     """A test's name followed by its result, or other words followed by a usual result."""
     unknown = None
     for cut in range(min(len(text), NAME_CHARS_MAX), 0, -1):
         if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9]|-.", text[cut - 1 : cut + 1]):
             continue
         name, said = text[:cut].strip(), text[cut:].strip(" :：")
-        if row := catalogue.named(name, TESTS):
-            found = result_of(catalogue, row, said)
+        if row := catalogue.named(name, TEST_KINDS):
+            found = lab_result_of(catalogue, row, said)
             is_number = said[:1].isdecimal() and _has_figure(said) and said != "1/2"  # HIV 1/2
             if found.answer or found.value is not None or is_number:
                 return name, said
@@ -364,7 +371,7 @@ def _without_colon(catalogue: Catalogue, text: str) -> tuple[str, str] | None:
     return unknown
 
 
-def result_in(catalogue: Catalogue, members: Mapping[str, Any]) -> LabResult:
+def lab_result_in(catalogue: ConceptCatalogue, members: Mapping[str, Any]) -> LabResult:
     """Interpret a FHIR Observation as a test result, using the catalogue of known tests.
 
     It is one of those from ``observations_in``.
@@ -387,11 +394,13 @@ def _is_of_blood(row: ConceptRow) -> bool:
 
 
 @cached_by_resource
-def _result_in(catalogue: Catalogue, members: Mapping[str, Any]) -> LabResult:
+def _result_in(catalogue: ConceptCatalogue, members: Mapping[str, Any]) -> LabResult:
     said = str(choice_text(members, "value"))
     found = replace(_test_in(catalogue, members.get("code")), said=said)
     if not (found.row or found.codes or said or _is_whole_name(members.get("code"))):
-        return typed_result(catalogue, found.words)  # early releases stored the line as the name
+        return parse_lab_result(
+            catalogue, found.words
+        )  # early releases stored the line as the name
     if quantity := quantity_of(members):
         return _of_quantity(_with_codes(found), quantity)
     answer = catalogue.row_in(members.get("valueCodeableConcept"), ("result",))
@@ -415,12 +424,12 @@ def _of_quantity(test: LabResult, quantity: Mapping[str, Any]) -> LabResult:
 
 
 @cached_by_resource
-def _test_in(catalogue: Catalogue, concept: Any) -> LabResult:
-    row, codes = catalogue.row_in(concept, TESTS), tuple(standard_codes(concept))
-    return LabResult(words=words_of(concept), row=row, codes=codes)
+def _test_in(catalogue: ConceptCatalogue, concept: Any) -> LabResult:
+    row, codes = catalogue.row_in(concept, TEST_KINDS), tuple(standard_codes(concept))
+    return LabResult(words=concept_wording(concept), row=row, codes=codes)
 
 
-def answers_in(catalogue: Catalogue, said: str) -> list[ConceptRow]:
+def answers_in(catalogue: ConceptCatalogue, said: str) -> list[ConceptRow]:
     """The results that words name; also if they say it twice, as ``阳性(+)`` does."""
     if (found := catalogue.called(said, ("result",))) or not said.endswith((")", "）")):
         return found
@@ -430,14 +439,14 @@ def answers_in(catalogue: Catalogue, said: str) -> list[ConceptRow]:
 
 
 def _chosen(
-    catalogue: Catalogue, text: str, kinds: tuple[str, ...]
+    catalogue: ConceptCatalogue, text: str, kinds: tuple[str, ...]
 ) -> tuple[str, ConceptRow | None]:
     match = _CHOICE.fullmatch(text)
     row = catalogue.rows.get(match[2]) if match else None
     return (match[1] or row.name(), row) if match and row and row.kind in kinds else (text, None)
 
 
-def _result(catalogue: Catalogue, test: LabResult) -> LabResult:
+def _result(catalogue: ConceptCatalogue, test: LabResult) -> LabResult:
     """With the row's code, and with what ``said`` means for this row."""
     row, (said, chosen) = test.row, _chosen(catalogue, test.said, ("result",))
     chosen = chosen or test.answer

@@ -14,10 +14,10 @@ from p2pmed.wire.codec import Wire
 
 OWN: Final = "urn:p2pmed:catalogue"
 """The code system of the rows' ids."""
-SUBSTANCE: Final = "urn:p2pmed:substance"
+SUBSTANCE_SYSTEM: Final = "urn:p2pmed:substance"
 """That of the substances in a medicine."""
 LANGUAGES: Final = ("en", "zh", "es", "fr", "ar")
-PROBLEMS: Final = ("illness", "complaint", "outcome")
+PROBLEM_KINDS: Final = ("illness", "complaint", "outcome")
 """The kinds that may be a diagnosis, or the reason for a visit."""
 ICD_CODE: Final = r"(?!B12)[A-Z](?:[0-9]{2}[0-9]{0,3}|[0-9][0-9A-Z]\.[0-9A-Z]{1,8})[*+†]?"
 """Neither T2DM nor the vitamin is one."""

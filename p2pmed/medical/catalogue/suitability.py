@@ -39,7 +39,7 @@ _OF_MATERNITY: Final = frozenset(
 )
 
 
-class Who(Redacted):
+class SexAndAge(Redacted):
     """The sex and age of the patient for whom something is suggested; by default unknown."""
 
     gender: str = ""
@@ -48,7 +48,7 @@ class Who(Redacted):
     """In whole months, both ends included."""
 
     @classmethod
-    def any_of(cls, people: Sequence[Who]) -> Who:
+    def any_of(cls, people: Sequence[SexAndAge]) -> SexAndAge:
         """A patient who may be any of several."""
         if not people:
             return cls()
@@ -57,7 +57,7 @@ class Who(Redacted):
         return cls(people[0].gender if len(genders) == 1 else "", youngest, oldest)
 
     @classmethod
-    def of_field(cls, text: str) -> Who:
+    def of_field(cls, text: str) -> SexAndAge:
         """The inverse of ``field``; anything else is an unknown patient."""
         with suppress(ValueError):
             gender, youngest, oldest = text.split(",")
@@ -82,7 +82,7 @@ class Who(Redacted):
         return not is_other_sex and self.oldest >= age[0] and self.youngest <= age[1]
 
 
-ANYONE: Final = Who()
+ANYONE: Final = SexAndAge()
 
 
 @lru_cache(maxsize=32_768)

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from p2pmed.medical.catalogue.lookup import Catalogue
+from p2pmed.medical.catalogue.lookup import ConceptCatalogue
 from p2pmed.medical.catalogue.name_spelling import CHARS_MAX
 from p2pmed.medical.catalogue.proposals import names_and_rest, proposed_problems
 from p2pmed.medical.catalogue.rows import ConceptRow
@@ -48,7 +48,7 @@ _SPECIMEN: Final = re.compile(r"(?i)\burine(?= (?:dipstick|nitrite|leu[ck]ocyte)
 OF_PREGNANCY: Final = ("O", "Z32", "Z33", "Z34", "Z37")
 
 
-def may_mean(catalogue: Catalogue, text: str, codes: Iterable[str]) -> bool:
+def may_mean(catalogue: ConceptCatalogue, text: str, codes: Iterable[str]) -> bool:
     """Whether a text has an unknown word, or one that may point to any of these ICD-10 codes."""
     rows, rest = names_and_rest(catalogue, text)
     meant = [row.code for row in rows if row.code]
@@ -61,7 +61,7 @@ def may_mean(catalogue: Catalogue, text: str, codes: Iterable[str]) -> bool:
     return any(code[:3].startswith(e[:3]) or e.startswith(code) for code in codes for e in meant)
 
 
-def may_be_any_test(catalogue: Catalogue, text: str, codes: Iterable[str] = ()) -> bool:
+def may_be_any_test(catalogue: ConceptCatalogue, text: str, codes: Iterable[str] = ()) -> bool:
     """Whether an uncoded test with its result may be one that a safety rule reads."""
     return bool(_MEASURED.search(text)) or may_mean(catalogue, _SPECIMEN.sub("", text), codes)
 
@@ -71,7 +71,7 @@ def is_fast_acting(row: ConceptRow) -> bool:
     return bool(row.notify or row.secret) or row.code.startswith(OF_PREGNANCY)
 
 
-def explains_itself(catalogue: Catalogue, reason: str) -> bool:
+def explains_itself(catalogue: ConceptCatalogue, reason: str) -> bool:
     """Whether a reason needs no code: it is a procedure's name, or a follow-up of a named illness.
 
     A follow-up of an illness that is notifiable or restricted needs its code.
@@ -86,7 +86,7 @@ def explains_itself(catalogue: Catalogue, reason: str) -> bool:
     return is_follow_up and not any(map(is_fast_acting, rows))
 
 
-def can_wait(catalogue: Catalogue, kind: str, text: str) -> bool:
+def can_wait(catalogue: ConceptCatalogue, kind: str, text: str) -> bool:
     """Whether coding these words can be left until the monthly report."""
     if kind == "test":
         return not may_be_any_test(catalogue, text)

@@ -7,26 +7,26 @@ from typing import Any, Final
 
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.medical.catalogue import (
-    Catalogue,
     Certainty,
+    ConceptCatalogue,
     ConceptRow,
     diagnosis_in,
+    lab_result_in,
+    parse_lab_result,
     reasons_in,
-    result_in,
     typed_diagnosis,
-    typed_result,
 )
 from p2pmed.medical.catalogue.choices import SUBSTANCES, chosen
-from p2pmed.medical.catalogue.lookup import words_of
+from p2pmed.medical.catalogue.lookup import concept_wording
 from p2pmed.medical.catalogue.proposals import proposed_problems
 from p2pmed.medical.catalogue.results import may_be_test
-from p2pmed.medical.catalogue.rows import OWN, SUBSTANCE
+from p2pmed.medical.catalogue.rows import OWN, SUBSTANCE_SYSTEM
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.codes import codings_of
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.display.sections import is_from_home
-from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.fhir.json import JsonNumber
 from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.record.typed.fields import ICD_10
 from p2pmed.sentences import say
@@ -36,7 +36,9 @@ TRADITIONAL: Final = "urn:p2pmed:traditional"
 """Diagnoses of this category have a classification of their own."""
 
 
-def waiting_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+def waiting_in(
+    catalogue: ConceptCatalogue, members: Mapping[str, Any]
+) -> Iterator[tuple[str, str]]:
     """The kind and the words of each reason, diagnosis or test that waits."""
     kind = members.get("resourceType")
     if kind == "Condition" and (found := diagnosis_in(catalogue, members)).waits:
@@ -45,19 +47,21 @@ def waiting_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Iterator[tup
     elif kind == "Observation" and (
         may_be_test(members) or catalogue.row_in(members.get("code"), ["test"])
     ):
-        test = result_in(catalogue, members)
+        test = lab_result_in(catalogue, members)
         if test.is_foreign and not is_from_home(members):
             yield "test", test.words  # once for all its results
         elif test.waits and not is_from_home(members):
             name = test.row.name() if test.row else test.words
             yield "test", f"{name}: {test.said}" if test.said else name
-    elif kind == "Observation" or (kind == "Encounter" and status_of(members) == "finished"):
+    elif kind == "Observation" or (kind == "Encounter" and resource_status(members) == "finished"):
         yield from (
             ("reason", e.words) for e in reasons_in(catalogue, members) if e.waits and e.words
         )
 
 
-def read_by_name(catalogue: Catalogue, members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+def read_by_name(
+    catalogue: ConceptCatalogue, members: Mapping[str, Any]
+) -> Iterator[tuple[str, str]]:
     """The kind and the words of each diagnosis or reason that has no code, but a known name.
 
     Such words may have waited before the catalogue learnt them, so a person can still code them.
@@ -70,18 +74,20 @@ def read_by_name(catalogue: Catalogue, members: Mapping[str, Any]) -> Iterator[t
             yield "diagnosis" if is_condition else "reason", found.words
 
 
-def needs_code(catalogue: Catalogue, condition: Mapping[str, Any]) -> bool:
+def needs_code(catalogue: ConceptCatalogue, condition: Mapping[str, Any]) -> bool:
     """Whether an uncoded Condition is put before a person, and counts by a proposal until then.
 
     A traditional name is no illness of ICD-10. But one that may be notifiable is not passed over.
     """
     if TRADITIONAL not in str(condition.get("category")):
         return True
-    return any(row.notify for row in proposed_problems(catalogue, words_of(condition.get("code"))))
+    return any(
+        row.notify for row in proposed_problems(catalogue, concept_wording(condition.get("code")))
+    )
 
 
 def coded(
-    catalogue: Catalogue,
+    catalogue: ConceptCatalogue,
     members: Mapping[str, Any],
     kind: str,
     text: str,
@@ -95,7 +101,7 @@ def coded(
     texts = chosen(catalogue, kind, text, picks, certainty)
     bare = {name: value for name, value in members.items() if not name.startswith("value")}
     if kind == "test":
-        test, before = typed_result(catalogue, texts[0]), result_in(catalogue, members)
+        test, before = parse_lab_result(catalogue, texts[0]), lab_result_in(catalogue, members)
         if before.is_foreign and test.row:  # each record keeps its own result
             code = _joined(members.get("code"), _chosen(test.row, text))
             yield _restricted({**members, "code": code}, test.row)
@@ -106,7 +112,7 @@ def coded(
         new = bare | said if test.answer or test.value is not None else dict(members)
         new["code"] = _joined(members.get("code"), said["code"] | {"text": before.words})
         if test.value is not None:
-            new["valueQuantity"]["value"] = Number(f"{test.value:f}")
+            new["valueQuantity"]["value"] = JsonNumber(f"{test.value:f}")
             new["note"] = [*json_objects(members.get("note")), {"text": text}]
         if test.said and members.get("status") == "registered":
             new["status"] = "final"
@@ -116,7 +122,9 @@ def coded(
     meant.sort(key=lambda each: not (each.row and each.row.secret))  # it closes the old version
     if members["resourceType"] == "Encounter":
         others = [
-            each for each in json_objects(members.get("reasonCode")) if words_of(each) != text
+            each
+            for each in json_objects(members.get("reasonCode"))
+            if concept_wording(each) != text
         ]
         reasons = [*others, *(each.as_reason(catalogue) for each in meant)]
         yield _restricted(bare | {"reasonCode": reasons}, meant[0].row)
@@ -133,7 +141,7 @@ def coded(
 
 
 def _substances(
-    catalogue: Catalogue, members: Mapping[str, Any], text: str, picks: Sequence[str]
+    catalogue: ConceptCatalogue, members: Mapping[str, Any], text: str, picks: Sequence[str]
 ) -> Iterator[dict[str, Any]]:
     """A medicine with all its substances; of an allergy, one entry for each."""
     rows = [
@@ -142,7 +150,7 @@ def _substances(
     if len(rows) < len(picks):
         raise NotFound(say("the catalogue has no such entry"), hint="`p2pmed reports uncoded`")
     if medicine := members.get(MEDICINE):
-        codings = [{"system": SUBSTANCE, "code": row.id} for row in rows]
+        codings = [{"system": SUBSTANCE_SYSTEM, "code": row.id} for row in rows]
         yield {**members, MEDICINE: medicine | {"coding": [*codings_of(medicine), *codings]}}
         return
     for row in rows:

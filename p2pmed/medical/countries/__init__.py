@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from p2pmed.medical.countries.adoption import country_at, country_of
 from p2pmed.medical.countries.folders import (
-    GENERAL,
+    GENERAL_COUNTRY,
     Country,
     countries,
     file_of,
@@ -21,7 +21,7 @@ from p2pmed.medical.countries.folders import (
 from p2pmed.medical.countries.identity import Holder, IdentityNumber
 
 __all__ = [
-    "GENERAL",
+    "GENERAL_COUNTRY",
     "Country",
     "Holder",
     "IdentityNumber",

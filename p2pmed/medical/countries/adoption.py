@@ -16,10 +16,10 @@ from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.fields import CodeText
 from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.countries.folders import GENERAL, Country, countries
+from p2pmed.medical.countries.folders import GENERAL_COUNTRY, Country, countries
 from p2pmed.mesh.colleagues import facility_places
 from p2pmed.wire.codec import Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 COUNTRY: Final = "country"
 
@@ -55,7 +55,7 @@ def adopted(state: Readable, place: str, part: str) -> Adopted | None:
 @lru_cache(maxsize=64)
 def choice_of(code: str) -> Adopted:
     """The part by which a place chooses a country."""
-    return Adopted(COUNTRY, digest("starter", code.encode()), "")
+    return Adopted(COUNTRY, labelled_digest("starter", code.encode()), "")
 
 
 def country_of(desk: Desk) -> Country:
@@ -67,4 +67,4 @@ def country_at(state: Readable, place: str) -> Country:
     """The country that a place has chosen, or else the general set."""
     said = adopted(state, place, COUNTRY)
     chosen = (code for code in countries() if said and choice_of(code) == said)
-    return countries()[next(chosen, GENERAL)]
+    return countries()[next(chosen, GENERAL_COUNTRY)]

@@ -16,7 +16,7 @@ from p2pmed.medical.countries.identity import IdentityNumber
 from p2pmed.values import Value
 from p2pmed.wire.keyboards import ascii_form
 
-GENERAL: Final = "general"
+GENERAL_COUNTRY: Final = "general"
 """The folder that every other one extends."""
 
 
@@ -157,7 +157,7 @@ def resources_of(country: str, folder: str) -> Mapping[str, bytes]:
 
 def file_of(country: str, name: str) -> str:
     """A file of a country's folder, or else of the general set."""
-    return text_of(country, name) or text_of(GENERAL, name)
+    return text_of(country, name) or text_of(GENERAL_COUNTRY, name)
 
 
 @cache
@@ -166,7 +166,7 @@ def countries() -> Mapping[str, Country]:
     folders = sorted(each.name for each in files(__package__).iterdir() if each.is_dir())
     return {
         code: msgspec.convert({"code": code, **tomllib.loads(text)}, Country)
-        for code in (GENERAL, *folders)
+        for code in (GENERAL_COUNTRY, *folders)
         if (text := text_of(code, "country.toml"))
     }
 

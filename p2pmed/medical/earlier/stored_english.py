@@ -105,7 +105,7 @@ def templates() -> list[str]:
     return [english for some in _sentence_patterns().values() for _, english, _ in some]
 
 
-def value_in(text: str, kind: str, blank: str) -> str:
+def value_in_stored_text(text: str, kind: str, blank: str) -> str:
     """The value of the kind ``blank`` in a record's text, such as a lot; empty if it has none."""
     return str(first_term(read_stored_sentence(text, kind), blank))
 

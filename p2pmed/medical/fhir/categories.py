@@ -18,7 +18,7 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import as_objects, as_text
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.loinc import LABORATORY_TESTS, VITAL_SIGNS
-from p2pmed.medical.fhir.secrecy import secret_in
+from p2pmed.medical.fhir.secrecy import restricted_category_in
 from p2pmed.medical.fhir.types import CATEGORY_CODES, CATEGORY_OF, SENSITIVE_CODES
 from p2pmed.sentences import say
 
@@ -64,7 +64,7 @@ def category_of(name: str, members: Mapping[str, Any], dot: str, *, words: bool 
     if labelled := labelled_category(labels_in(members), named=usual is Category.DEMOGRAPHICS):
         return labelled
     found = _stated_category(members, dot) or _judged(members) if name in FINDINGS else None
-    return (secret_in(members) if words else None) or found or usual
+    return (restricted_category_in(members) if words else None) or found or usual
 
 
 def amended_category(before: Category | None, now: Category) -> Category:

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.codes import concept_codes
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.versions import WITHDRAWN
 
 
-def time_of(members: Mapping[str, Any]) -> str:
+def resource_time(members: Mapping[str, Any]) -> str:
     """When it was measured or given, as written; for any other date see ``occurred_day``."""
     period = members.get("effectivePeriod")
     start = period.get("start") if isinstance(period, dict) else None
@@ -22,21 +22,23 @@ def time_of(members: Mapping[str, Any]) -> str:
     )
 
 
-def status_of(members: Mapping[str, Any]) -> str:
+def resource_status(members: Mapping[str, Any]) -> str:
     """Its status; that it was entered in error also where another element says so."""
-    if "verificationStatus" in members and WITHDRAWN in codes_in(members["verificationStatus"]):
+    if "verificationStatus" in members and WITHDRAWN in concept_codes(
+        members["verificationStatus"]
+    ):
         return WITHDRAWN
     return text_or_empty(members.get("status"))
 
 
 def is_void(members: Mapping[str, Any]) -> bool:
     """Whether it says that it was entered in error."""
-    return status_of(members) == WITHDRAWN
+    return resource_status(members) == WITHDRAWN
 
 
-def own_codes(members: Mapping[str, Any]) -> Iterator[str]:
+def resource_codes(members: Mapping[str, Any]) -> Iterator[str]:
     """The codes of what a resource, or a component of one, is about."""
-    return codes_in(members.get("code"))
+    return concept_codes(members.get("code"))
 
 
 def quantity_of(members: Mapping[str, Any]) -> dict[str, Any] | None:

@@ -17,7 +17,7 @@ from p2pmed.medical.fhir.json import json_objects, parse_json
 from p2pmed.medical.fhir.labels import KEPT
 from p2pmed.medical.fhir.loinc import LABORATORY_TESTS
 from p2pmed.medical.fhir.resources import Resource
-from p2pmed.medical.fhir.secrecy import secret_in
+from p2pmed.medical.fhir.secrecy import restricted_category_in
 from p2pmed.values import replace
 
 _LINKED: Final = re.compile(rb'"(?:basedOn|derivedFrom|result|hasMember)"')
@@ -58,7 +58,9 @@ def as_closed_as_sources(
                 closing += [(at, source)] if source in KEPT else []
             elif source is not None:
                 heirs.setdefault(source, []).append(at)
-        if each.category in KEPT and (with_members or secret_in({"code": members.get("code")})):
+        if each.category in KEPT and (
+            with_members or restricted_category_in({"code": members.get("code")})
+        ):
             for reference in _references(members, "result", "hasMember"):
                 part = find(reference, at)
                 if isinstance(part, int) and _is_unnamed_finding(resources[part]):

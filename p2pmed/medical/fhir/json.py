@@ -42,7 +42,7 @@ _OTHERS: Final = (
 _WEB_PAGE: Final = "it is a web page, perhaps the server's refusal: download the file again"
 
 
-class Number(str):
+class JsonNumber(str):
     """A JSON number as it was written: 6.50 is not 6.5."""
 
     __slots__ = ()
@@ -79,16 +79,19 @@ def _refuse_constant(_: str) -> NoReturn:
 
 
 _STRICT: Final = json.JSONDecoder(
-    object_pairs_hook=_once, parse_int=Number, parse_float=Number, parse_constant=_refuse_constant
+    object_pairs_hook=_once,
+    parse_int=JsonNumber,
+    parse_float=JsonNumber,
+    parse_constant=_refuse_constant,
 )
 _LENIENT: Final = json.JSONDecoder(
-    parse_int=Number, parse_float=Number, parse_constant=_refuse_constant
+    parse_int=JsonNumber, parse_float=JsonNumber, parse_constant=_refuse_constant
 )
 _encode: Final = msgspec.json.Encoder(enc_hook=len).encode
 
 
 def parse_json(text: str | bytes, path: str) -> Any:
-    """The value that ``text`` spells, numbers as ``Number``.
+    """The value that ``text`` spells, numbers as ``JsonNumber``.
 
     Raises ``InvalidTransaction``, naming ``path``, if it is not JSON, or a key stands twice.
     """
@@ -173,7 +176,7 @@ def encode_json(value: Any) -> bytes:
 
 
 def _write(value: Any, written: list[str]) -> None:
-    if isinstance(value, Number):
+    if isinstance(value, JsonNumber):
         written.append(value)
     elif isinstance(value, str):
         written.append(encode_basestring(value))
@@ -303,7 +306,7 @@ def as_objects(value: Any, path: str) -> list[dict[str, Any]]:
 
 
 def as_text(value: Any, path: str) -> str:
-    """A text. Raises ``InvalidTransaction`` for anything else: a ``Number`` is none."""
+    """A text. Raises ``InvalidTransaction`` for anything else: a ``JsonNumber`` is none."""
     if type(value) is not str:
         raise InvalidTransaction(say("{0}: expected a text", path))
     return value

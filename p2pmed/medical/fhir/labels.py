@@ -92,7 +92,7 @@ def of_whole(document: Mapping[str, Any], head: Mapping[str, Any]) -> Category |
     return labelled_category([*labels_in(document), *labels_in(head)])
 
 
-def kept_as(members: Mapping[str, Any], category: Category) -> dict[str, Any]:
+def with_category_label(members: Mapping[str, Any], category: Category) -> dict[str, Any]:
     """``members`` for readers elsewhere: what was put under the keys of a secret says so."""
     if category not in KEPT or labelled_category(labels_in(members)):
         return dict(members)
@@ -117,7 +117,7 @@ def category_meta(category: Category | None) -> dict[str, Any] | None:
 
 
 def as_written(members: Mapping[str, Any]) -> dict[str, Any]:
-    """``members`` without what ``kept_as`` added: a record that comes back is known again."""
+    """``members`` without what ``with_category_label`` added: a returning record is known again."""
     made = {**members, "meta": dict(members.get("meta", {}))}
     labels = made["meta"].pop("security", [])
     if rest := [label for label in labels if label.get("display") != OURS["display"]]:

@@ -2,7 +2,7 @@
 
 A value may be an Observation, a component of one, or an Observation inside a report. Each comes
 out as an Observation that stands alone, with its own code, value, time, status and specimen.
-``number_in`` then gives its number, and ``catalogue.result_in`` what it means as a test.
+``number_in`` then gives its number, and ``catalogue.lab_result_in`` what it means as a test.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ from typing import Any, Final, TypeAlias
 
 from p2pmed.medical.fhir.common_elements import quantity_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import stands_in_summary
+from p2pmed.medical.fhir.display.record_status import belongs_in_summary
 from p2pmed.medical.fhir.display.specimens import specimen_of
 from p2pmed.medical.fhir.display.values import quantity_text
-from p2pmed.medical.fhir.json import Number, decimal_of
+from p2pmed.medical.fhir.json import JsonNumber, decimal_of
 from p2pmed.medical.fhir.meals import measured_components
 from p2pmed.values import Redacted
 
@@ -70,7 +70,7 @@ def number_in(observation: Members) -> ObservedNumber | None:
     """
     quantity = quantity_of(observation) or {}
     number = quantity.get("value")
-    if not isinstance(number, Number) or (value := decimal_of(number)) is None:
+    if not isinstance(number, JsonNumber) or (value := decimal_of(number)) is None:
         return None
     return ObservedNumber(
         value=value,
@@ -102,4 +102,4 @@ def _contained(inner: Members, outer: Members) -> Members:
     if name := specimen_of({**inner, "contained": outer["contained"]}):
         inner = {**inner, "specimen": {"display": name}}
     found = {e: outer[e] for e in ("status", "issued") if e in outer} | as_part(inner, outer)
-    return found if stands_in_summary(outer) else found | {"status": "cancelled"}
+    return found if belongs_in_summary(outer) else found | {"status": "cancelled"}

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from decimal import Decimal
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.json import decimal_of
 from p2pmed.medical.fhir.observations import number_in
@@ -38,7 +38,7 @@ def normalised(text: object) -> str:
 
 def words_of(flag: Members) -> list[str]:
     """The codes and the text of one ``interpretation``, in capitals."""
-    return [normalised(each).upper() for each in (*codes_in(flag), concept_text(flag)) if each]
+    return [normalised(each).upper() for each in (*concept_codes(flag), concept_text(flag)) if each]
 
 
 def flags_after_correction(new: Members, old: Members) -> list[Members]:

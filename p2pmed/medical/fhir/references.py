@@ -41,7 +41,7 @@ class Pointer(Redacted, kw_only=True):
         return f"{self.base}{self.type}/{self.id}"
 
 
-def read_pointer(reference: str) -> Pointer | None:
+def parse_fhir_reference(reference: str) -> Pointer | None:
     """``Patient/1``, ``https://a.example/fhir/Patient/1/_history/3``; ``None`` for other forms."""
     found = _POINTER.fullmatch(reference)
     return found and Pointer(base=found["base"] or "", type=found["type"], id=found["id"])
@@ -81,18 +81,18 @@ def is_everywhere(name: str) -> bool:
     """Whether a reference in full spelling means the same in every document: an address at a server
     that has a name, or a UUID. ``Patient/1`` does not.
     """
-    pointer = read_pointer(name)
+    pointer = parse_fhir_reference(name)
     if pointer is None:
         is_urn = name.startswith(_URN) and is_uuid(name.removeprefix(_URN))
         return is_urn and not is_made_up(name)
     return is_uuid(pointer.id) or (bool(pointer.base) and not _ONE_MACHINE.match(name))
 
 
-def names_of(name: str) -> tuple[str, ...]:
+def reference_spellings(name: str) -> tuple[str, ...]:
     """All spellings of a name that means the same everywhere; none if it does not."""
     if not is_everywhere(name):
         return ()
-    pointer = read_pointer(name)
+    pointer = parse_fhir_reference(name)
     if pointer is None:
         return name, f"Patient/{name.removeprefix(_URN).lower()}"
     own = f"Patient/{pointer.id.lower()}" if is_uuid(pointer.id) else ""
@@ -143,7 +143,7 @@ class Links:
     def names(self, index: int) -> Iterable[str]:
         """How others may refer to an entry."""
         place = self._places[index]
-        pointer = read_pointer(place.url)
+        pointer = parse_fhir_reference(place.url)
         own = pointer.name if pointer else place.url
         by_id = f"{self.server(index)}{place.type}/{place.id}" if place.id else ""
         return dict.fromkeys(name for name in (own, by_id) if name)
@@ -153,7 +153,7 @@ class Links:
         in the document, the reference's full spelling.
         """
         name = reference
-        if pointer := read_pointer(reference):
+        if pointer := parse_fhir_reference(reference):
             name = pointer.name if pointer.base else self.server(index) + pointer.name
         found = self._by_name.get((self._places[index].within, name))
         if found is None:
@@ -162,5 +162,5 @@ class Links:
 
 
 def _base(url: str) -> str:
-    pointer = read_pointer(url)
+    pointer = parse_fhir_reference(url)
     return pointer.base if pointer else ""

@@ -19,7 +19,7 @@ _encode: Final = msgspec.json.Encoder(enc_hook=lambda other: {repr(type(other)):
 
 
 @contextmanager
-def remembering() -> Iterator[None]:
+def caching_by_resource() -> Iterator[None]:
     """Within the block, each ``cached_by_resource`` function runs once for equal arguments."""
     token = _ANSWERS.set({})
     try:

@@ -161,7 +161,7 @@ class RestrictedWords(Redacted):
     def secret_of(self, text: str) -> Category | None:
         """Return the sensitive-data category that a text explicitly reveals about this patient."""
         with self.in_force():
-            return secret_of(text)
+            return restricted_category_of(text)
 
     def hints_at(self, text: str) -> Category | None:
         """Return the sensitive-data category that a text may reveal about this patient, if any."""
@@ -208,7 +208,7 @@ def has_choices() -> bool:
     return bool(choices and (choices.closed or choices.opened or choices.earlier))
 
 
-def secret_of(text: str, codes: Iterable[str] = ()) -> Category | None:
+def restricted_category_of(text: str, codes: Iterable[str] = ()) -> Category | None:
     """The closed category in which ``text`` belongs; ``None`` if it names no secret.
 
     ``codes`` are of ICD-10, LOINC or SNOMED CT; the first two are also found in the text. A
@@ -222,7 +222,7 @@ def hinted_restriction(text: str, codes: Iterable[str] = ()) -> Category | None:
     return _judged([text], codes, medicines=True)
 
 
-def is_delicate(text: str, members: Mapping[str, Any]) -> bool:
+def is_kept_off_sheets(text: str, members: Mapping[str, Any]) -> bool:
     """Whether a record stays off sheets: by its label, or as a medicine that tells an illness."""
     return bool(
         labelled_category(labels_in(members)) or (is_medicine(members) and hinted_restriction(text))
@@ -246,7 +246,7 @@ def is_danger_sign(members: Mapping[str, Any]) -> bool:
     return is_one and any(each in str(members.get("code")) for each in _DANGER_SYSTEMS)
 
 
-def secret_in(members: Mapping[str, Any]) -> Category | None:
+def restricted_category_in(members: Mapping[str, Any]) -> Category | None:
     """The closed category in which a FHIR resource belongs by its codes and texts."""
     kind, code = str(members.get("resourceType")), members.get("code")
     if kind == "RelatedPerson":

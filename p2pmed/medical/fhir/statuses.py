@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import msgspec
 
-from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.codes import concept_codes
 
 UNKNOWN: Final = "unknown"
 """Nobody knows whether it goes on. R4 has no such code for an illness, which then has none."""
@@ -40,8 +40,8 @@ def may_end(members: Mapping[str, Any]) -> bool:
     kind = str(members.get("resourceType"))
     if kind not in _SYSTEMS:
         return members.get("status") in _OPEN.get(kind, ())
-    is_void = {"refuted", "entered-in-error"} & {*codes_in(members.get("verificationStatus"))}
-    return not is_void and next(codes_in(members.get("clinicalStatus")), "") in _OPEN[kind]
+    is_void = {"refuted", "entered-in-error"} & {*concept_codes(members.get("verificationStatus"))}
+    return not is_void and next(concept_codes(members.get("clinicalStatus")), "") in _OPEN[kind]
 
 
 def members_with(members: Mapping[str, Any], kind: str, status: str) -> dict[str, Any]:

@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from p2pmed.medical.fhir.references import read_pointer, read_search
+from p2pmed.medical.fhir.references import parse_fhir_reference, read_search
 from p2pmed.medical.fhir.types import ACTOR_FIELDS, PATIENT_FIELDS
 from p2pmed.values import Redacted
 
@@ -71,7 +71,7 @@ def _named(value: Any, path: str) -> Iterator[Named]:
     reference = reference if type(reference) is str else ""
     number = _number(value.get("identifier"))
     if reference or number:
-        pointer, search = read_pointer(reference), read_search(reference)
+        pointer, search = parse_fhir_reference(reference), read_search(reference)
         kind = (pointer and pointer.type) or (search and search[0]) or value.get("type")
         yield Named(
             path=path,

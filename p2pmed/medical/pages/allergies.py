@@ -12,7 +12,7 @@ from typing import Final
 
 from p2pmed.medical.fhir.display import ResourceDescription, resource_description
 from p2pmed.medical.fhir.display.no_allergy import ALL, none_of
-from p2pmed.medical.patient.chart import BarReason, ChartItem, ChartItems
+from p2pmed.medical.patient.chart import ChartItem, ChartItems, ContraindicationReason
 from p2pmed.medical.patient.chart.allergies import (
     ALLERGIES,
     RESTRICTED,
@@ -39,7 +39,7 @@ class Allergy(Redacted, kw_only=True):
     """``False`` for what is not borne, such as milk, without being an allergy."""
     of: str = ""
     """Of a "none": of which kind; empty for all."""
-    ground: BarReason = BarReason.ENTRY
+    ground: ContraindicationReason = ContraindicationReason.ENTRY
     is_restricted: bool = False
     """Whether it comes from a restricted record that is no allergy entry, and is not printed."""
 
@@ -47,7 +47,7 @@ class Allergy(Redacted, kw_only=True):
     def names_itself(self) -> bool:
         """Whether its own words say what it is: "Allergy to nut"."""
         says_so = any(word in self.text.casefold() for word in ("allerg", "intoleran"))
-        return says_so or self.ground is not BarReason.ENTRY
+        return says_so or self.ground is not ContraindicationReason.ENTRY
 
     @property
     def for_others(self) -> Allergy:
@@ -93,8 +93,9 @@ def allergies(
                 day=each.day,
                 is_allergy=each.resource.get("type") != "intolerance",
                 of="" if (none := none_of(each.resource)) == ALL else none,
-                ground=each.ground or BarReason.ENTRY,
-                is_restricted=each.ground is not BarReason.ENTRY and each.record in restricted,
+                ground=each.ground or ContraindicationReason.ENTRY,
+                is_restricted=each.ground is not ContraindicationReason.ENTRY
+                and each.record in restricted,
             )
             for each in items
         )
@@ -129,12 +130,12 @@ def _not_outdated(found: ChartItems) -> list[ChartItem]:
 
 def _said(item: ChartItem, record: ResourceDescription) -> ResourceDescription:
     """Describe an item for the allergy strip; of a finding, only the allergy is shown."""
-    if item.ground is BarReason.REACTION:
+    if item.ground is ContraindicationReason.REACTION:
         said = reaction_texts(item)
         return ResourceDescription(what=str(said), about=said, marks=record.marks)
-    if item.ground is BarReason.ORDER:
+    if item.ground is ContraindicationReason.ORDER:
         return ResourceDescription(what=record.what, about=record.about, marks=record.marks)
-    if item.ground is BarReason.ENTRY:
+    if item.ground is ContraindicationReason.ENTRY:
         return record
     own = resource_description(item.resource)
     return replace(own, marks=(*own.marks, *(e for e in record.marks if e == DISAGREES)))

@@ -10,7 +10,7 @@ from aiohttp import web
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.care.prescriptions.pages import open_despite
-from p2pmed.medical.catalogue import Catalogue
+from p2pmed.medical.catalogue import ConceptCatalogue
 from p2pmed.medical.catalogue.rows import LANGUAGES, ConceptRow
 from p2pmed.medical.fhir.display.no_allergy import says_none
 from p2pmed.medical.pages.record_translation import RECORD
@@ -87,7 +87,7 @@ async def _nothing_new(site: Site, request: web.Request) -> web.StreamResponse:
     raise web.HTTPSeeOther(f"/p/{request.match_info['handle']}")
 
 
-def _allergens(site: Site, request: web.Request) -> Catalogue:
+def _allergens(site: Site, request: web.Request) -> ConceptCatalogue:
     """With the names of vaccines in the page's language, which no table has."""
     language, node = site.words(request), site.node
     every = all_allergens(node.medicines.tables, node.codes.catalogue())

@@ -14,9 +14,9 @@ from typing import Any, Final
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.fhir.display.values import quantity_text
 from p2pmed.medical.fhir.observations import number_in
-from p2pmed.medical.fhir.repeats import cached_by_resource, remembering
+from p2pmed.medical.fhir.repeats import cached_by_resource, caching_by_resource
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import age_of, days_of
+from p2pmed.medical.patient.chart import age_of, fhir_date_range
 from p2pmed.medical.patient.chart.measurements import is_impossible, measured_codes
 from p2pmed.values import Redacted, Value
 
@@ -78,7 +78,7 @@ class Chart(Redacted, kw_only=True):
     """The newest first."""
 
 
-@remembering()
+@caching_by_resource()
 def charts(records: Iterable[tuple[int, Mapping[str, Any]]], *, birth_date: str) -> list[Chart]:
     """Draw a graph for each measurement of which a patient has two or more readings."""
     found: dict[tuple[str, str], dict[int, dict[int, tuple[str, float]]]] = {}
@@ -114,7 +114,7 @@ def _is_reported(name: str, first_day: str, birth_date: str) -> bool:
     """Height and head are drawn for those who were still growing on the first day."""
     if name in ("pressure", "weight"):
         return True
-    days = days_of(first_day)
+    days = fhir_date_range(first_day)
     age = age_of(birth_date if days else "", days[0] if days else date.min)
     return age.is_known and age.may_be(0, 12 * GROWN_YEARS)
 

@@ -10,10 +10,10 @@ from contextlib import suppress
 from typing import Any, TypeAlias
 
 from p2pmed.errors import INPUT_ERRORS
-from p2pmed.medical.catalogue import Catalogue, Certainty, Diagnosis, shipped_catalogue
+from p2pmed.medical.catalogue import Certainty, ConceptCatalogue, Diagnosis, shipped_catalogue
 from p2pmed.medical.catalogue.choices import OFFERED, Option, chosen, meaning_of, typed
 from p2pmed.medical.catalogue.suggestions import has_every_word
-from p2pmed.medical.catalogue.suitability import Who
+from p2pmed.medical.catalogue.suitability import SexAndAge
 from p2pmed.medical.catalogue.topics import is_fast_acting, may_be_any_test
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.record.typed.fields import ICD_10
@@ -21,13 +21,13 @@ from p2pmed.medical.record.typed.fields import ICD_10
 Form: TypeAlias = Mapping[str, Sequence[str]]
 
 
-def with_choice(catalogue: Catalogue, form: Form, kind: str, text: str) -> list[str]:
+def with_choice(catalogue: ConceptCatalogue, form: Form, kind: str, text: str) -> list[str]:
     """The words of a field with what was chosen for them. Raises ``ConfigError``."""
     sure = next((e for e in form.get(f"sure {kind} {text}", ()) if e in tuple(Certainty)), "")
     return chosen(catalogue, kind, text, form.get(f"as {kind} {text}", ()), sure)
 
 
-def _matters(catalogue: Catalogue, kind: str, text: str, options: Sequence[Option]) -> bool:
+def _matters(catalogue: ConceptCatalogue, kind: str, text: str, options: Sequence[Option]) -> bool:
     """Whether a choice may change something during the visit, and not only a later report."""
     if kind == "test":
         is_offered = any(not each.pick.startswith("other-test") for each in options)
@@ -36,7 +36,7 @@ def _matters(catalogue: Catalogue, kind: str, text: str, options: Sequence[Optio
 
 
 async def box(
-    site: Site, language: str, form: Form, kind: str, text: str, who: Who
+    site: Site, language: str, form: Form, kind: str, text: str, who: SexAndAge
 ) -> dict[str, Any]:
     """What ``counts-as.html`` shows. A loaded ICD-10 adds its codes to the catalogue's rows."""
     catalogue, texts = await site.node.codes.searchable(), [text]

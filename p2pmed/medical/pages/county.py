@@ -20,7 +20,7 @@ from p2pmed.medical.insurance.claims.answers import Claim
 from p2pmed.medical.insurance.claims.views import unsettled
 from p2pmed.medical.insurance.claims.written_rules import encoded_rule
 from p2pmed.medical.node_types import Node
-from p2pmed.medical.offices import stands_for
+from p2pmed.medical.offices import holds_office
 from p2pmed.medical.pages.links import branches
 from p2pmed.medical.pages.recalls import holders_of_recalled
 from p2pmed.medical.pages.site_types import Site
@@ -188,7 +188,7 @@ def _contracts(node: Node) -> list[Contract]:
             pays=encoded_rule(row.terms.allowed),
         )
         for product, row in PRODUCTS.scan(node.state())
-        if stands_for(node.desk, row.terms.hospital) and not row.approved
+        if holds_office(node.desk, row.terms.hospital) and not row.approved
     ]
 
 

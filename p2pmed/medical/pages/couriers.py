@@ -25,7 +25,7 @@ from p2pmed.medical.exchange.couriers.service import (
 )
 from p2pmed.medical.pages.offers import OFFERED_MS, Offers, ended, square_for
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 
 HAND_IN: Final = "/hand-in/"
 
@@ -51,7 +51,7 @@ class _Pages:
         door = self._open_door() or node.desk.entropy.token(12).hex()
         self._door = door, node.desk.clock.wall_ms()
         here = node.desk.describe(node.key).place
-        places = {row.place for _, row in MEMBERS.scan(node.state()) if takes_parcels(row)}
+        places = {row.place for _, row in MEMBER_TABLE.scan(node.state()) if takes_parcels(row)}
         roads = self._couriers.road().places
         places |= {road.place for road in roads if road.awaits_answer}
         words: dict[str, Any] = {

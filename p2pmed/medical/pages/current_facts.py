@@ -12,7 +12,7 @@ from p2pmed.medical.fhir.display import ResourceDescription, resource_descriptio
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.sections import section_of
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import Chart, moment_of, orders_of
+from p2pmed.medical.patient.chart import Chart, orders_of, resource_moment_ms
 from p2pmed.medical.patient.chart.medicines import is_refill_late, is_single_dose, with_other_parts
 from p2pmed.medical.patient.chart.order_ends import may_have_expired
 from p2pmed.medical.record.origins import origin_event_in
@@ -124,7 +124,7 @@ def _last_doses(chart: Chart) -> dict[int, GivenDose | None]:
 
 
 def _time_of_single_dose(members: Mapping[str, Any]) -> int:
-    return moment_of(members) if is_single_dose(members) else 0
+    return resource_moment_ms(members) if is_single_dose(members) else 0
 
 
 def _main_diagnosis_last(

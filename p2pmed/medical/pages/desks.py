@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.functions.function import GOODS
-from p2pmed.functions.roles import ADMINISTRATOR, FRONT_DESK_ROLES, PRESCRIBER, StaffRole
+from p2pmed.functions.function import GOODS_DEVICE_ROLES
+from p2pmed.functions.roles import ADMIN_ROLES, FRONT_DESK_ROLES, PRESCRIBER_ROLES, StaffRole
 from p2pmed.identity.roles import Role
 from p2pmed.medical.node_types import Node
 from p2pmed.mesh.membership import member
@@ -14,11 +14,11 @@ from p2pmed.node.roles import own_roles
 TREATING: Final = frozenset({Role.CLINIC, Role.HOSPITAL})
 OVERSEEING: Final = frozenset({Role.COUNTY, Role.INSURER})
 DESKS: Final = (
-    ("/ward", {Role.HOSPITAL}, PRESCRIBER, "refer"),
+    ("/ward", {Role.HOSPITAL}, PRESCRIBER_ROLES, "refer"),
     ("/today", TREATING, FRONT_DESK_ROLES, "visits"),
-    ("/county", OVERSEEING, ADMINISTRATOR, "claim"),
+    ("/county", OVERSEEING, ADMIN_ROLES, "claim"),
     ("/dispense", {*TREATING, Role.PHARMACY}, {StaffRole.PHARMACIST}, "prescription"),
-    ("/stock", GOODS, {StaffRole.STOREKEEPER}, "stock"),
+    ("/stock", GOODS_DEVICE_ROLES, {StaffRole.STOREKEEPER}, "stock"),
 )
 """Each first page: at which devices, for which staff roles, and the function that it needs."""
 

@@ -20,7 +20,7 @@ from p2pmed.functions.roles import FRONT_DESK_ROLES
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.node_types import Node
-from p2pmed.medical.pages.people import Row, rows_of, search
+from p2pmed.medical.pages.people import Row, people_rows, search
 from p2pmed.medical.pages.photos import posted
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.treat import ask_for_card, is_stranger
@@ -88,7 +88,7 @@ async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResp
         answer = await search(node, **{"name" if is_name else "number": typed})
         people = [(each.patient, each.demographics) for each in answer.patients]
         more, closed, unread = answer.more, answer.closed, answer.unread
-    rows = await rows_of(site, people)
+    rows = await people_rows(site, people)
     names = [name for row in rows for name in (row.name, *row.names)]
     is_sure = is_sure or any(has_words(name, typed) for name in names)
     if len(rows) == 1 and is_sure and not (more or closed or unread):
@@ -177,4 +177,4 @@ async def rows_found(site: Site, typed: str) -> list[Row]:
     if typed and not people:
         answer = await search(node, **{"name" if any(map(str.isalpha, typed)) else "number": typed})
         people = [(each.patient, each.demographics) for each in answer.patients]
-    return await rows_of(site, people)
+    return await people_rows(site, people)

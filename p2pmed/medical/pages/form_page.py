@@ -13,7 +13,7 @@ from p2pmed.medical.pages.photos import read_form, read_photo
 from p2pmed.medical.pages.site_types import Site
 
 
-class Fields(dict[str, str]):
+class TypedFormFields(dict[str, str]):
     """What was typed; a field that the form does not have is empty."""
 
     def __missing__(self, name: str) -> str:
@@ -25,7 +25,7 @@ class FormPage:
 
     def __init__(self, site: Site, request: web.Request) -> None:
         self.site, self.request, self.node = site, request, site.node
-        self.typed, self.photos = Fields(), list[bytes]()
+        self.typed, self.photos = TypedFormFields(), list[bytes]()
         self.fault: P2pmedError | None = None
         self.read_as = ""
         self.results: dict[str, Any] = {}
@@ -37,7 +37,7 @@ class FormPage:
 
     def done(self, **results: Any) -> None:
         """Empty the form, and keep ``results`` for the template."""
-        self.typed, self.results = Fields(), results
+        self.typed, self.results = TypedFormFields(), results
 
     def show(self, template: str, **variables: Any) -> web.Response:
         """The template, which is also given ``typed``, ``fault`` and the results."""
@@ -60,7 +60,11 @@ def add_form(site: Site, path: str, show: Show, press: Press, scan: str = "", **
         page = FormPage(site, request)
         try:
             sent = await read_form(request)
-            page.typed, page.photos, page.read_as = Fields(sent.texts), sent.files, sent.read_as
+            page.typed, page.photos, page.read_as = (
+                TypedFormFields(sent.texts),
+                sent.files,
+                sent.read_as,
+            )
             if not request.content_type.startswith("multipart/"):  # spaces count in a passphrase
                 page.typed["words"] = str((await request.post()).get("words", ""))
             if scan and sent.files:

@@ -24,17 +24,17 @@ from p2pmed.medical.fhir.secrecy import choose, with_restriction_choices
 from p2pmed.medical.pages import pickers
 from p2pmed.medical.pages.desks import desks_of
 from p2pmed.medical.pages.menu import MENU, UNDER, destinations, tabs
-from p2pmed.medical.pages.person import OpenedPatient, person_of
+from p2pmed.medical.pages.person import OpenedPatient, open_patient_for_page
 from p2pmed.medical.pages.record_translation import ClinicLanguage, language_in
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.switches import Switches
 from p2pmed.medical.record.cards import CARD_PREFIX, EMERGENCY_PREFIX
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY
-from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.patients import PATIENT_TABLE
 from p2pmed.medical.record.policy import ORDINARY, RESTRICTED_CATEGORIES
 from p2pmed.medical.supply.medicines.rulebook.in_force import law_at
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.node.roles import has_role
 from p2pmed.sentences import say
 
@@ -127,14 +127,14 @@ class ClinicFrame(Frame):
         return self.site.node.visits._unfinished
 
     async def person(self, subject: bytes, handle: str, *, strip: bool) -> OpenedPatient:
-        return await person_of(self.site.node, subject, handle, strip=strip)
+        return await open_patient_for_page(self.site.node, subject, handle, strip=strip)
 
     async def people(self, subjects: Iterable[bytes]) -> Mapping[bytes, Any]:
         return await self.site.node.visits._people(subjects)
 
     def subject_of(self, digits: str) -> bytes:
         first = bytes.fromhex(digits)
-        found = [first + rest for rest, _ in PATIENTS.scan(self.site.node.state(), first)]
+        found = [first + rest for rest, _ in PATIENT_TABLE.scan(self.site.node.state(), first)]
         return found[0] if len(found) == 1 else b""
 
     def options(
@@ -159,5 +159,5 @@ class ClinicFrame(Frame):
         place = own_place(node.desk)
         if say("everybody at {0}", place) not in names:
             return [*names]
-        laptops = {row.name for _, row in MEMBERS.scan(node.state()) if row.place == place}
+        laptops = {row.name for _, row in MEMBER_TABLE.scan(node.state()) if row.place == place}
         return [each for each in names if each not in laptops]

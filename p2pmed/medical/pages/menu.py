@@ -9,8 +9,14 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Final
 
 from p2pmed.app.web.pages.frame import Tab
-from p2pmed.functions.function import CLINICS
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, BILLING, FRONT_DESK_ROLES, STOCK_ROLES
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES
+from p2pmed.functions.roles import (
+    ADMIN_ROLES,
+    ALL_STAFF,
+    BILL_ROLES,
+    FRONT_DESK_ROLES,
+    STOCK_ROLES,
+)
 from p2pmed.identity.roles import Role
 from p2pmed.medical.pages.desks import desks_of, roles_of
 from p2pmed.medical.pages.site_types import Site
@@ -101,13 +107,13 @@ UNDER: Final = dict.fromkeys(
 """Pages whose address does not begin with that of their tab."""
 
 DESTINATIONS: Final = {
-    "day": FRONT_DESK_ROLES | ADMINISTRATOR,
+    "day": FRONT_DESK_ROLES | ADMIN_ROLES,
     "storeroom": STOCK_ROLES,
-    "office": BILLING,
+    "office": BILL_ROLES,
     "settings": ALL_STAFF,
 }
 """The groups of the bar, with the staff roles that work there."""
-_ONLY_AT: Final = {"/totals": (Role.COUNTY,), "/reports": (*CLINICS, Role.COUNTY)}
+_ONLY_AT: Final = {"/totals": (Role.COUNTY,), "/reports": (*CLINIC_DEVICE_ROLES, Role.COUNTY)}
 """Other facilities are refused these pages, even if their settings offer every function."""
 
 

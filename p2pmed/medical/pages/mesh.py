@@ -29,7 +29,7 @@ from p2pmed.medical.pages.own_entries import OwnEntries
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.mesh.discrepancies import Ruling
 from p2pmed.mesh.health import last_report
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.node.admin.merges import merge_choices, merges_of
 from p2pmed.node.status.neighbours import connected_devices, entries_to_send
@@ -185,7 +185,7 @@ def _linked(node: Node, observed: list[Observed]) -> list[PlaceRow]:
     scope, home, now_ms = node.desk.scope, node.desk.local_ledger, node.desk.clock.wall_ms()
     judged = partial(judge_place, now_ms=now_ms, version=running_version())
     near = {*connected_devices(node), *(validator_keys(home.epoch) if home else ())}
-    counties = {key for key, row in MEMBERS.scan(node.state()) if Role.COUNTY in row.roles}
+    counties = {key for key, row in MEMBER_TABLE.scan(node.state()) if Role.COUNTY in row.roles}
     above = set() if Role.COUNTY in scope.roles else counties
     rows = [
         judged(each.place, [replace(each, is_near=True)])

@@ -10,9 +10,9 @@ from typing import Final
 from aiohttp import web
 from markupsafe import Markup
 
-from p2pmed.app.web.pages.square_codes import drawn
+from p2pmed.app.web.pages.square_codes import draw_square_code
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.record.access.ended_access import has_ended
+from p2pmed.medical.record.access.ended_access import has_access_ended
 
 AT: Final = "/r/"
 OFFERED_MS: Final = 15 * 60_000
@@ -28,13 +28,13 @@ def ended() -> web.HTTPNotFound:
 def square_for(site: Site, path: str) -> Markup:
     """The code that leads a phone to ``path``; empty unless the pages are shared."""
     shared = next(iter(site.node.pages.show().addresses), "")
-    return drawn(shared.replace("https", "http", 1) + path) if shared else Markup()
+    return draw_square_code(shared.replace("https", "http", 1) + path) if shared else Markup()
 
 
 def secure_square_for(site: Site, path: str) -> Markup:
     """The same under the clinic's own certificate; empty without a valid one."""
     own = site.node.pages.show().own_address
-    return drawn(own + path) if own else Markup()
+    return draw_square_code(own + path) if own else Markup()
 
 
 class Offers:
@@ -56,7 +56,7 @@ class Offers:
     async def _fetch(self, request: web.Request) -> web.StreamResponse:
         """For anybody who has the path; a phone's browser and its viewer may each ask."""
         self._prune()
-        if (found := self._files.get(request.match_info["name"])) is None or has_ended(
+        if (found := self._files.get(request.match_info["name"])) is None or has_access_ended(
             self._desk, found[3]
         ):
             raise ended()

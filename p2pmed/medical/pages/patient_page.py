@@ -28,7 +28,7 @@ from p2pmed.medical.insurance.scheme.answers import Covered
 from p2pmed.medical.insurance.scheme.pages import helpers as insurance_helpers
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.current_facts import now
-from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.person import open_patient_for_page
 from p2pmed.medical.pages.photos import posted
 from p2pmed.medical.pages.recalls import recalled_for
 from p2pmed.medical.pages.site_types import Site
@@ -238,7 +238,7 @@ async def _record(
     node, insured = site.node, Covered(policies=(), claims=())
     with_closed = "closed" in request.query
     with node.opener.lent(unlocked_keys.patient, unlocked_keys.secrets), node.reader.by_patient():
-        person = await person_of(node, unlocked_keys.patient, "")
+        person = await open_patient_for_page(node, unlocked_keys.patient, "")
         items = [item for item in story_entries(person) if not is_aside(item)]
         days = await history(node, person, items, None if "show" in request.query else SHOWN)
         is_whole = "all" in request.query

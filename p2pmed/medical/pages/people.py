@@ -66,7 +66,7 @@ async def search(node: Node, *, name: str = "", birth: str = "", number: str = "
     return await found()
 
 
-async def rows_of(site: Site, patients: Iterable[tuple[bytes, bytes | None]]) -> list[Row]:
+async def people_rows(site: Site, patients: Iterable[tuple[bytes, bytes | None]]) -> list[Row]:
     """A row for each person, whatever several registrations say; with the FHIR Patient of each."""
     rows: dict[frozenset[bytes], Row] = {}
     for patient, raw in patients:

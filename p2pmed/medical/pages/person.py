@@ -11,8 +11,8 @@ from typing import Any
 
 from p2pmed.aio.threads import in_thread_if_many
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import COUNTER
-from p2pmed.medical.catalogue.suitability import Who
+from p2pmed.functions.roles import DISPENSING_ROLES
+from p2pmed.medical.catalogue.suitability import SexAndAge
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display import ResourceDescription
 from p2pmed.medical.fhir.display.names import is_former_name, name_text
@@ -23,7 +23,13 @@ from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.allergies import DISAGREES, Allergies, allergies
 from p2pmed.medical.pages.current_facts import is_listed, repeated_diagnosis
-from p2pmed.medical.patient.chart import GONE, BarReason, Chart, days_of, spoken_age
+from p2pmed.medical.patient.chart import (
+    WITHDRAWN_MARKS,
+    Chart,
+    ContraindicationReason,
+    fhir_date_range,
+    spoken_age,
+)
 from p2pmed.medical.patient.chart.service import OpenedChart
 from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.record.access.refused_work import RefusedWork, refused_of
@@ -83,13 +89,13 @@ class OpenedPatient(Redacted, kw_only=True):
         return self.opened.said
 
     @property
-    def who(self) -> Who:
+    def who(self) -> SexAndAge:
         """Sex and age, by which diagnoses, tests and medicines are suggested."""
-        return Who(self.gender, self.chart.age.youngest, self.chart.age.oldest)
+        return SexAndAge(self.gender, self.chart.age.youngest, self.chart.age.oldest)
 
     async def charts_on(self, node: Node, days: Iterable[str]) -> dict[str, Chart]:
         """Build the patient's chart as it was on each of these ISO dates, except today."""
-        spans = {each: days_of(each) for each in days if each != str(self.chart.day)}
+        spans = {each: fhir_date_range(each) for each in days if each != str(self.chart.day)}
         return {
             each: await node.charts._build(self.opened, day=span[0])
             for each, span in spans.items()
@@ -98,7 +104,7 @@ class OpenedPatient(Redacted, kw_only=True):
 
     def age_on(self, day: str) -> tuple[int, str] | None:
         """The patient's age on an ISO date, or her age today if ``day`` is not a date."""
-        days = days_of(day)
+        days = fhir_date_range(day)
         return spoken_age(self.birth_date, days[0]) if days else self.age
 
     @property
@@ -109,7 +115,7 @@ class OpenedPatient(Redacted, kw_only=True):
     def records(self) -> Iterator[tuple[TimelineItem, dict[str, Any]]]:
         """Records that hold today, with their members; none is put into words."""
         members = self.opened.said.members
-        current = (each for each in self.items if GONE.isdisjoint(each.marks))
+        current = (each for each in self.items if WITHDRAWN_MARKS.isdisjoint(each.marks))
         return ((each, members[each.id]) for each in current if each.id in members)
 
     def worded(self, item: TimelineItem) -> Said:
@@ -134,7 +140,7 @@ class OpenedPatient(Redacted, kw_only=True):
                 yield self.worded(item)
 
 
-async def person_of(
+async def open_patient_for_page(
     node: Node, patient: bytes, handle: str, *, strip: bool = False, known_ms: int | None = None
 ) -> OpenedPatient:
     """Open the record of ``patient``. The reading is announced, as every reading is.
@@ -197,7 +203,11 @@ async def _allergies(node: Node, person: OpenedPatient) -> Allergies:
     """Build a patient's allergy strip, marking the items from restricted records."""
     barred, on_list = person.chart.must_not_have, _on_list(person.chart)
     items = {each.id: each for each in person.items if each.id in on_list}
-    others = (items[each.record] for each in barred.items if each.ground is not BarReason.ENTRY)
+    others = (
+        items[each.record]
+        for each in barred.items
+        if each.ground is not ContraindicationReason.ENTRY
+    )
     restricted = await node.timelines.closed_among(others)
     found = await in_thread_if_many(
         len(items), allergies, barred, lambda e: person.worded(items[e.record])[0], restricted
@@ -216,7 +226,9 @@ async def _opened(
     node: Node, patient: bytes, strip: bool, known_ms: int | None
 ) -> tuple[OpenedChart, Chart]:
     """The audit names all of the record only for a page, and a role, that shows it."""
-    is_whole = not strip and (node.reader.is_by_patient() or has_role(node.sessions, COUNTER))
+    is_whole = not strip and (
+        node.reader.is_by_patient() or has_role(node.sessions, DISPENSING_ROLES)
+    )
     with nullcontext() if is_whole else reads_to("select"):
         items = await node.timelines.held_items(
             patient, known_ms=known_ms, person=True, bundles=True

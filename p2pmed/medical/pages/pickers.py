@@ -14,15 +14,15 @@ from p2pmed.identity.keys import short_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.medical.care.vaccines.events import events_in
-from p2pmed.medical.insurance.claims.adjudication import CLAIMS, POLICIES, PRODUCTS, PolicyRow
+from p2pmed.medical.insurance.claims.adjudication import CLAIM_TABLE, POLICIES, PRODUCTS, PolicyRow
 from p2pmed.medical.node_types import Node
-from p2pmed.medical.pages.people import Row, rows_of
+from p2pmed.medical.pages.people import Row, people_rows
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.facilities import current_facility_key
 from p2pmed.medical.supply.products.rows import products
 from p2pmed.medical.supply.stockbook.rules import ITEMS
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.node.admin.lookup import find_any_device
 from p2pmed.sentences import join_sentences, say, say_as
 from p2pmed.wire.typed_codes import spell_number
@@ -35,7 +35,7 @@ LOTS_MAX: Final = 4
 
 
 def _devices(node: Node) -> Iterator[tuple[str, str]]:
-    for key, row in MEMBERS.scan(node.state()):
+    for key, row in MEMBER_TABLE.scan(node.state()):
         if not row.revoked:
             yield key.hex(), f"{row.name} ({row.place})" if row.place else row.name
 
@@ -46,7 +46,7 @@ def _colleagues(node: Node) -> Iterator[tuple[str, str]]:
 
 
 def _successors(node: Node) -> Iterator[tuple[str, str]]:
-    rows = MEMBERS.scan(node.state())
+    rows = MEMBER_TABLE.scan(node.state())
     may = {
         key.hex() for key, row in rows if key != node.key and not CARE_ROLES.isdisjoint(row.roles)
     }
@@ -54,7 +54,9 @@ def _successors(node: Node) -> Iterator[tuple[str, str]]:
 
 
 def _places(node: Node) -> Iterator[tuple[str, str]]:
-    places = {row.place for _, row in MEMBERS.scan(node.state()) if row.place and not row.revoked}
+    places = {
+        row.place for _, row in MEMBER_TABLE.scan(node.state()) if row.place and not row.revoked
+    }
     return ((place, place_named(node, place)) for place in {*places, *node.desk.listed_places()})
 
 
@@ -80,7 +82,7 @@ def _contracts(node: Node) -> Iterator[tuple[str, str]]:
 
 
 def _claims(node: Node) -> Iterator[tuple[str, str]]:
-    for key, row in _newest(CLAIMS.scan(node.state()), lambda each: each.time)[:OPTIONS_MAX]:
+    for key, row in _newest(CLAIM_TABLE.scan(node.state()), lambda each: each.time)[:OPTIONS_MAX]:
         day, items = day_text(row.time // DAY_MS), ", ".join(e.item for e in row.body.lines)
         by = node.desk.describe(row.author).name
         number = spell_number(key.hex()[:8])
@@ -195,4 +197,4 @@ async def patients_for(site: Site, typed: str, chosen: str) -> list[Row]:
             found = tuple(error.patients)
     elif chosen in site.handles:
         found = (site.handles.patient(chosen),)
-    return await rows_of(site, [(each, await site.node.people.details(each)) for each in found])
+    return await people_rows(site, [(each, await site.node.people.details(each)) for each in found])

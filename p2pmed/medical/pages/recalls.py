@@ -11,14 +11,14 @@ from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.supply.drugs import devices_among, is_recalled, is_sale
-from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
+from p2pmed.medical.supply.drugs.queries import devices_sharing_shelf, holders_of_lot
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls, doubt_text
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.shops import store_place
-from p2pmed.medical.supply.stockbook import LotOnShelf, balances_at, lot_number
+from p2pmed.medical.supply.stockbook import LotOnShelf, lot_number, stock_balances_at
 from p2pmed.medical.supply.stockbook.current_shelf import shelves_now
-from p2pmed.medical.supply.stockbook.queries import expiry_of
-from p2pmed.medical.supply.stockbook.rules import SHELF_ENDS, MovementEndKind
+from p2pmed.medical.supply.stockbook.queries import lot_expiry_day
+from p2pmed.medical.supply.stockbook.rules import SHELF_END_KINDS, MovementEndKind
 from p2pmed.medical.supply.stockbook.usable import sealed_packs
 from p2pmed.values import Value
 
@@ -61,21 +61,21 @@ def recall_doubts(node: Node) -> list[str]:
     A lot that is used up counts too, until it has expired: its patients would have to be called.
     """
     recalls, state, today = Recalls(node.desk), node.state(), node.desk.days.this_day()
-    held = balances_at(state, store_place(node.desk)) if recalls.has_any else ()
+    held = stock_balances_at(state, store_place(node.desk)) if recalls.has_any else ()
     lots = dict.fromkeys((each.item, each.lot) for each in held)
     doubts = [(*e, code) for e in lots for code in recalls.doubted(*e) if not recalls.of(*e)]
     rows = node.medicines.rows() if doubts else {}
     return [
         doubt_text(lot, recalls.name_of(code), rows[item].name)
         for item, lot, code in doubts
-        if item in rows and not 0 < expiry_of(state, item, lot) < today
+        if item in rows and not 0 < lot_expiry_day(state, item, lot) < today
     ]
 
 
 def recalled_here(node: Node) -> tuple[RecalledHere, ...]:
     """Those of which this place gave something."""
     state, found = node.state(), []
-    shelf = shelf_of(state, node.key)
+    shelf = devices_sharing_shelf(state, node.key)
     for gtin, lot in Recalls(node.desk).pack_lots():
         ours = [each for each in holders_of_lot(state, gtin, lot) if each.holder in shelf]
         found.append(
@@ -100,7 +100,7 @@ def recalled_on_shelf(node: Node) -> list[tuple[str, str, str]]:
     recalls, place = Recalls(node.desk), store_place(node.desk)
     if not recalls.has_any:
         return []
-    lots = [each for each in shelves_now(node.desk, place) if each.end.kind in SHELF_ENDS]
+    lots = [each for each in shelves_now(node.desk, place) if each.end.kind in SHELF_END_KINDS]
     lying = (each for each in lots if each.quantity > 0 and recalls.of(each.item, each.lot))
     found = [(recalls.name_of(each.item), each.lot, each.item) for each in lying]
     named = {each[:2] for each in found}
@@ -136,7 +136,7 @@ async def recalled_and_sold(node: Node) -> list[tuple[str, str, str, str]]:
 
 def _lots_by_recall(node: Node, recalls: Recalls) -> Iterable[tuple[bytes, tuple[str, str]]]:
     place = store_place(node.desk)
-    here = ((each.item, lot_number(each.lot)) for each in balances_at(node.state(), place))
+    here = ((each.item, lot_number(each.lot)) for each in stock_balances_at(node.state(), place))
     lots = (*recalls.pack_lots(), *here)
     return {min(ids): each for each in lots if (ids := recalls.of(*each))}.items()
 
@@ -144,8 +144,8 @@ def _lots_by_recall(node: Node, recalls: Recalls) -> Iterable[tuple[bytes, tuple
 def holders_of_recalled(node: Node) -> dict[bytes, Counter[tuple[str, str]]]:
     """By recall, the loose units that this area's books still have, by place and item."""
     recalls, found = Recalls(node.desk), defaultdict[bytes, Counter[tuple[str, str]]](Counter)
-    for each in balances_at(node.state(), own_place(node.desk), below=True):
-        if each.end.kind in (*SHELF_ENDS, MovementEndKind.WAY):
+    for each in stock_balances_at(node.state(), own_place(node.desk), below=True):
+        if each.end.kind in (*SHELF_END_KINDS, MovementEndKind.WAY):
             for recall in recalls.of(each.item, each.lot):
                 found[recall][each.end.place, each.item] += each.quantity
     return found

@@ -11,7 +11,7 @@ from aiohttp import web
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.aio.threads import in_thread_if_many
 from p2pmed.app.web.pages.rights import is_of_here, may_write, place_named
-from p2pmed.app.web.pages.square_codes import drawn
+from p2pmed.app.web.pages.square_codes import draw_square_code
 from p2pmed.errors import Conflict, Denied, NotFound, P2pmedError
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.care.certificates.papers import PREFIX
@@ -41,7 +41,7 @@ from p2pmed.medical.pages.entry_correction import (
     receipts_of,
     take_back,
 )
-from p2pmed.medical.pages.people import Row, rows_of
+from p2pmed.medical.pages.people import Row, people_rows
 from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.pictures import pictures
 from p2pmed.medical.pages.recalls import recalled_implants
@@ -201,7 +201,7 @@ async def _relatives(site: Site, person: OpenedPatient) -> list[tuple[str, Row]]
     """Mother and children who are known here, each with the role."""
     found = [e for e in person.chart.relatives if site.node.patients.is_known(e.patient)]
     people = [(each.patient, await site.node.people.details(each.patient)) for each in found]
-    return list(zip((each.role for each in found), await rows_of(site, people), strict=True))
+    return list(zip((each.role for each in found), await people_rows(site, people), strict=True))
 
 
 async def _found(site: Site, request: web.Request) -> tuple[OpenedPatient, TimelineItem]:
@@ -311,7 +311,7 @@ async def _entry(
         details=list(references.details(references[item.id])),
         texts=[each for each in texts if each[1] not in codes],
         paper=await site.node.certificates.check(codes[0]) if codes else None,
-        code=drawn(codes[0]) if codes else "",
+        code=draw_square_code(codes[0]) if codes else "",
         curves=curves(members),
         pictures=files,
         deletable=_deletable(site, person, item),

@@ -26,7 +26,7 @@ from p2pmed.medical.care.visits.typed_texts import is_suspected
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.catalogue import shipped_catalogue
 from p2pmed.medical.clinic_time import day_before
-from p2pmed.medical.countries import GENERAL, countries
+from p2pmed.medical.countries import GENERAL_COUNTRY, countries
 from p2pmed.medical.earlier.stored_english import read_stored_sentence as read_english
 from p2pmed.medical.fhir.display import ResourceDescription
 from p2pmed.medical.fhir.display.elements import spaced
@@ -108,7 +108,7 @@ class ClinicLanguage(Language):
     """A language that can also say what records hold."""
 
     def __init__(
-        self, code: str, calendar: Calendar = Calendar.GREGORIAN, country: str = GENERAL
+        self, code: str, calendar: Calendar = Calendar.GREGORIAN, country: str = GENERAL_COUNTRY
     ) -> None:
         super().__init__(code, calendar)
         self._country = country
@@ -318,7 +318,9 @@ class ClinicLanguage(Language):
 @cache
 def language_in(country: str) -> Callable[[str, Calendar], ClinicLanguage]:
     """``ClinicLanguage`` for a clinic of a country; templates are cached by this object."""
-    return ClinicLanguage if country == GENERAL else partial(ClinicLanguage, country=country)
+    return (
+        ClinicLanguage if country == GENERAL_COUNTRY else partial(ClinicLanguage, country=country)
+    )
 
 
 def _doubt_said_once(entry: ResourceDescription) -> ResourceDescription:

@@ -34,7 +34,7 @@ from p2pmed.functions.roles import StaffRole
 from p2pmed.functions.staff_list import person_of
 from p2pmed.identity.release import version_order
 from p2pmed.medical.pages.drive_exchange import DriveExchange
-from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
+from p2pmed.medical.pages.form_page import FormPage, TypedFormFields, add_form
 from p2pmed.medical.pages.menu import MENU
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.switches import Switches
@@ -101,7 +101,7 @@ def _must_have_own_staff(page: FormPage) -> None:
         )
 
 
-def _chosen_roles(staff: Staff, typed: Fields) -> tuple[StaffRole, ...]:
+def _chosen_roles(staff: Staff, typed: TypedFormFields) -> tuple[StaffRole, ...]:
     """A person's roles with the form's changes: one that was taken away meanwhile stays away."""
     everybody = staff.list()
     people = (*everybody.staff, *everybody.elsewhere)
@@ -142,7 +142,7 @@ async def _change_staff(page: FormPage) -> None:
     page.done(done=action, name=name)
 
 
-def _is_further(typed: Fields) -> bool:
+def _is_further(typed: TypedFormFields) -> bool:
     """Whether the form only lets a person of the clinic's staff sign in here too."""
     return typed["act"] == "add" and bool(typed["further"])
 

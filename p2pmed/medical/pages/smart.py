@@ -9,7 +9,7 @@ from aiohttp import web
 
 from p2pmed.errors import Invalid
 from p2pmed.medical.exchange.fhir_server.smart import AUTHORIZE, EXCHANGE, Smart, read_launch
-from p2pmed.medical.pages.people import rows_of, search
+from p2pmed.medical.pages.people import people_rows, search
 from p2pmed.medical.pages.site_types import Site
 
 
@@ -35,7 +35,7 @@ def add_smart(site: Site, app: web.Application) -> None:
             )
         kind = "name" if any(map(str.isalpha, typed)) else "number"
         answer = await search(site.node, **{kind: typed})
-        rows = await rows_of(site, [(one.patient, one.demographics) for one in answer.patients])
+        rows = await people_rows(site, [(one.patient, one.demographics) for one in answer.patients])
         return _page(site, request, client=launch.client, typed=typed, found=rows)
 
     async def exchanged(request: web.Request) -> web.StreamResponse:

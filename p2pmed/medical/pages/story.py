@@ -27,15 +27,15 @@ from p2pmed.medical.care.visits.orders.course_doses import (
     first_dose,
     orders_by_record,
 )
-from p2pmed.medical.catalogue.lookup import words_of
-from p2pmed.medical.catalogue.medicines import codes_of
-from p2pmed.medical.catalogue.rows import SUBSTANCE
+from p2pmed.medical.catalogue.lookup import concept_wording
+from p2pmed.medical.catalogue.medicines import codes_of_system
+from p2pmed.medical.catalogue.rows import SUBSTANCE_SYSTEM
 from p2pmed.medical.clinic_time import if_timed
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display import ResourceDescription
 from p2pmed.medical.fhir.display.codes import concept_text
-from p2pmed.medical.fhir.display.record_status import stands_in_summary
-from p2pmed.medical.fhir.repeats import remembering
+from p2pmed.medical.fhir.display.record_status import belongs_in_summary
+from p2pmed.medical.fhir.repeats import caching_by_resource
 from p2pmed.medical.fhir.resources import has_media, occurred_day
 from p2pmed.medical.fhir.types import CATEGORY_OF
 from p2pmed.medical.node_types import Node
@@ -43,13 +43,17 @@ from p2pmed.medical.pages.curves import is_curve
 from p2pmed.medical.pages.dose_wording import as_dose
 from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.pictures import Picture, pictures
-from p2pmed.medical.patient.chart import origins_of, sources
+from p2pmed.medical.patient.chart import chart_origins, sources
 from p2pmed.medical.patient.chart.measurements import repeat_times
-from p2pmed.medical.patient.chart.medicines import MEDICINE, ends_treatment, is_stop
+from p2pmed.medical.patient.chart.medicines import (
+    MEDICATION_FIELD,
+    ends_treatment,
+    is_medicine_stop,
+)
 from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.patient.timelines.changed_details import with_changes
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.origins import is_dose, origin_in
+from p2pmed.medical.record.origins import is_dose_under_order, resource_origin
 from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.sentences import say
 from p2pmed.storage.staff_files import DEFAULT_NAME
@@ -163,7 +167,7 @@ async def history(
     It ends with the visit in which there are ``most`` entries.
     """
     visits = await in_thread_if_many(
-        len(person.items) // LIGHT, lambda: origins_of(person.opened).event
+        len(person.items) // LIGHT, lambda: chart_origins(person.opened).event
     )
     groups = {each.id: [each] for each in items}
     for each in items:
@@ -174,7 +178,7 @@ async def history(
         if most is None or len(chosen) < most:
             chosen += group[:most]
     await yield_to_loop()
-    with remembering():  # each refill has the same order
+    with caching_by_resource():  # each refill has the same order
         happened = [each async for each in node.desk.paced(_happenings(node, person, chosen), 200)]
     rows = groupby(happened, lambda each: visits.get(each.record) or _day_of(each))
     return [_row(person, key, list(some)) for key, some in rows]
@@ -194,7 +198,7 @@ def _row(person: OpenedPatient, key: bytes | str, some: list[Happening]) -> Day:
         parts = [*_with_changes_of_dose(person, parts)]
     times = repeat_times([person.said[each.record][1] for each in parts])
     parts = [replace(e, at_ms=at) if at else e for e, at in zip(parts, times, strict=True)]
-    is_later = visit is not None and bool(origin_in(person.said[visit.record][1]).follows)
+    is_later = visit is not None and bool(resource_origin(person.said[visit.record][1]).follows)
     day = _day_of(visit or some[0])
     return Day(day=day, visit=visit, entries=tuple(parts), is_later=is_later)
 
@@ -202,9 +206,11 @@ def _row(person: OpenedPatient, key: bytes | str, some: list[Happening]) -> Day:
 def _with_changes_of_dose(person: OpenedPatient, parts: Sequence[Happening]) -> Iterator[Happening]:
     """A visit changes a dose by stopping the medicine, and giving it again."""
     members = {each.record: person.said[each.record][1] for each in parts if not each.withdrawn}
-    given = {_medicine(e) for e in members.values() if MEDICINE in e and not ends_treatment(e)}
+    given = {
+        _medicine(e) for e in members.values() if MEDICATION_FIELD in e and not ends_treatment(e)
+    }
     for each in parts:
-        if is_stop(own := members.get(each.record, {})) and _medicine(own) in given:
+        if is_medicine_stop(own := members.get(each.record, {})) and _medicine(own) in given:
             marks = ("dose changed" if e == "stopped" else e for e in each.described.marks)
             yield replace(each, described=replace(each.described, marks=(*marks,)))
         else:
@@ -212,8 +218,8 @@ def _with_changes_of_dose(person: OpenedPatient, parts: Sequence[Happening]) -> 
 
 
 def _medicine(members: Mapping[str, Any]) -> Hashable:
-    named = members.get(MEDICINE)
-    return frozenset(codes_of(named, SUBSTANCE)) or words_of(named)
+    named = members.get(MEDICATION_FIELD)
+    return frozenset(codes_of_system(named, SUBSTANCE_SYSTEM)) or concept_wording(named)
 
 
 def _day_of(each: Happening) -> str:
@@ -247,7 +253,7 @@ def last_visit(person: OpenedPatient, items: Iterable[TimelineItem]) -> bytes:
     for each in items:
         if each.kind == "Encounter" and not (each.retracted or each.refusal):
             members = person.said[each.id][1]
-            if status_of(members) == "finished" and not origin_in(members).follows:
+            if resource_status(members) == "finished" and not resource_origin(members).follows:
                 return each.id
     return b""
 
@@ -282,9 +288,9 @@ def _happenings(
     orders = orders_by_record(person.chart)
     for item in chosen:
         one = _happening(node, person, items, item, staff)
-        if is_dose(members := person.said[item.id][1]):
+        if is_dose_under_order(members := person.said[item.id][1]):
             # Its own words have its number in the course.
-            at_ms = if_timed(sources.moment_of(members))
+            at_ms = if_timed(sources.resource_moment_ms(members))
             dose = GivenDose(day=one.day, at_ms=at_ms, number=1, total=1)
             one = _numbered(replace(one, dose=dose), numbers().get(item.id))
         elif item.id in orders:
@@ -322,7 +328,7 @@ def _happening(
         day=occurred_day(members),
         recorded_ms=item.recorded_ms,
         described=_in_clinic_words(described, receipt.entry.kind, members),
-        never=not stands_in_summary(members) and bool(NEVER.intersection(described.marks)),
+        never=not belongs_in_summary(members) and bool(NEVER.intersection(described.marks)),
         before=before,
         reason=reason.replace("-", " "),
         withdrawn=_withdrawn(node, item, staff),

@@ -15,7 +15,7 @@ from p2pmed.medical.countries import country_of
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.desks import roles_of
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.patients import PATIENT_TABLE
 from p2pmed.node.functions import CHOICES
 from p2pmed.wire.codec import Wire
 
@@ -41,7 +41,7 @@ class Switches:
         self._named = () if site.node.is_practice else site.node.desk.settings.functions
         if CHOICES.get(self._disk) is None:
             begin(self._node)
-            if next(PATIENTS.scan(self._node.state()), None):
+            if next(PATIENT_TABLE.scan(self._node.state()), None):
                 # An earlier version's home keeps those whose use only sealed records would tell.
                 self._put({name: True for name, each in self._options.items() if not each.used})
 

@@ -53,10 +53,10 @@ from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.access.refused_work import refused_work
 from p2pmed.medical.record.access.shared_rows import read_rows
 from p2pmed.medical.record.typed.fields import DIED
-from p2pmed.medical.supply.stockbook import item_of
+from p2pmed.medical.supply.stockbook import stock_item_of
 from p2pmed.medical.supply.stockbook.doubts import lots_in_doubt
 from p2pmed.medical.supply.stockbook.queries import LotOnShelf
-from p2pmed.mesh.membership import MEMBERS, device_names
+from p2pmed.mesh.membership import MEMBER_TABLE, device_names
 from p2pmed.node.roles import has_role, require
 from p2pmed.node.status.county_refusals import earlier_refusals
 from p2pmed.request import current_request
@@ -241,7 +241,7 @@ async def _paid_twice(site: Site) -> list[VisitBill]:
 def _knows_other_places(node: Node) -> bool:
     """Whether an alert could reach anybody."""
     place = own_place(node.desk)
-    return any(each.place != place for _, each in MEMBERS.scan(node.state()))
+    return any(each.place != place for _, each in MEMBER_TABLE.scan(node.state()))
 
 
 async def _keyed_pharmacies(site: Site) -> str:
@@ -332,13 +332,15 @@ async def _decide(site: Site, form: Mapping[str, str]) -> None:
     match form:
         case {"call": result}:
             until = picked_day(form.get("until", "")) if result == CallResult.COMES else None
-            await visits.call(patient, choice(CallResult, result), until=until)
+            await visits.call(patient, parse_form_choice(CallResult, result), until=until)
         case {"seen": record}:
-            await mark_seen(node, patient, record, choice(Then, form.get("then", "nothing")))
+            await mark_seen(
+                node, patient, record, parse_form_choice(Then, form.get("then", "nothing"))
+            )
         case {"answer": words, "question": record}:
             await visits.answer(node.desk.record(record), words)
         case {"done": done}:
-            await _settle(site, patient, choice(Ended, done))
+            await _settle(site, patient, parse_form_choice(Ended, done))
         case {"left": _}:
             await visits.leave(patient)
         case {"other": other}:
@@ -387,7 +389,7 @@ def picked_moment(text: str) -> int | None:
         ) from None
 
 
-def choice[ChoiceT: Enum](of: type[ChoiceT], text: str) -> ChoiceT:
+def parse_form_choice[ChoiceT: Enum](of: type[ChoiceT], text: str) -> ChoiceT:
     """What somebody chose. Raises ``ConfigError`` for nothing, and for what is no choice."""
     try:
         return of(text)
@@ -449,7 +451,9 @@ def _recalls(site: Site) -> dict[str, Any]:
 def _to_count(site: Site) -> list[tuple[str, LotOnShelf]]:
     """The lots that are in doubt after work apart, each with its item's name."""
     lots = lots_in_doubt(site.node.desk) if site.may("stock.count") else ()
-    return [(item.name, each) for each in lots if (item := item_of(site.node.state(), each.item))]
+    return [
+        (item.name, each) for each in lots if (item := stock_item_of(site.node.state(), each.item))
+    ]
 
 
 async def _from_home(site: Site) -> dict[str, Any]:

@@ -19,7 +19,7 @@ from p2pmed.errors import (
     P2pmedError,
 )
 from p2pmed.medical.node_types import Node
-from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.person import open_patient_for_page
 from p2pmed.medical.pages.photos import posted
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.record.access.patient_keys import UnlockedKeys
@@ -61,7 +61,9 @@ async def ask_for_card(
 ) -> web.StreamResponse:
     """The form. A ``card`` that was just scanned is not asked for again."""
     handle = handle or request.match_info["handle"]
-    person = await person_of(site.node, site.handles.patient(handle), handle, strip=True)
+    person = await open_patient_for_page(
+        site.node, site.handles.patient(handle), handle, strip=True
+    )
     held: set[str] = set()
     with suppress(Denied, NotFound):  # nothing is open yet
         held = {key.category for key in site.node.opener.ring(person.patient)}

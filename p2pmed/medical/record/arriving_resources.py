@@ -6,7 +6,7 @@ from p2pmed.medical.fhir.resources import Resource
 from p2pmed.values import Redacted
 
 
-class Arriving(Redacted, kw_only=True):
+class ArrivingResource(Redacted, kw_only=True):
     """A resource of a file that is about to be written."""
 
     place: int

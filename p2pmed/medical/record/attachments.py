@@ -146,7 +146,7 @@ class ChunkCipher:
     """Seals and opens the chunks of one attachment."""
 
     def __init__(self, secret: bytes) -> None:
-        derived = sealing.derive(secret, salt=b"", info=b"p2pmed/1 file")
+        derived = sealing.derive_hkdf(secret, salt=b"", info=b"p2pmed/1 file")
         self._key, self._nonce_key = derived[:32], derived[32:]
 
     def __repr__(self) -> str:

@@ -12,7 +12,7 @@ from typing import Any, Final
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.values import Redacted
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 ATTENDANCE: Final = "urn:p2pmed:attendance"
 JOINED: Final = {"url": "urn:p2pmed:joined", "valueBoolean": True}
@@ -31,7 +31,7 @@ class Attendance(Redacted, kw_only=True):
 
 def writer_name(writer: bytes) -> str:
     """Name a member of staff at one computer, by the computer's key followed by hers."""
-    return digest("visit writer", writer)[:16].hex()
+    return labelled_digest("visit writer", writer)[:16].hex()
 
 
 def with_attendance(raw: bytes, attendance: Attendance | None) -> bytes:

@@ -33,12 +33,12 @@ from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import EffectOnReads, NotSealed, TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keys.keyring import CategoryKey, Keeper, KeyRing, WrappedKeys
-from p2pmed.medical.record.patients import WRAPS_MAX, check_about_patient, wraps_fault
+from p2pmed.medical.record.patients import WRAPS_MAX, check_about_patient, duplicate_reader_fault
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.colleagues import facility_places
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import ERASABLE, Bytes16, NonNegativeInt, Text, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.wire.text import nfc_text
 
 TOKEN_BYTES: Final = 5
@@ -133,7 +133,7 @@ _transaction: Final = Family(ordered=False, traits=(TransactionTrait.AUTOMATIC, 
 
 def scope_id(use: IndexUse, place: str) -> bytes:
     """What names the index of a place (16 bytes)."""
-    return digest("index scope", cbor.encode([use.value, place]))[:16]
+    return labelled_digest("index scope", cbor.encode([use.value, place]))[:16]
 
 
 def index_topic(scope: bytes, epoch: int) -> bytes:
@@ -217,7 +217,7 @@ def may_begin(member_place: str, place: str) -> bool:
 
 
 def _check_key(act: Act[IndexKey], view: View) -> Rejection | None:
-    if fault := wraps_fault(act.body.wraps):
+    if fault := duplicate_reader_fault(act.body.wraps):
         return fault
     places = facility_places(view, act.member.place)
     return None if any(may_begin(at, act.body.place) for at in places) else Rejection.NOT_THE_PARTY

@@ -40,7 +40,7 @@ from p2pmed.sentences import say
 from p2pmed.values import Redacted
 from p2pmed.wire import base45, codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.wire.keyboards import retyped
 
 CARD_PREFIX: Final = "P2PC1:"
@@ -171,7 +171,7 @@ _transaction: Final = Family(ordered=False, traits=(TransactionTrait.UPKEEP,))
 def card_secret_key(card: Card, pin: str, cost: Cost | None) -> bytes:
     """The X25519 secret of a card; with a PIN it takes up to 0.5 s. Raises ``ConfigError``."""
     known = stretch(pin, salt=card.card, cost=cost) if cost is not None else b""
-    return sealing.derive(card.secret, salt=known, info=b"p2pmed/1 card" + card.card)[:32]
+    return sealing.derive_hkdf(card.secret, salt=known, info=b"p2pmed/1 card" + card.card)[:32]
 
 
 def wrap_master(
@@ -265,7 +265,7 @@ def is_emergency(text: str) -> bool:
 
 def fallback_number(card: bytes) -> str:
     """Seven digits for a card id (16 bytes), to be read aloud."""
-    value = int.from_bytes(digest("card number", card)[:8], "big") % 10**NUMBER_DIGITS
+    value = int.from_bytes(labelled_digest("card number", card)[:8], "big") % 10**NUMBER_DIGITS
     return f"{value:0{NUMBER_DIGITS}d}"
 
 

@@ -30,11 +30,11 @@ from p2pmed.medical.record.patients import (
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.colleagues import is_at_facility
-from p2pmed.mesh.expulsions import is_put_out
+from p2pmed.mesh.expulsions import is_expelled
 from p2pmed.mesh.membership import member
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 CUSTODY: Final = "patient.custody"
 
@@ -52,7 +52,11 @@ class PatientCustody(Wire):
     @property
     def words(self) -> list[Any]:
         """What is signed: all but the signature."""
-        return [self.patient_key, digest("holding", codec.encode(self.holding)), self.before]
+        return [
+            self.patient_key,
+            labelled_digest("holding", codec.encode(self.holding)),
+            self.before,
+        ]
 
 
 def may_take_custody(view: Readable, patient: bytes, who: Member) -> bool:
@@ -78,7 +82,7 @@ def _check_custody(act: Act[PatientCustody], view: View) -> Rejection | None:
     holding = body.holding
     if holding.generation != before[0] + 1 or not holding.sound or len(holding.shares) != 1:
         return Rejection.MALFORMED
-    if cards_of(view, patient) or is_put_out(view, act.member):
+    if cards_of(view, patient) or is_expelled(view, act.member):
         return Rejection.NOT_THE_PARTY
     if not body.proof:
         return None if may_take_custody(view, patient, act.member) else Rejection.NOT_THE_PARTY

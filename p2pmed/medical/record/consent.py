@@ -52,19 +52,19 @@ from p2pmed.medical.record.key_authority import is_grantee, is_manager, is_reade
 from p2pmed.medical.record.keys.keyring import WRAPPED_BYTES_MAX, WrappedKeys
 from p2pmed.medical.record.keys.lost_keys import LostKeys, lost_keys
 from p2pmed.medical.record.patients import (
-    GRANTS,
+    GRANT_TABLE,
     WRAPS_MAX,
     GrantRow,
     check_about_patient,
+    duplicate_reader_fault,
     granted,
     patient_keys,
     readers_fault,
-    wraps_fault,
 )
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.scopes import Told
 from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
-from p2pmed.mesh.expulsions import is_put_out
+from p2pmed.mesh.expulsions import is_expelled
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import Redacted
@@ -200,7 +200,7 @@ EPOCHS: Final = Table("epoch", EpochRow, b"ep")
 """Key: pseudonym (16)."""
 READER_LEFT: Final = "reader-left"
 """The reason of a rotation that a node makes by itself; it changes no lock."""
-EPOCH_KEYS: Final = Table("epoch_keys", KeyedRow, b"ek")
+EPOCH_KEY_TABLE: Final = Table("epoch_keys", KeyedRow, b"ek")
 """Key: pseudonym (16) + id of what hands out keys of an epoch (32)."""
 _transaction: Final = Family(ordered=False, traits=(SealedFor.NAMED, TransactionTrait.AUTOMATIC))
 
@@ -214,12 +214,12 @@ class Grant(Redacted, kw_only=True):
 
 def grant_row(view: Readable, patient: bytes, grant: bytes) -> GrantRow | None:
     """The grant of ``patient`` with this id, revoked or not, or ``None``."""
-    return GRANTS.get(view, patient, grant)
+    return GRANT_TABLE.get(view, patient, grant)
 
 
 def patient_grants(view: Readable, patient: bytes) -> list[Grant]:
     """All grants of ``patient`` by id, revoked ones too."""
-    return [Grant(id=grant, row=row) for grant, row in GRANTS.scan(view, patient)]
+    return [Grant(id=grant, row=row) for grant, row in GRANT_TABLE.scan(view, patient)]
 
 
 def grant_in_force(row: GrantRow, at_ms: int) -> bool:
@@ -406,12 +406,12 @@ def base_grant(act: Act[AccessGrant], view: View) -> None:
         under=body.under,
         proven=bool(body.proof),
     )
-    GRANTS.put(view, row, entry.envelope.subject, entry.id)
+    GRANT_TABLE.put(view, row, entry.envelope.subject, entry.id)
     answer_requests(view, entry)
 
 
 def _check_revoke(act: Act[AccessRevoke], view: View) -> Rejection | None:
-    if fault := check_about_patient(act, view) or wraps_fault(act.body.wraps):
+    if fault := check_about_patient(act, view) or duplicate_reader_fault(act.body.wraps):
         return fault
     row = grant_row(view, act.entry.envelope.subject, act.body.grant)
     if row is None:
@@ -438,7 +438,7 @@ def _may_end(act: Act[AccessRevoke], view: View, row: GrantRow) -> Rejection | N
 
 def _is_against_own_clinic(act: Act[AccessRevoke], view: Readable, row: GrantRow) -> bool:
     """Whether a laptop that was put out ends its clinic's grant. None is before edition 12."""
-    is_out = not act.body.proof and is_put_out(view, act.member)
+    is_out = not act.body.proof and is_expelled(view, act.member)
     return is_out and facility_of_key(view, row.grantee) == act.member.place
 
 
@@ -458,12 +458,12 @@ def base_revoke(act: Act[AccessRevoke], view: View) -> None:
     """
     patient, body = act.entry.envelope.subject, act.body
     if row := grant_row(view, patient, body.grant):
-        GRANTS.put(view, msgspec.structs.replace(row, revoked=True), patient, body.grant)
+        GRANT_TABLE.put(view, msgspec.structs.replace(row, revoked=True), patient, body.grant)
     begin_epoch(view, act.entry, body.epoch, (each.grantee for each in body.wraps))
 
 
 def _check_rotate(act: Act[AccessRotate], view: View) -> Rejection | None:
-    fault = check_about_patient(act, view) or wraps_fault(act.body.wraps)
+    fault = check_about_patient(act, view) or duplicate_reader_fault(act.body.wraps)
     return fault or _may_rotate(act, view, "rotate")
 
 
@@ -482,7 +482,7 @@ def _rotate(act: Act[AccessRotate], view: View) -> None:
 def begin_epoch(view: View, entry: Entry, epoch: int, holders: Iterable[bytes]) -> None:
     """Note that a transaction hands out keys of an epoch, to the keys with these ids."""
     patient = entry.envelope.subject
-    EPOCH_KEYS.put(view, KeyedRow(epoch=epoch), patient, entry.id)
+    EPOCH_KEY_TABLE.put(view, KeyedRow(epoch=epoch), patient, entry.id)
     recipients = {*holders}
     newest = _epoch_row(view, patient)
     if newest is not None and newest.epoch > epoch:

@@ -42,7 +42,7 @@ from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 CARDS_RENEWED_MAX: Final = 16
 RELEASES_MIN: Final = 2
@@ -78,7 +78,7 @@ class PatientRekey(Wire):
         """What is signed: all but the signature."""
         return [
             self.patient_key,
-            digest("holding", codec.encode(self.holding)),
+            labelled_digest("holding", codec.encode(self.holding)),
             self.before,
             self.request,
         ]
@@ -129,7 +129,7 @@ _transaction: Final = Family(ordered=False)
 
 def release_digest(patient: bytes, request: bytes, point: int, wrapped: bytes) -> bytes:
     """What the releasing person signs (32 bytes)."""
-    return digest("card.release", cbor.encode([patient, request, point, wrapped]))
+    return labelled_digest("card.release", cbor.encode([patient, request, point, wrapped]))
 
 
 def card_request_row(view: Readable, patient: bytes, request: bytes) -> CardRequestRow | None:

@@ -1,8 +1,8 @@
 """Pairs a non-FHIR entry, such as a booking, with the privacy category to encrypt it under.
 
-Such an entry is sealed with a key of the patient, or one derived from it. ``decide_entry`` in
-``access/record_category.py`` says which, and the sealers take nothing but its result. Where the key
-does not tell the decision, it is sealed in the content's type (``spec/records.md``, clause 6).
+Such an entry is sealed with a key of the patient, or one derived from it. ``decide_entry_category``
+in ``access/record_category.py`` says which, and the sealers take nothing but its result. Where the
+key does not tell the decision, it is sealed in the content's type (``spec/records.md``, clause 6).
 """
 
 from __future__ import annotations
@@ -54,13 +54,15 @@ def cannot_restrict() -> Denied:
     )
 
 
-def contents_of[ContentsT](decided: DecidedEntry[ContentsT]) -> ContentsT:
+def categorised_contents[ContentsT](decided: DecidedEntry[ContentsT]) -> ContentsT:
     """Return the data to encrypt, after checking that it was given a privacy category.
 
-    Raises ``TypeError`` if they have not passed ``decide_entry``.
+    Raises ``TypeError`` if they have not passed ``decide_entry_category``.
     """
     if not isinstance(decided, DecidedEntry):
-        raise TypeError("an entry is sealed only after `decide_entry` has given its category")
+        raise TypeError(
+            "an entry is sealed only after `decide_entry_category` has given its category"
+        )
     return decided.contents
 
 
@@ -69,7 +71,7 @@ def sealed_type[ContentsT](kind: str, decided: DecidedEntry[ContentsT]) -> str:
 
     An unrestricted entry gives ``a/b;open``.
     """
-    contents_of(decided)  # raises for an undecided entry
+    categorised_contents(decided)  # raises for an undecided entry
     return f"{kind};{decided.category or _OPEN}"
 
 

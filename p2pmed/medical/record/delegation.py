@@ -21,7 +21,7 @@ from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import OptionalEntryId
 from p2pmed.kinds.fields import period_fault
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Act, Kind, Opening
+from p2pmed.kinds.registry import Act, Kind, RecordOpening
 from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
@@ -29,13 +29,13 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.grant_sources import giving
 from p2pmed.medical.record.keys.keyring import WRAPPED_BYTES_MAX, WrappedKeys
 from p2pmed.medical.record.patients import (
-    GRANTS,
+    GRANT_TABLE,
     GrantRow,
     check_about_patient,
+    duplicate_reader_fault,
     granted,
     patient_keys,
     readers_fault,
-    wraps_fault,
 )
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.scopes import Told
@@ -155,7 +155,7 @@ def delegation_holds(view: Readable, patient: bytes, under: bytes, at_ms: int | 
         if not under:
             return True
         row = delegation_row(view, patient, under)
-        grant = GRANTS.get(view, patient, under)
+        grant = GRANT_TABLE.get(view, patient, under)
         if row is None or grant is None or grant.revoked:
             return False
         if at_ms is not None and not (row.since <= at_ms and (not row.until or at_ms < row.until)):
@@ -250,17 +250,17 @@ def base_delegate(act: Act[AccessDelegate], view: View) -> None:
         under=body.under,
         proven=True,
     )
-    GRANTS.put(view, grant, patient, entry.id)
+    GRANT_TABLE.put(view, grant, patient, entry.id)
 
 
 def _check_request(act: Act[AccessRequest], view: View) -> Rejection | None:
-    return check_about_patient(act, view) or wraps_fault(act.body.wraps)
+    return check_about_patient(act, view) or duplicate_reader_fault(act.body.wraps)
 
 
-def _requesting(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
+def _requesting(state: Readable, first: bytes, at_ms: int | None) -> Iterator[RecordOpening]:
     """A request opens nothing, but the patient's own clinic must get it."""
     rows = REQUESTS.scan(state, first)
-    return (Opening((first + rest)[:16], row.author, "", False) for rest, row in rows)
+    return (RecordOpening((first + rest)[:16], row.author, "", False) for rest, row in rows)
 
 
 @_transaction("access.request", AccessRequest, _check_request, concerns=Concerns(opens=_requesting))

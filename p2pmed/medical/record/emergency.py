@@ -38,7 +38,7 @@ from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.mesh.qualifications import qualification_fault
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, OptionalId, Text, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 EMERGENCY_MS_MAX: Final = 4 * 3_600_000
 REVIEW_MS: Final = 72 * 3_600_000  # within which somebody who was not involved looks at it
@@ -187,16 +187,16 @@ def open_digest(
 ) -> bytes:
     """What both people sign (32 bytes)."""
     names = [category.value for category in categories]
-    return digest(OPEN_PURPOSE, cbor.encode([patient, device, reason.value, names, until]))
+    return labelled_digest(OPEN_PURPOSE, cbor.encode([patient, device, reason.value, names, until]))
 
 
 def review_digest(patient: bytes, opening: bytes, finding: Finding) -> bytes:
     """What the reviewer signs (32 bytes)."""
-    return digest("emergency.review", cbor.encode([patient, opening, finding.value]))
+    return labelled_digest("emergency.review", cbor.encode([patient, opening, finding.value]))
 
 
 def _name(place: str) -> bytes:
-    return digest("emergency", place.encode())
+    return labelled_digest("emergency", place.encode())
 
 
 def _signed(act: Act[Any], word: Countersignature, purpose: str, message: bytes) -> bool:

@@ -21,7 +21,7 @@ from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Act, Kind, Opening
+from p2pmed.kinds.registry import Act, Kind, RecordOpening
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
@@ -125,10 +125,10 @@ def _check_request(act: Act[EmergencyAsk], view: View) -> Rejection | None:
     return _fault(act, view, body.first, message)
 
 
-def _request_openings(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
+def _request_openings(state: Readable, first: bytes, at_ms: int | None) -> Iterator[RecordOpening]:
     """A request opens nothing, but the patient's own clinic must get it."""
     return (
-        Opening((first + rest)[:16], row.place, "", False)
+        RecordOpening((first + rest)[:16], row.place, "", False)
         for rest, row in EMERGENCY_REQUESTS.scan(state, first)
     )
 

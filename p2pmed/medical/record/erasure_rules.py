@@ -42,7 +42,7 @@ from p2pmed.medical.record.traits import InViews, ReadersChange
 from p2pmed.mesh.qualifications import qualification_fault
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 RECORDS_MAX: Final = 512
 """Named by one transaction; whoever has more of them erased says it again."""
@@ -143,7 +143,9 @@ def shred_digest(
     patient: bytes, device: bytes, reason: ShredReason, records: tuple[bytes, ...]
 ) -> bytes:
     """What two people sign (32 bytes)."""
-    return digest(SHRED_PURPOSE, cbor.encode([patient, device, reason.value, list(records)]))
+    return labelled_digest(
+        SHRED_PURPOSE, cbor.encode([patient, device, reason.value, list(records)])
+    )
 
 
 # --- what is covered ------------------------------------------------------------------------

@@ -16,7 +16,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.sealing import public_key_id
-from p2pmed.kinds.concerns import INVOLVED, Concerns
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED, Concerns
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.fields import duplicate_fault
 from p2pmed.kinds.reasons import Rejection
@@ -26,18 +26,18 @@ from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keys.keyring import Category, WrappedKeys
-from p2pmed.medical.record.patients import readers_fault, wraps_fault
+from p2pmed.medical.record.patients import duplicate_reader_fault, readers_fault
 from p2pmed.medical.record.policy import Audience, Policy, read_policy
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.colleagues import SINCE, dropped_devices
-from p2pmed.mesh.expulsions import expulsions_of, is_put_out, rivals_of
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.expulsions import expulsions_of, is_expelled, rivals_of
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic, pharmacies_beside_clinic
 from p2pmed.mesh.successors import is_or_succeeds
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Text, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 MEMBERS_MAX: Final = 32
 FACILITY_EPOCHS_MAX: Final = 10_000
@@ -116,7 +116,7 @@ BOXES: Final = Table("facility_box", FacilityBoxRow, b"fb")
 """Key: box id of a facility's key (16)."""
 POLICIES: Final = Table("facility_policy", FacilityPolicyRow, b"fp")
 """Key: digest of the place (32)."""
-HOLDERS: Final = Table("facility_holders", HoldersRow, b"fH")
+KEY_HOLDER_TABLE: Final = Table("facility_holders", HoldersRow, b"fH")
 """Key: the transaction that made the key (32). Keys of earlier versions have no row."""
 _WRAPS: Final = Table("facility_wraps", _WrapsRow, b"fW")
 """Key: digest of the place (32) + the transaction (32)."""
@@ -152,12 +152,12 @@ def holds_key(view: Readable, who: Member) -> bool:
     It or its predecessor was given the newest key; or there is none whose holders are known; or
     all of them are revoked, so that nobody is left to agree. A rival's keys take nothing from it.
     """
-    if public_key_id(who.box_key) in dropped_keys(view, who.place) or is_put_out(view, who):
+    if public_key_id(who.box_key) in dropped_keys(view, who.place) or is_expelled(view, who):
         return False
     rows = facility_keys(view, who.place)
     if rivals_of(view, who) or _has_outlasted(view, who, rows):
         return True
-    given = [HOLDERS.get(view, row.entry) for row in rows if row.epoch == rows[-1].epoch]
+    given = [KEY_HOLDER_TABLE.get(view, row.entry) for row in rows if row.epoch == rows[-1].epoch]
     holders = {holder for row in given if row for holder in row.holders}
     if not holders or public_key_id(who.box_key) in holders:
         return True
@@ -174,14 +174,18 @@ def _stands_in(view: Readable, who: Member, holders: Sequence[bytes]) -> bool:
         return True
     working = set(holders) - dropped_keys(view, who.place)
     return all(
-        row.revoked for _, row in MEMBERS.scan(view) if public_key_id(row.box_key) in working
+        row.revoked for _, row in MEMBER_TABLE.scan(view) if public_key_id(row.box_key) in working
     )
 
 
 def hide_keys_without(view: View, who: Member) -> None:
     """Delete from a scratch view the facility's keys that are newer than the last of a device's."""
     rows = facility_keys(view, who.place)
-    held = [at for at, row in enumerate(rows) if _is_among(view, who, HOLDERS.get(view, row.entry))]
+    held = [
+        at
+        for at, row in enumerate(rows)
+        if _is_among(view, who, KEY_HOLDER_TABLE.get(view, row.entry))
+    ]
     for row in rows[held[-1] + 1 :] if held else ():
         KEYS.delete(view, _name(who.place), row.epoch.to_bytes(4, "big"), row.entry)
 
@@ -202,7 +206,7 @@ def is_left_out_pharmacy(view: Readable, who: Member | None) -> bool:
     if who is None or not is_pharmacy_beside_clinic(view, who):
         return False
     rows = facility_keys(view, who.place)
-    given = HOLDERS.get(view, rows[-1].entry) if rows else None
+    given = KEY_HOLDER_TABLE.get(view, rows[-1].entry) if rows else None
     return bool(given) and not _is_among(view, who, given)
 
 
@@ -212,7 +216,7 @@ def keys_of_left_out_pharmacies(view: Readable, place: str) -> frozenset[bytes]:
     there = pharmacies_beside_clinic(view, place).values() if len(rows) > 1 else ()
     for who in (each for each in there if is_left_out_pharmacy(view, each)):
         for at, row in enumerate(rows):
-            if _is_among(view, who, HOLDERS.get(view, row.entry)):
+            if _is_among(view, who, KEY_HOLDER_TABLE.get(view, row.entry)):
                 found.update(
                     public_key_id(each.public) for each in rows[: at + 1]
                 )  # they came with it
@@ -244,7 +248,7 @@ def policy_of(view: Readable, place: str) -> Policy:
 
 
 def _name(place: str) -> bytes:
-    return digest("facility", place.encode())
+    return labelled_digest("facility", place.encode())
 
 
 def _place_fault(act: Act[Any]) -> Rejection | None:
@@ -254,7 +258,7 @@ def _place_fault(act: Act[Any]) -> Rejection | None:
 
 
 def _check_key(act: Act[FacilityKey], view: View) -> Rejection | None:
-    if fault := _place_fault(act) or wraps_fault(act.body.wraps):
+    if fault := _place_fault(act) or duplicate_reader_fault(act.body.wraps):
         return fault
     known = facility_of_key(view, public_key_id(act.body.public))
     return Rejection.NOT_THE_PARTY if known not in (None, act.member.place) else None
@@ -301,9 +305,9 @@ def _key_with_holders(act: Act[FacilityKey], view: View) -> None:
     """A key without ``refs`` is of an earlier version, whose other devices could replace it."""
     earlier = facility_keys(view, act.member.place)
     base_key.apply(act, view)
-    if act.entry.envelope.refs or any(HOLDERS.get(view, row.entry) for row in earlier):
+    if act.entry.envelope.refs or any(KEY_HOLDER_TABLE.get(view, row.entry) for row in earlier):
         holders = {public_key_id(act.member.box_key), *(each.grantee for each in act.body.wraps)}
-        HOLDERS.put(view, HoldersRow(tuple(sorted(holders))), act.entry.id)
+        KEY_HOLDER_TABLE.put(view, HoldersRow(tuple(sorted(holders))), act.entry.id)
 
 
 def _check_wraps(act: Act[FacilityWraps], view: View) -> Rejection | None:
@@ -311,7 +315,12 @@ def _check_wraps(act: Act[FacilityWraps], view: View) -> Rejection | None:
 
 
 @_transaction(
-    WRAPS, FacilityWraps, _check_wraps, since=SINCE, concerns=INVOLVED, traits=(SealedFor.NAMED,)
+    WRAPS,
+    FacilityWraps,
+    _check_wraps,
+    since=SINCE,
+    concerns=CONCERNS_INVOLVED,
+    traits=(SealedFor.NAMED,),
 )
 def _wraps(act: Act[FacilityWraps], view: View) -> None:
     """Refused unless the author has a place. It names no patient."""

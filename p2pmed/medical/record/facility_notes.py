@@ -15,7 +15,7 @@ import msgspec
 from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError
 from p2pmed.identity.sealing import KEY_BYTES
-from p2pmed.kinds.concerns import LOCAL
+from p2pmed.kinds.concerns import CONCERNS_LOCAL
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.fields import CodeText
 from p2pmed.kinds.reasons import Rejection
@@ -30,7 +30,7 @@ from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire import codec
 from p2pmed.wire.codec import NonNegativeInt, Wire
 
-NOTE: Final = "facility.note"
+FACILITY_NOTE_TYPE: Final = "facility.note"
 SEALED_BYTES_MAX: Final = 32 * 1024
 TEXTS_MAX: Final = 4
 _Bytes = Annotated[bytes, msgspec.Meta(max_length=SEALED_BYTES_MAX)]
@@ -109,13 +109,13 @@ def _check(act: Act[FacilityNote], view: View) -> Checked:
 
 
 @transaction(
-    NOTE,
+    FACILITY_NOTE_TYPE,
     FacilityNote,
     _check,
     ordered=False,
     prunable=True,
     since=11,
-    concerns=LOCAL,
+    concerns=CONCERNS_LOCAL,
     traits=(SealedFor.NAMED, TransactionTrait.AUTOMATIC),
 )
 def _note(act: Act[FacilityNote], view: View) -> None:

@@ -23,7 +23,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.patients import (
-    GRANTS,
+    GRANT_TABLE,
     SOURCES,
     GrantRow,
     SourcesRow,
@@ -55,7 +55,7 @@ def ending_with(view: Readable, patient: bytes, origins: set[bytes]) -> set[byte
     """The grants that came from one of ``origins``, directly or through others."""
     came_from = {
         name: {row.under, *_sources(view, patient, name)}
-        for name, row in GRANTS.scan(view, patient)
+        for name, row in GRANT_TABLE.scan(view, patient)
     }
     ended = set(origins)
     while more := {name for name, its in came_from.items() if its & ended} - ended:
@@ -143,14 +143,14 @@ def cut_referral(act: Act[Any], view: View) -> None:
 def end_source(view: View, patient: bytes, source: bytes) -> None:
     """End the patient's grants and referrals that came from a grant, card or key."""
     from p2pmed.medical.record.consent import request_rotation
-    from p2pmed.medical.record.referrals import REFERRALS
+    from p2pmed.medical.record.referrals import REFERRAL_TABLE
 
     ended = ending_with(view, patient, {source})
     for name in sorted(ended):
-        if (row := GRANTS.get(view, patient, name)) and not row.revoked:
-            GRANTS.put(view, msgspec.structs.replace(row, revoked=True), patient, name)
+        if (row := GRANT_TABLE.get(view, patient, name)) and not row.revoked:
+            GRANT_TABLE.put(view, msgspec.structs.replace(row, revoked=True), patient, name)
             request_rotation(view, patient)
-    for name, _ in list(REFERRALS.scan(view, patient)):
+    for name, _ in list(REFERRAL_TABLE.scan(view, patient)):
         if not {source, *ended}.isdisjoint(_sources(view, patient, name)):
             _limit_referral(view, patient, name, _LONG_AGO)
 
@@ -202,7 +202,7 @@ def _grants(act: Act[Any], view: Readable) -> dict[bytes, GrantRow]:
     envelope = act.entry.envelope
     own = {
         name: row
-        for name, row in GRANTS.scan(view, envelope.subject)
+        for name, row in GRANT_TABLE.scan(view, envelope.subject)
         if is_grantee(view, act.member, row) and not is_managing(view, envelope.subject, row)
     }
     named = {name: row for name, row in own.items() if name in envelope.refs}
@@ -230,9 +230,9 @@ def _source_fault(act: Act[Any], view: View) -> Checked:
 def _note_grants(act: Act[Any], view: View, sources: dict[bytes, GrantRow]) -> None:
     patient, name = act.entry.envelope.subject, act.entry.id
     SOURCES.put(view, SourcesRow(tuple(sorted(sources))), patient, name)
-    if sources and (row := GRANTS.get(view, patient, name)):
+    if sources and (row := GRANT_TABLE.get(view, patient, name)):
         since, until = within((row.since, row.until), sources.values())
-        GRANTS.put(view, msgspec.structs.replace(row, since=since, until=until), patient, name)
+        GRANT_TABLE.put(view, msgspec.structs.replace(row, since=since, until=until), patient, name)
 
 
 def _note_cards(act: Act[Any], view: View) -> None:
@@ -250,7 +250,7 @@ def _note_cards(act: Act[Any], view: View) -> None:
 
 
 def _limit_referral(view: View, patient: bytes, name: bytes, until: int) -> None:
-    from p2pmed.medical.record.referrals import REFERRALS
+    from p2pmed.medical.record.referrals import REFERRAL_TABLE
 
-    if row := REFERRALS.get(view, patient, name):
-        REFERRALS.put(view, msgspec.structs.replace(row, until=until), patient, name)
+    if row := REFERRAL_TABLE.get(view, patient, name):
+        REFERRAL_TABLE.put(view, msgspec.structs.replace(row, until=until), patient, name)

@@ -21,7 +21,7 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.delegation import DELEGATION_PURPOSE, delegation_holds
 from p2pmed.medical.record.facilities import facility_of_key, holds_key
 from p2pmed.medical.record.patients import (
-    GRANTS,
+    GRANT_TABLE,
     REGISTRATION_PURPOSE,
     SOURCES,
     GrantRow,
@@ -61,7 +61,7 @@ def is_managing(view: Readable, patient: bytes, row: GrantRow) -> bool:
 
 def own_grants(view: Readable, patient: bytes, who: Member) -> list[GrantRow]:
     """Every grant of ``patient`` to the device ``who`` or its facility, ended ones too."""
-    return [row for _, row in GRANTS.scan(view, patient) if is_grantee(view, who, row)]
+    return [row for _, row in GRANT_TABLE.scan(view, patient) if is_grantee(view, who, row)]
 
 
 def has_made_key(view: Readable, patient: bytes, device: bytes) -> bool:

@@ -14,9 +14,15 @@ from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.registry import Act, Kind, LeaverRule
 from p2pmed.ledger.state import Layer, Readable, View
 from p2pmed.medical.record.cards import cards_of
-from p2pmed.medical.record.consent import EPOCH_KEYS, EPOCHS, begin_epoch, grant_row, patient_grants
+from p2pmed.medical.record.consent import (
+    EPOCH_KEY_TABLE,
+    EPOCHS,
+    begin_epoch,
+    grant_row,
+    patient_grants,
+)
 from p2pmed.medical.record.facilities import (
-    HOLDERS,
+    KEY_HOLDER_TABLE,
     facility_keys,
     facility_of_key,
     hide_keys_without,
@@ -32,7 +38,7 @@ from p2pmed.values import replace
 def _is_clinics(act: Act[Any], view: Readable) -> bool:
     """Whether the author has had colleagues, and its subject is not a patient of its own alone."""
     keys = facility_keys(view, act.member.place) if act.member.place else []
-    given = filter(None, (HOLDERS.get(view, row.entry) for row in reversed(keys)))
+    given = filter(None, (KEY_HOLDER_TABLE.get(view, row.entry) for row in reversed(keys)))
     if not any(each.holders[1:] for each in given):
         return False
     patient = act.entry.envelope.subject
@@ -103,7 +109,9 @@ def _only_if(is_change: Callable[[Any], object]) -> LeaverRule:
 _SHELVES: Final = ("STORE", "TEAM", "WARD")
 _CHANGE: Final = LeaverRule(applies=_is_clinics, before_leaving=_before_leaving)
 _ANEW: Final = replace(_CHANGE, is_agreeable=False)
-_KEYS: Final = replace(_CHANGE, meanwhile=_keep_keys, lasting=(EPOCHS.prefix, EPOCH_KEYS.prefix))
+_KEYS: Final = replace(
+    _CHANGE, meanwhile=_keep_keys, lasting=(EPOCHS.prefix, EPOCH_KEY_TABLE.prefix)
+)
 _CHANGES: Final = """
     record.amend record.retract record.refile dispute.answer patient.link patient.unlink
     card.issue card.revoke card.release card.request certificate.notice

@@ -18,7 +18,7 @@ from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.wire import cbor
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 READERS_MAX: Final = 9
 """Keys of the place that writes, and of another one."""
@@ -28,7 +28,7 @@ NAMES_AT_ONCE: Final = 16
 """Names asked of a key together; so many in a row that nobody used end the search."""
 
 
-class NameUse(StrEnum):
+class UnlinkableNameUse(StrEnum):
     """What of a patient has names; the values are part of the protocol.
 
     Erasing a patient erases what was written under all of them.
@@ -45,18 +45,20 @@ class NameUse(StrEnum):
     @property
     def category(self) -> Category:
         """Of the patient's keys that give the names."""
-        if self in (NameUse.DISPUTE, NameUse.CLAIM):
+        if self in (UnlinkableNameUse.DISPUTE, UnlinkableNameUse.CLAIM):
             return Category.INSURANCE
-        if self is NameUse.REACTION:
+        if self is UnlinkableNameUse.REACTION:
             return Category.IMMUNIZATION
         return (
             Category.GENERAL
-            if self in (NameUse.APPOINTMENT, NameUse.TRIAL)
+            if self in (UnlinkableNameUse.APPOINTMENT, UnlinkableNameUse.TRIAL)
             else Category.MEDICATION
         )
 
 
-def secrets_for(use: NameUse, key: CategoryKey, patient: bytes, first: int) -> list[bytes]:
+def secrets_for(
+    use: UnlinkableNameUse, key: CategoryKey, patient: bytes, first: int
+) -> list[bytes]:
     """The next ``NAMES_AT_ONCE`` secrets (32 bytes) that names are made of.
 
     Whoever shows one may have erased what was written under its name.
@@ -66,17 +68,17 @@ def secrets_for(use: NameUse, key: CategoryKey, patient: bytes, first: int) -> l
 
 
 @lru_cache(maxsize=64)
-def _numbered(use: NameUse, first: int) -> tuple[bytes, ...]:
+def _numbered(use: UnlinkableNameUse, first: int) -> tuple[bytes, ...]:
     return tuple(cbor.encode([use.value, each]) for each in range(first, first + NAMES_AT_ONCE))
 
 
 def name_of(secret: bytes) -> bytes:
     """The name (16 bytes) that is made of a secret."""
-    return digest("name", secret)[:16]
+    return labelled_digest("name", secret)[:16]
 
 
 def next_unlinkable_names(
-    use: NameUse, key: CategoryKey, patient: bytes, first: int
+    use: UnlinkableNameUse, key: CategoryKey, patient: bytes, first: int
 ) -> list[bytes]:
     """The next ``NAMES_AT_ONCE`` names (16 bytes) of a patient's things of one ``use``."""
     return [name_of(secret) for secret in secrets_for(use, key, patient, first)]

@@ -24,7 +24,7 @@ DOSE: Final = "urn:p2pmed:dose-of-order"
 """Marks one dose under the order that its origin names."""
 FINISHED: Final = "visit-recorded"
 """The reason of the amendment by which a check-in becomes a visit."""
-VISIT_ID: Final = re.compile(r"[0-9a-f]{32}")
+VISIT_ID_PATTERN: Final = re.compile(r"[0-9a-f]{32}")
 """The FHIR id of an Encounter of ours. An imported one may share its id with another."""
 _RECORD_ID: Final = re.compile(r"[0-9a-f]{64}")
 
@@ -56,7 +56,7 @@ class EntryOrigin(Redacted, kw_only=True):
 NO_ORIGIN: Final = EntryOrigin()
 
 
-def origin_in(members: Mapping[str, Any]) -> EntryOrigin:
+def resource_origin(members: Mapping[str, Any]) -> EntryOrigin:
     """Read the origin that a FHIR resource states."""
     stored = _stored(members)
     return EntryOrigin(
@@ -89,16 +89,16 @@ def warned_medicine(members: Mapping[str, Any]) -> bytes:
     return _named(members.get("implicated"))
 
 
-def is_dose(members: Mapping[str, Any]) -> bool:
+def is_dose_under_order(members: Mapping[str, Any]) -> bool:
     """Whether a resource is one dose under an order, and no treatment of its own."""
     return "extension" in members and any(
         e.get("url") == DOSE for e in json_objects(members["extension"])
     )
 
 
-def first_record(record: bytes, members: Mapping[str, Any]) -> bytes:
+def original_order_id(record: bytes, members: Mapping[str, Any]) -> bytes:
     """The id by which later orders name a medicine: a correction does not change it."""
-    return origin_in(members).corrects or record
+    return resource_origin(members).corrects or record
 
 
 def with_origin(raw: bytes, origin: EntryOrigin) -> bytes:

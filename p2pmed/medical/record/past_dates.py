@@ -15,7 +15,7 @@ import msgspec
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import CLOCK_HINT, asked_about
-from p2pmed.medical.fhir.common_elements import own_codes, status_of
+from p2pmed.medical.fhir.common_elements import resource_codes, resource_status
 from p2pmed.medical.fhir.json import decode_json_as, parse_json
 from p2pmed.medical.fhir.resources import occurred_ms
 from p2pmed.sentences import say
@@ -104,7 +104,7 @@ def has_happened(raw: bytes) -> bool:
 
 
 def _said(members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    if status_of(members) in PLANS:
+    if resource_status(members) in PLANS:
         return
     for name in HAPPENED.get(str(members.get("resourceType")), ()):
         outer, _, inner = name.partition(".")
@@ -113,5 +113,5 @@ def _said(members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
             value = value.get(inner) if isinstance(value, dict) else None
         if type(value) is str:
             yield name, value
-    if type(day := members.get("valueDateTime")) is str and LAST_PERIOD in own_codes(members):
+    if type(day := members.get("valueDateTime")) is str and LAST_PERIOD in resource_codes(members):
         yield "valueDateTime", day

@@ -22,7 +22,7 @@ from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.fields import duplicate_fault
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Act, Kind, Opening, Refusal
+from p2pmed.kinds.registry import Act, Kind, RecordOpening, Refusal
 from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.execution import is_vouched, vouch
@@ -33,7 +33,7 @@ from p2pmed.medical.record.scopes import Told
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import MedicalTrait, SealedFor
 from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, OptionalId, Text, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 WRAPS_MAX: Final = 32
 """Readers named by one transaction; a village clinic has fewer staff."""
@@ -122,9 +122,9 @@ class ClinicMadeRow(Wire):
     """That a clinic made a generation of a patient's key while she had no card."""
 
 
-PATIENTS: Final = Table("patient", PatientRow, b"pt")
+PATIENT_TABLE: Final = Table("patient", PatientRow, b"pt")
 """Key: pseudonym (16)."""
-GRANTS: Final = Table("grant", GrantRow, b"gr")
+GRANT_TABLE: Final = Table("grant", GrantRow, b"gr")
 """Key: pseudonym (16) + grant (32)."""
 SOURCES: Final = Table("grant_sources", SourcesRow, b"gS")
 """Key: pseudonym (16) + grant or referral (32). Those of editions before 8 have no row."""
@@ -136,7 +136,7 @@ CLINIC_MADE: Final = Table("clinic_made_key", ClinicMadeRow, b"pC")
 
 def patient_row(view: Readable, patient: bytes) -> PatientRow | None:
     """The registered patient, or ``None``."""
-    return PATIENTS.get(view, patient)
+    return PATIENT_TABLE.get(view, patient)
 
 
 def patient_keys(view: Readable, patient: bytes) -> list[PatientKeyRow]:
@@ -177,7 +177,7 @@ def key_fault(
 
 def registration_grant(registration: bytes, grantee: bytes) -> bytes:
     """The id (32 bytes) of the grant that a registration's wrap to ``grantee`` is."""
-    return digest("p2pmed reader", registration + grantee)
+    return labelled_digest("p2pmed reader", registration + grantee)
 
 
 def check_about_patient(act: Act[Any], view: Readable) -> Rejection | None:
@@ -200,7 +200,7 @@ def readers_fault(wraps: tuple[WrappedKeys, ...]) -> str:
     return duplicate_fault("wraps", (wrapped.grantee for wrapped in wraps))
 
 
-def wraps_fault(wraps: tuple[WrappedKeys, ...]) -> Rejection | None:
+def duplicate_reader_fault(wraps: tuple[WrappedKeys, ...]) -> Rejection | None:
     """A reader named twice is a mistake: which of the two would count?"""
     return Rejection.MALFORMED if readers_fault(wraps) else None
 
@@ -215,7 +215,7 @@ def _check_register(act: Act[PatientRegister], view: View) -> Rejection | Refusa
     return None
 
 
-def granted(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
+def granted(state: Readable, first: bytes, at_ms: int | None) -> Iterator[RecordOpening]:
     """To whom grants opened the records of patients that begin with ``first``."""
     from p2pmed.medical.record.consent import active_grants
     from p2pmed.medical.record.keys.lost_keys import lost_keys
@@ -229,9 +229,9 @@ def granted(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Openin
     holding = (
         {e.id for e in active_grants(state, first, at_ms, inherited=keys)} if whole else frozenset()
     )
-    for rest, row in GRANTS.scan(state, first):
+    for rest, row in GRANT_TABLE.scan(state, first):
         key = first + rest
-        yield Opening(key[:16], row.author, row.grantee, key[16:] in holding, may_answer)
+        yield RecordOpening(key[:16], row.author, row.grantee, key[16:] in holding, may_answer)
 
 
 def _drop_stand_in(view: View, patient: bytes) -> None:
@@ -263,7 +263,7 @@ def _register(act: Act[PatientRegister], view: View) -> None:
         patient_key=body.patient_key,
         catchment=body.catchment,
     )
-    PATIENTS.put(view, row, patient)
+    PATIENT_TABLE.put(view, row, patient)
     key = PatientKeyRow(
         patient_key=body.patient_key,
         sign_key=body.holding.sign_key,
@@ -286,7 +286,7 @@ def _register(act: Act[PatientRegister], view: View) -> None:
             author=entry.author,
             entry=entry.id,
         )
-        GRANTS.put(view, grant, patient, registration_grant(entry.id, wrapped.grantee))
+        GRANT_TABLE.put(view, grant, patient, registration_grant(entry.id, wrapped.grantee))
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_register,)

@@ -13,7 +13,7 @@ from typing import Annotated, Any
 import msgspec
 
 from p2pmed.wire import cbor, cose
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 Proof = Annotated[bytes, msgspec.Meta(max_length=64)]
 """An Ed25519 signature, or empty."""
@@ -22,7 +22,14 @@ Proof = Annotated[bytes, msgspec.Meta(max_length=64)]
 def signed_message(purpose: str, network: bytes, patient: bytes, words: Sequence[Any]) -> bytes:
     """The message that a patient signs: ``words`` are plain CBOR values."""
     return cbor.encode(
-        ["p2pmed/1", "patient", purpose, network, patient, digest("said", cbor.encode([*words]))]
+        [
+            "p2pmed/1",
+            "patient",
+            purpose,
+            network,
+            patient,
+            labelled_digest("said", cbor.encode([*words])),
+        ]
     )
 
 

@@ -10,7 +10,11 @@ from p2pmed.functions.argument_types import programs_reason, reason_code
 from p2pmed.functions.function import Says
 from p2pmed.kinds.registry import Registry
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.secrecy import RestrictedWords, secret_of, with_restriction_choices
+from p2pmed.medical.fhir.secrecy import (
+    RestrictedWords,
+    restricted_category_of,
+    with_restriction_choices,
+)
 from p2pmed.medical.record.traits import PublicReason
 from p2pmed.wire.codec import Wire
 
@@ -34,7 +38,7 @@ def secret_in_reason(code: str) -> Category | None:
     with (
         with_restriction_choices()
     ):  # what the writer leaves open is for the record's readers, not for all
-        return secret_of(_NUMBER.sub("", code).replace("-", " "))
+        return restricted_category_of(_NUMBER.sub("", code).replace("-", " "))
 
 
 def public_reason(code: str) -> str:

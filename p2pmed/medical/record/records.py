@@ -68,9 +68,9 @@ __all__ = [
     "SealBinding",
     "SealedContent",
     "add_record_row",
-    "all_versions",
+    "all_record_versions",
     "amendments",
-    "first_version",
+    "first_record_version",
     "open_record",
     "own_versions",
     "record_row",
@@ -215,30 +215,32 @@ def amendments(view: Readable, record_id: bytes) -> list[bytes]:
     return [amendment for amendment, _ in AMENDMENTS.scan(view, record_id)]
 
 
-def first_version(view: Readable, record_id: bytes) -> bytes:
+def first_record_version(view: Readable, record_id: bytes) -> bytes:
     """The record that this one amends, or its amendments do, from the first on; else itself."""
     row = _FIRST.get(view, record_id)
     return row.id if row else record_id
 
 
-def all_versions(view: Readable, record_id: bytes) -> list[bytes]:
+def all_record_versions(view: Readable, record_id: bytes) -> list[bytes]:
     """All versions of a record, whichever of them is given, the first one first.
 
     Taking a record back takes back all of it: without the last alone, the one before would hold
     again.
     """
-    return later_versions(view, first_version(view, record_id))
+    return later_record_versions(view, first_record_version(view, record_id))
 
 
 def own_versions(view: Readable, record_id: bytes) -> list[bytes]:
     """The versions that led to this one or followed from it, the first one first: without the
     amendments that others made apart.
     """
-    later = {each: later_versions(view, each) for each in all_versions(view, record_id)}
+    later = {
+        each: later_record_versions(view, each) for each in all_record_versions(view, record_id)
+    }
     return [each for each in later if record_id in later[each] or each in later[record_id]]
 
 
-def later_versions(view: Readable, record_id: bytes) -> list[bytes]:
+def later_record_versions(view: Readable, record_id: bytes) -> list[bytes]:
     """This version and all that followed from it."""
     found = [record_id]
     for record in found:  # it grows meanwhile
@@ -299,7 +301,7 @@ def _check_amend_or_correct(act: Act[RecordAmend], view: View) -> Rejection | No
     """A record is its author's; who a patient is, whoever has the patient's leave may put right."""
     target, envelope = act.body.supersedes, act.entry.envelope
     registered = patient_row(view, envelope.subject)
-    if registered is None or first_version(view, target) != registered.entry:
+    if registered is None or first_record_version(view, target) != registered.entry:
         return _check_amend(act, view)
     if fault := check_about_patient(act, view) or _sealed_fault(act.body.sealed):
         return fault
@@ -360,7 +362,7 @@ def _apply_amend(act: Act[RecordAmend], view: View) -> None:
         first = min(row.superseded_by or act.entry.id, act.entry.id)
         RECORDS.put(view, msgspec.structs.replace(row, superseded_by=first), target)
     answer_disputes(view, act.entry, target)
-    _FIRST.put(view, FirstRow(id=first_version(view, act.body.supersedes)), act.entry.id)
+    _FIRST.put(view, FirstRow(id=first_record_version(view, act.body.supersedes)), act.entry.id)
 
 
 @_transaction(

@@ -74,12 +74,12 @@ class ReferralRow(Wire):
         return bool(self.closed or (self.until and self.until <= now_ms))
 
 
-REFERRALS: Final = Table("referral", ReferralRow, b"rl")
+REFERRAL_TABLE: Final = Table("referral", ReferralRow, b"rl")
 """Key: pseudonym (16) + id of the send transaction (32)."""
 
 
 def as_it_stands(state: Readable, key: bytes, row: ReferralRow) -> ReferralRow:
-    """A row of ``REFERRALS``; the erasure of its patient, or of its letter, has closed it."""
+    """A row of ``REFERRAL_TABLE``; the erasure of its patient, or of its letter, has closed it."""
     for name, shred in () if row.closed else shreds(state, key[:16]).items():
         if not shred.records or key[16:] in shred.records:
             return msgspec.structs.replace(row, closed=name)

@@ -17,7 +17,7 @@ from p2pmed.medical.record.access.record_category import record_sealer
 from p2pmed.medical.record.access.refiled_categories import current_category
 from p2pmed.medical.record.access.returned_records import (
     correction,
-    going_back,
+    referral_for_return,
     result_drafts,
     returned_entry,
     sealed_correction,
@@ -30,7 +30,7 @@ from p2pmed.medical.record.public_reasons import public_reason
 from p2pmed.medical.record.records import (
     RecordDraft,
     RecordRetract,
-    first_version,
+    first_record_version,
     own_versions,
     record_row,
 )
@@ -106,7 +106,7 @@ def _goes_back(node: Records, target: bytes, patient: bytes, category: Category)
     entry = node.find(target)
     if not entry or node.people.is_about(entry) or not is_of_this_place(node.desk, entry.author):
         return b""
-    return going_back(node, patient, category)
+    return referral_for_return(node, patient, category)
 
 
 def _is_retracted(node: Records, record: bytes) -> bool:
@@ -132,7 +132,7 @@ def versions_to_retract(node: Records, record: bytes) -> list[bytes]:
     """A record's versions that stand. A correction of a patient's own details goes alone."""
     state, versions = node.state(), [record]
     row = record_row(state, record)
-    is_alone = row and not row.superseded_by and first_version(state, record) == record
+    is_alone = row and not row.superseded_by and first_record_version(state, record) == record
     entry = None if is_alone else node.find(record)
     if entry is not None and not node.people.is_about(entry):
         versions = own_versions(state, record)

@@ -35,7 +35,7 @@ from p2pmed.sentences import say
 from p2pmed.values import Redacted
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import ERASABLE, Bytes16, Bytes32, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 CONTENT_VERSION: Final = 1
 RAW, DEFLATED, FHIR_DEFLATED = 0, 1, 2
@@ -137,7 +137,7 @@ class SealedDraft(Redacted, kw_only=True):
 
 def commitment(salt: bytes, resource: bytes) -> bytes:
     """What a record tells of its content to those who cannot read it."""
-    return digest("p2pmed record", salt + resource)
+    return labelled_digest("p2pmed record", salt + resource)
 
 
 def seal_body(

@@ -18,7 +18,7 @@ import msgspec
 
 from p2pmed.engine import Entropy
 from p2pmed.identity.sealing import macs
-from p2pmed.kinds.concerns import LOCAL
+from p2pmed.kinds.concerns import CONCERNS_LOCAL
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -26,11 +26,11 @@ from p2pmed.kinds.traits import EffectOnReads, NotSealed, TransactionTrait
 from p2pmed.ledger.state import View
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes16, NonNegativeInt, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 SEARCHED_MAX: Final = 1_024
 """Records in one entry; a longer search is several."""
-SEARCHES: Final = digest("searches", b"")[:16]
+SEARCHES: Final = labelled_digest("searches", b"")[:16]
 """The subject of every ``audit.search``: nobody's pseudonym."""
 TAG_BYTES: Final = 8
 STEP: Final = 64
@@ -170,7 +170,7 @@ def _check(act: Act[AuditSearch], view: View) -> Rejection | None:
     AuditSearch,
     _check,
     ordered=False,
-    concerns=LOCAL,
+    concerns=CONCERNS_LOCAL,
     traits=(
         TransactionTrait.AUTOMATIC,
         EffectOnReads.NONE,

@@ -139,7 +139,7 @@ def is_ahead(occurred_ms: int | None, recorded_ms: int) -> bool:
     return occurred_ms is not None and occurred_ms - recorded_ms > DAY_MS
 
 
-def rivals_of(view: Readable, record: bytes) -> tuple[bytes, ...]:
+def rival_amendments(view: Readable, record: bytes) -> tuple[bytes, ...]:
     """Amendments of ``record`` that nobody retracted: one took its place, two are a conflict."""
     found = []
     for name in amendments(view, record):

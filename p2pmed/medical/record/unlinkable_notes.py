@@ -30,7 +30,7 @@ from p2pmed.medical.record.sealed_body import (
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire.codec import Wire
 
-NOTE: Final = "record.note"
+RECORD_NOTE_TYPE: Final = "record.note"
 
 
 class RecordNote(Wire):
@@ -87,7 +87,7 @@ def _check(act: Act[RecordNote], view: View) -> Rejection | None:
 
 
 @transaction(
-    NOTE,
+    RECORD_NOTE_TYPE,
     RecordNote,
     _check,
     ordered=False,

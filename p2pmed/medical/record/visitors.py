@@ -24,14 +24,14 @@ from p2pmed.medical.record.cards import cards_of
 from p2pmed.medical.record.delegation import DELEGATIONS
 from p2pmed.medical.record.patients import (
     PATIENT_KEYS,
-    PATIENTS,
+    PATIENT_TABLE,
     PatientKeyRow,
     PatientRow,
     patient_row,
 )
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Text, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 VISITOR: Final = "patient.visitor"
 KEYS_MAX: Final = 8
@@ -78,7 +78,7 @@ def visitor_body(state: Readable, patient: bytes, device: bytes) -> PatientVisit
 
 
 def _digest(body: PatientVisitor) -> bytes:
-    return digest("visitor", codec.encode(body))
+    return labelled_digest("visitor", codec.encode(body))
 
 
 def visited_places(state: Readable, patient: bytes) -> set[str]:
@@ -99,7 +99,7 @@ def _visitor(act: Act[PatientVisitor], view: View) -> None:
     _VISITS.put(view, _Visit(act.member.place, _digest(body)), patient, act.entry.author)
     known = patient_row(view, patient)
     if known is None or (known == body.patient and is_vouched(view, known.entry)):
-        PATIENTS.put(view, body.patient, patient)
+        PATIENT_TABLE.put(view, body.patient, patient)
         for entry_id in (body.patient.entry, *body.cards):
             vouch(view, entry_id)
         for key in body.keys:

@@ -18,7 +18,7 @@ from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.records import RecordRetract
 from p2pmed.wire.codec import Bytes32, Text, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 WITHDRAWN: Final = "certificate-"
 """How the reason begins for which a certificate is taken back; its number follows."""
@@ -61,7 +61,9 @@ def certificate_notices(view: Readable, number: bytes) -> list[CertificateNotice
 def _notice(act: Act[CertificateNotice], view: View) -> None:
     """Never refused. It counts for a certificate that this device or its place signed."""
     body = act.body
-    _NOTICED.put(view, body, body.number, body.device, digest("place", body.place.encode())[:8])
+    _NOTICED.put(
+        view, body, body.number, body.device, labelled_digest("place", body.place.encode())[:8]
+    )
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_notice,)

@@ -14,7 +14,7 @@ from typing import Final
 import msgspec
 
 from p2pmed.errors import StorageError
-from p2pmed.medical.care.terminology import Resource, Work, put, works
+from p2pmed.medical.care.terminology import Resource, TerminologyRow, loaded_terminologies, put
 from p2pmed.medical.care.terminology.rows import SCHEMA_VERSION
 from p2pmed.medical.runtime.library import FILE, open_library
 from p2pmed.storage.schema import read_only_uri
@@ -33,14 +33,14 @@ LETTERS_MAX: Final = 32 * 1024 * 1024
 class Packed(Value):
     """The library as a backup holds it."""
 
-    whole: tuple[Work, ...] = ()
+    whole: tuple[TerminologyRow, ...] = ()
     again: tuple[str, ...] = ()
     """Packages, or single works, that must be loaded again."""
 
 
 def pack_works(home: Path) -> str:
     """As JSON. A library that cannot be read is named, and stops no backup of the records."""
-    whole, again, space = list[Work](), dict[str, None](), LETTERS_MAX
+    whole, again, space = list[TerminologyRow](), dict[str, None](), LETTERS_MAX
     found, of_programs = _read(home / FILE) if (home / FILE).exists() else ([], [])
     again |= dict.fromkeys([FILE] if found is None else of_programs)
     for work in sorted(found or (), key=_rank):
@@ -75,11 +75,11 @@ def unpack_works(home: Path, text: str) -> Packed:
     return packed
 
 
-def _rank(work: Work) -> tuple[int, int]:
+def _rank(work: TerminologyRow) -> tuple[int, int]:
     return WHOLE.index(work.type) if work.type in WHOLE else len(WHOLE), work.id
 
 
-def _read(path: Path) -> tuple[list[Work] | None, list[str]]:
+def _read(path: Path) -> tuple[list[TerminologyRow] | None, list[str]]:
     """The works, or ``None`` if they cannot be read; and what programs have left beside them."""
     try:
         with closing(sqlite3.connect(read_only_uri(path.absolute()), uri=True)) as rows:
@@ -87,7 +87,7 @@ def _read(path: Path) -> tuple[list[Work] | None, list[str]]:
             if version != SCHEMA_VERSION:
                 return None if version else [], []
             tables = {name for (name,) in rows.execute("SELECT name FROM sqlite_schema")}
-            return list(works(rows)), [
+            return list(loaded_terminologies(rows)), [
                 what
                 for name, what in OF_PROGRAMS.items()
                 if name in tables and rows.execute(f"SELECT 1 FROM {name}").fetchone()  # noqa: S608

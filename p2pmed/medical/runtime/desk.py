@@ -8,7 +8,7 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager, cont
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.errors import Invalid, InvalidArgument, Locked
-from p2pmed.functions.typed_lookups import find_one
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access import visitor_records
 from p2pmed.medical.record.access.dates import check_dates
@@ -71,7 +71,7 @@ class MedicalDesk(NodeDesk):
         if not patient:
             return super().record(text)
         known = self._node.timelines.names(patient)
-        return find_one(known, text, "record", "see `p2pmed patient timeline`")
+        return find_by_id_prefix(known, text, "record", "see `p2pmed patient timeline`")
 
     async def hand(self, card: str, pin: str) -> UnlockedKeys:
         return await self._node.cards.open(card, pin=pin)

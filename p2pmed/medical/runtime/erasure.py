@@ -265,7 +265,8 @@ class Shredding(Erasures):
         finals = [
             effect.notice
             for effect in effects.effects
-            if isinstance(effect, events.Notify) and isinstance(effect.notice, events.Final)
+            if isinstance(effect, events.Notify)
+            and isinstance(effect.notice, events.BlockFinalized)
         ]
         if not finals:
             return

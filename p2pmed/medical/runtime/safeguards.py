@@ -16,7 +16,7 @@ from p2pmed.errors import REQUEST_ERRORS
 from p2pmed.functions.desk import Desk
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.identity.staff import StaffFile
-from p2pmed.medical.record.patients import GRANTS
+from p2pmed.medical.record.patients import GRANT_TABLE
 from p2pmed.mesh.qualifications import qualifications
 from p2pmed.sentences import join_sentences, say, say_count
 from p2pmed.storage.staff_files import ENVELOPE
@@ -48,7 +48,7 @@ class Safeguard(Value, kw_only=True):
 
 def safeguards_of(node: _SafeguardsContext, leaving: StaffFile) -> list[Safeguard]:
     """What hangs on the keys of ``leaving``, a staff member of this device; the worst first."""
-    patients = Counter(row.grantee for _, row in GRANTS.scan(node.state()) if not row.revoked)
+    patients = Counter(row.grantee for _, row in GRANT_TABLE.scan(node.state()) if not row.revoked)
     found = [
         *_emergency(node, leaving, patients),
         *_qualifications(node.desk, leaving),

@@ -14,9 +14,9 @@ from p2pmed.medical.record.delegation import DELEGATIONS
 from p2pmed.medical.record.gap_interview import INTERVIEW, gaps_asked_about
 from p2pmed.medical.record.links import linked_pseudonyms, links_of
 from p2pmed.medical.record.patients import REGISTRATION_PURPOSE, patient_row
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.mesh.competence import flag_of
-from p2pmed.mesh.questions import Lookup, Topic
+from p2pmed.mesh.questions import QuestionState, Topic
 
 _CARE: Final = (REGISTRATION_PURPOSE, Purpose.TREATMENT)
 """Of the grants by which a place may add to a record."""
@@ -43,7 +43,7 @@ def topic(name: str) -> Topic | None:
     return found
 
 
-def look_up_patient(lookup: Lookup, arguments: Sequence[bytes]) -> None:
+def look_up_patient(lookup: QuestionState, arguments: Sequence[bytes]) -> None:
     """A person's record under all linked pseudonyms, with her cards and who may write in it."""
     [patient], state = arguments, lookup.state
     _asked_again(lookup, names := linked_pseudonyms(state, patient))
@@ -64,7 +64,7 @@ def look_up_patient(lookup: Lookup, arguments: Sequence[bytes]) -> None:
             _note_writers(lookup, name)
 
 
-def look_up_wards(lookup: Lookup, arguments: Sequence[bytes]) -> None:
+def look_up_wards(lookup: QuestionState, arguments: Sequence[bytes]) -> None:
     """The records whose pseudonyms begin with some bytes, and for which a key is a guardian's."""
     guardian, first = arguments
     if len(first) < 2:
@@ -74,14 +74,14 @@ def look_up_wards(lookup: Lookup, arguments: Sequence[bytes]) -> None:
         look_up_patient(lookup, [ward])
 
 
-def _note_writers(lookup: Lookup, patient: bytes) -> None:
+def _note_writers(lookup: QuestionState, patient: bytes) -> None:
     """Note when each place could write by a grant or a referral, also by one that has ended."""
     for grant in patient_grants(lookup.unrecorded, patient):
         if (row := grant.row).purpose in (*_CARE, Purpose.EMERGENCY):
             revoked = _revoked(lookup, patient, grant.id) if row.revoked else 0
             since, until = max(row.since, _written(lookup, row.entry)), _first(row.until, revoked)
             lookup.could_write(lookup.place_with(row.grantee), patient, since, until)
-    for name, sent in REFERRALS.scan(lookup.unrecorded, patient):
+    for name, sent in REFERRAL_TABLE.scan(lookup.unrecorded, patient):
         ended = _first(sent.until, _written(lookup, sent.closed) if sent.closed else 0)
         until = ended + LATE_DAYS * DAY_MS if ended else 0  # late results still go back with it
         lookup.could_write(sent.to, patient, _written(lookup, name), until)
@@ -91,7 +91,7 @@ def _first(*ends_ms: int) -> int:
     return min(filter(None, ends_ms), default=0)
 
 
-def _revoked(lookup: Lookup, patient: bytes, grant: bytes) -> int:
+def _revoked(lookup: QuestionState, patient: bytes, grant: bytes) -> int:
     """When a grant was revoked. If it fell with a card or another grant: when at the latest."""
     endings = [
         (e.envelope.wall, getattr(body, "grant", b"")) for e, body in lookup.endings(patient)
@@ -100,24 +100,24 @@ def _revoked(lookup: Lookup, patient: bytes, grant: bytes) -> int:
     return own or max((time for time, _ in endings), default=0)
 
 
-def _asked_again(lookup: Lookup, names: Iterable[bytes]) -> None:
+def _asked_again(lookup: QuestionState, names: Iterable[bytes]) -> None:
     """Older rules cannot record that she was asked, so under them anybody's new work counts."""
     if lookup.knows(INTERVIEW):
         lookup.dealt_with(gaps_asked_about(lookup.unrecorded, names))
 
 
-def _written(lookup: Lookup, entry_id: bytes) -> int:
+def _written(lookup: QuestionState, entry_id: bytes) -> int:
     entry, _ = lookup.find(entry_id)
     return entry.envelope.wall if entry else 0
 
 
-def look_up_names(lookup: Lookup, arguments: Sequence[bytes]) -> None:
+def look_up_names(lookup: QuestionState, arguments: Sequence[bytes]) -> None:
     """What stands under names that a patient's keys give: prescriptions, packs, appointments."""
     for name in arguments:
         _subject(lookup, name)
 
 
-def _subject(lookup: Lookup, subject: bytes) -> None:
+def _subject(lookup: QuestionState, subject: bytes) -> None:
     """A subject's transactions, and those of their rows that are about nothing else."""
     entries = lookup.about(subject)
     own = {subject, *(each.id for each in entries)}

@@ -10,13 +10,13 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import Conflict
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import refuse_named_patient, transaction
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import Role, role_texts
 from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
 from p2pmed.wire.codec import Wire
 
@@ -55,7 +55,7 @@ _ANSWERS: Final = Table("stock_shop", _Answer, b"kH")
     roles=role_texts(Role.PHARMACY),
     since=SINCE,
     title="answer whether a pharmacy is a shop",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _answer(act: Act[StockShop], view: View) -> None:
     """Never refused; it speaks of its author."""
@@ -98,7 +98,9 @@ def store_place(desk: Desk) -> str:
 
 def shops_at(state: Readable, place: str) -> list[bytes]:
     """The devices at a facility that are its shop."""
-    return [key for key, row in MEMBERS.scan(state) if row.place == place and is_shop(state, key)]
+    return [
+        key for key, row in MEMBER_TABLE.scan(state) if row.place == place and is_shop(state, key)
+    ]
 
 
 def is_unanswered(desk: Desk) -> bool:

@@ -14,7 +14,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.medical.supply.shops import store_of, store_place
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.sentences import say
 
 BEHIND: Final = say(
@@ -33,7 +33,7 @@ def other_givers(desk: Desk, place: str = "") -> list[bytes]:
     state, own = desk.state(), store_place(desk)
     return [
         key
-        for key, row in MEMBERS.scan(state)
+        for key, row in MEMBER_TABLE.scan(state)
         if (place_covers(place, row.place) if place else store_of(state, key) == own)
         if key != desk.key and not row.revoked and not CARE_ROLES.isdisjoint(row.roles)
     ]

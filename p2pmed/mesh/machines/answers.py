@@ -22,7 +22,7 @@ from p2pmed.mesh.machines import villages
 from p2pmed.mesh.machines.schema import fits, narrow, read_schema
 from p2pmed.mesh.outcomes import outcome_of
 from p2pmed.wire.codec import Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 SINCE: Final = 8
 """The edition that compares outcomes, keeps villages apart, and times leases by elapsed time."""
@@ -84,7 +84,11 @@ def shortened(outcomes: Sequence[bytes]) -> tuple[bytes, ...]:
 
 
 def _hashed(outcome: bytes) -> bytes:
-    return outcome if len(outcome) <= _HASHED_BYTES else HASHED + digest("call outcome", outcome)
+    return (
+        outcome
+        if len(outcome) <= _HASHED_BYTES
+        else HASHED + labelled_digest("call outcome", outcome)
+    )
 
 
 def differing(first: Sequence[bytes], again: Sequence[bytes]) -> list[int]:
@@ -147,7 +151,7 @@ def disagreeing(
 
 def note_schema(view: View, prefix: bytes, raw: bytes) -> None:
     """Store a schema under which another ledger may have answered calls."""
-    view.put(prefix + b"y/" + digest("machine schema", raw), raw)
+    view.put(prefix + b"y/" + labelled_digest("machine schema", raw), raw)
 
 
 def agree(state: Readable, prefix: bytes, name: str, first: bytes, now: bytes) -> bool:

@@ -25,7 +25,7 @@ from p2pmed.mesh.discrepancies import (
     decide,
     discrepancy_id,
     find_discrepancy,
-    is_decided,
+    is_discrepancy_decided,
     record_discrepancy,
 )
 from p2pmed.mesh.machines import answers, origins
@@ -35,7 +35,7 @@ from p2pmed.mesh.machines.rows import (
     KEY_BYTES_MAX,
     Reads,
     Writes,
-    last_write,
+    latest_row_or_marker,
     stamped,
     time_of,
     unstamped,
@@ -45,7 +45,7 @@ from p2pmed.mesh.membership import is_revoked
 from p2pmed.mesh.nested_imports import has_gap
 from p2pmed.values import Redacted, Value, replace
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 SINCE: Final = 9
 """The edition that stamps rows with their time, and compares them when a call runs again."""
@@ -115,7 +115,7 @@ class ReportedRow(Redacted, array_like=True):
     """A table row in a merge conflict report, with its values before and after the merge.
 
     A call disagreed on this row when the merge re-executed it.
-    Each value is as ``rows.last_write`` gives it.
+    Each value is as ``rows.latest_row_or_marker`` gives it.
     """
 
     key: bytes
@@ -239,7 +239,9 @@ def compare(
     written: tuple[dict[bytes, bytes], ...] = {}, {}
 
     def row(side: int, key: bytes) -> bytes:
-        return written[side].get(key) or last_write(state, (first, again)[side].prefix, key)
+        return written[side].get(key) or latest_row_or_marker(
+            state, (first, again)[side].prefix, key
+        )
 
     for at, call in enumerate(calls):
         if call[0].startswith(":"):
@@ -421,7 +423,7 @@ def _refreshed(state: Readable, report: Report, row: ReportedRow) -> ReportedRow
     """Update a deletion that found no row on its second run, if an older write has come back."""
     if row.seen is None or row.first is None or row.now != row.other:
         return row
-    held = last_write(state, report.table, row.key)
+    held = latest_row_or_marker(state, report.table, row.key)
     if held == row.now or (time_of(held) or 0) >= report.time_ms:
         return row
     return _rebuilt(row, row.seen, held, row.first, held)
@@ -439,7 +441,9 @@ def _stated_rows(
     """The rows of a call whose first run no table has repeated: only its writes are known."""
     found = {row.key: replace(row, first=None, differs=True, seen=None) for row in rows}
     for key, raw in stated.items():
-        held = last_write(state, report.table, key)  # for a key that no second run has touched
+        held = latest_row_or_marker(
+            state, report.table, key
+        )  # for a key that no second run has touched
         row = found.get(key) or _read_row(key, b"", held, True)
         first = stamped(raw, report.time_ms)
         found[key] = _rebuilt(row, row.shadowed, row.other, first, row.now)
@@ -493,7 +497,7 @@ def _continued(
     view.delete(key)
     last = msgspec.msgpack.decode(raw, type=_Contested)
     start = _start_of(last.row, row)
-    if last.discrepancy and is_decided(view, last.discrepancy):
+    if last.discrepancy and is_discrepancy_decided(view, last.discrepancy):
         start = None
     if start is not None and outdated is not None:
         if last.discrepancy:
@@ -584,7 +588,7 @@ def _fingerprint(report: Report, rows: list[ReportedRow]) -> bytes:
     """Hash a conflict: the same in each ledger that finds it, and different for a further one."""
     values = [(row.key, unstamped(row.other), unstamped(row.now)) for row in rows]
     facts = report.group, report.position, report.now, values
-    return digest("call conflict", msgspec.msgpack.encode(facts))
+    return labelled_digest("call conflict", msgspec.msgpack.encode(facts))
 
 
 def _open(
@@ -593,7 +597,7 @@ def _open(
     reason, second = answers.CallRefusal.CALL_OVERTURNED.value, _fingerprint(report, rows)
     name = record_discrepancy(view, reason, report.group, second, act.context.time_ms)
     close_if_settled(view, prefix, name)
-    if not is_decided(view, name):
+    if not is_discrepancy_decided(view, name):
         _store(view, prefix, name, report, rows)
     elif view.get(prefix + _SETTLED + name) is not None:
         _store_settled(view, prefix, name, report, rows)
@@ -664,7 +668,7 @@ def newest_writes(
     ):
         return None
     for row in rows:
-        current = last_write(state, table, row.key)
+        current = latest_row_or_marker(state, table, row.key)
         if (newest := _newest(row, current)) is None:
             return None
         if newest != current:
@@ -694,7 +698,7 @@ def close_kept(view: View, prefix: bytes, name: bytes, by: bytes) -> None:
     """
     _delete(view, prefix, name)
     _delete(view, prefix + SETTLED_REPORTS, name)
-    if not is_decided(view, name):
+    if not is_discrepancy_decided(view, name):
         decide(view, name, by, Ruling.SECOND_STANDS)
 
 
@@ -710,7 +714,7 @@ def is_missing(state: Readable, prefix: bytes, name: bytes) -> bool:
     """
     if any(state.get(each + _REPORT + name) for each in (prefix, prefix + SETTLED_REPORTS)):
         return False
-    return is_resolved(state, prefix, name) or not is_decided(state, name)
+    return is_resolved(state, prefix, name) or not is_discrepancy_decided(state, name)
 
 
 def apply_settled(prefix: bytes, act: Act[Settled], view: View) -> None:
@@ -747,5 +751,5 @@ def close_if_settled(view: View, prefix: bytes, name: bytes) -> None:
         if stored := find_report(view, prefix, name):
             _store_settled(view, prefix, name, *stored)
         _delete(view, prefix, name)
-        if not is_decided(view, name):
+        if not is_discrepancy_decided(view, name):
             decide(view, name, by, Ruling.SECOND_STANDS)

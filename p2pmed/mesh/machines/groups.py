@@ -42,7 +42,7 @@ from p2pmed.mesh.machines.rows import DELETES_MAX, KEY_BYTES_MAX, WRITES_MAX, Fo
 from p2pmed.mesh.machines.schema import VERSION_MAX, Schema, can_follow, read_schema
 from p2pmed.mesh.machines.values import ENCODER
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.mesh.own_machine import Rules
@@ -214,7 +214,7 @@ def announced(state: Readable, prefix: bytes, device: bytes) -> bytes:
 
 def schema_hash(raw: bytes) -> bytes:
     """What ``announced`` gives for a schema."""
-    return digest("machine schema", raw)
+    return labelled_digest("machine schema", raw)
 
 
 def seats_without(state: Readable, prefix: bytes, raw: bytes) -> list[bytes]:
@@ -415,7 +415,7 @@ class _Execution:
             self._history.enter(ledger, written_for, act.context.time_ms)
         self._effects, self._name = act.context.effects or Effects(), act.entry.id
         if village is not None:  # a county may run one group on several tables
-            self._name = digest("table effects", act.entry.id + village.encode())
+            self._name = labelled_digest("table effects", act.entry.id + village.encode())
         self._executor = rules.executor(act, view)
         self._given = _read_effects(self._effects.given.get(self._name), act.edition)
         self._next_given = iter(self._given or ())

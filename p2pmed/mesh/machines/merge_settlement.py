@@ -10,7 +10,7 @@ from p2pmed.ledger.state import Readable
 from p2pmed.mesh.machines import answers, conflicts
 from p2pmed.mesh.machines.conflicts import Report, ReportedRow
 from p2pmed.mesh.machines.origins import Way
-from p2pmed.mesh.machines.rows import last_write, stamped, time_of, unstamped
+from p2pmed.mesh.machines.rows import latest_row_or_marker, stamped, time_of, unstamped
 
 
 def settled_writes(
@@ -24,7 +24,7 @@ def settled_writes(
         return None  # that call may yet take the row over, with all that came before it
     writes = {}
     for row in stored[1]:
-        current = last_write(state, table, row.key)
+        current = latest_row_or_marker(state, table, row.key)
         if (kept := _kept(row, current)) is None:
             return None
         if kept != current:

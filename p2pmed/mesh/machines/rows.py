@@ -58,7 +58,7 @@ def time_of(stored: bytes) -> int | None:
     return int.from_bytes(stored[1:_TIMED_BYTES], "big", signed=True) if has_time else None
 
 
-def last_write(state: Readable, prefix: bytes, key: bytes) -> bytes:
+def latest_row_or_marker(state: Readable, prefix: bytes, key: bytes) -> bytes:
     """Read a key's latest write: the stored row, a deletion marker, or empty bytes."""
     return state.get(prefix + b"r/" + key) or state.get(prefix + DELETED + key) or b""
 

@@ -18,7 +18,7 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.registry import Act
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.county import continued_in, is_closed
-from p2pmed.mesh.ledger_merge import admissions
+from p2pmed.mesh.ledger_merge import admitted_ledgers
 from p2pmed.mesh.machines.history import History
 from p2pmed.mesh.membership import member
 from p2pmed.quorum.certificate import Epoch
@@ -39,7 +39,7 @@ def is_county(state: Readable, epoch: Epoch) -> bool:
 def village_of(act: Act[Any], view: View, prefix: bytes, epoch: Epoch, stated: bytes) -> str | None:
     """The table for a group of another ledger; ``None`` unless a county is anchoring it."""
     ledger, author = act.context.ledger, act.entry.author
-    if not is_county(view, epoch) or ledger in admissions(view):
+    if not is_county(view, epoch) or ledger in admitted_ledgers(view):
         return None
     if "county" in act.member.roles or History(view, prefix).has_run_in(ledger):
         return None  # the county's own call, from before a recovery

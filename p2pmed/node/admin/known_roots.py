@@ -16,7 +16,7 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import REQUEST_ERRORS, Unavailable
 from p2pmed.identity.roots import SignedRootStatement
 from p2pmed.ledger.author_log import AuthorLog, rows_of
-from p2pmed.ledger.copies import COPIES
+from p2pmed.ledger.copies import COPIES_LOG_KEY
 from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.mesh.retirements import RootsRetire
@@ -24,11 +24,11 @@ from p2pmed.mesh.root_tables import RETIRED, VOTERS, is_retired
 from p2pmed.node.home.setup import remember_retirements, retired_in
 
 if TYPE_CHECKING:
-    from p2pmed.functions.upkeep import Upkeep
+    from p2pmed.functions.upkeep import JobWaker
     from p2pmed.node.ports import DeskPort, NodePort
 
     class _WithRootNews(NodePort, Protocol):
-        root_news: Upkeep
+        root_news: JobWaker
 
 
 ENTRIES_A_SLICE: Final = 256
@@ -82,9 +82,9 @@ async def keep_retirements(node: _WithRootNews, home: Path, *, pause_s: float = 
 
 
 def _signed_bytes(node: DeskPort, author_log: AuthorLog) -> Iterable[bytes | None]:
-    if author_log.key != COPIES:
+    if author_log.key != COPIES_LOG_KEY:
         return rows_of(node.desk.disk, author_log, 0, author_log.durable_next)
-    copies = (node.desk.logs.entry(COPIES, at) for at in range(author_log.durable_next))
+    copies = (node.desk.logs.entry(COPIES_LOG_KEY, at) for at in range(author_log.durable_next))
     return (each.raw if each else None for each in copies)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.mesh.county import open_ledger
-from p2pmed.mesh.ledger_merge import MeshClose, admissions
+from p2pmed.mesh.ledger_merge import MeshClose, admitted_ledgers
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.node.admin import merges
 from p2pmed.node.joining.mesh_settlement import ANYBODY, mesh_place, own_village
@@ -56,7 +56,7 @@ class Uniting:
             if not merges.is_admitted(core, home, target, closes=True):
                 return False
             await node.submit(MeshClose(into=target))
-        elif home.ledger == target and source not in admissions(home.chain.state):
+        elif home.ledger == target and source not in admitted_ledgers(home.chain.state):
             await node.submit(merges.admission(core, source, closes=True))
         self._requested.add(source)
         return True

@@ -12,15 +12,15 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import INPUT_ERRORS, ConfigError, NotFound
 from p2pmed.functions.columns import minute_text
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import DIGITS_MIN, PLACE_NOT_HERE, find_one
+from p2pmed.functions.typed_lookups import DIGITS_MIN, PLACE_NOT_HERE, find_by_id_prefix
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.keystore import KEYSTORE_BYTES_MAX, open_keystore
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.kinds.registry import Member
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.successors import in_office
 from p2pmed.sentences import join_sentences, say
-from p2pmed.storage.named_files import read_given
+from p2pmed.storage.named_files import read_named_file
 from p2pmed.wire.typed_codes import is_same_code, read_hex
 from p2pmed.world import Space
 
@@ -85,7 +85,7 @@ def find_device(desk: Desk, text: str, *, working_first: bool = False) -> bytes:
 
     With ``working_first``, a name that a revoked device had too means its replacement.
     """
-    members = list(MEMBERS.scan(desk.state()))
+    members = list(MEMBER_TABLE.scan(desk.state()))
     wanted = text.strip()
     named = [
         key
@@ -100,7 +100,7 @@ def find_device(desk: Desk, text: str, *, working_first: bool = False) -> bytes:
         raise _several(desk, dict(members), named)
     if not _are_key_digits(read_hex(wanted)):
         raise _no_member(desk, wanted)
-    return find_one((key for key, _ in members), wanted, "device", "see `p2pmed peers`")
+    return find_by_id_prefix((key for key, _ in members), wanted, "device", "see `p2pmed peers`")
 
 
 def _are_key_digits(digits: str) -> bool:
@@ -129,7 +129,9 @@ def _no_member(desk: Desk, name: str) -> NotFound:
 def find_revoked(desk: Desk, text: str) -> bytes:
     """Find a revoked device by its name or key; of namesakes, the one without a successor."""
     name, state = text.strip().casefold(), desk.state()
-    named = [key for key, row in MEMBERS.scan(state) if row.revoked and row.name.casefold() == name]
+    named = [
+        key for key, row in MEMBER_TABLE.scan(state) if row.revoked and row.name.casefold() == name
+    ]
     named = [key for key in named if in_office(state, key) == key] or named
     return named[0] if len(named) == 1 else find_device(desk, text)
 
@@ -157,7 +159,7 @@ def find_reader(desk: Desk, text: str) -> bytes:
 def find_place(desk: Desk, text: str) -> str:
     """A facility's place as it is written, or by the name of a device that stands there."""
     wanted = text.strip()
-    members = [row for _, row in MEMBERS.scan(desk.state())]
+    members = [row for _, row in MEMBER_TABLE.scan(desk.state())]
     named = {row.place for row in members if row.name.casefold() == wanted.casefold()}
     listed = desk.listed_places()
     named |= {at for at, row in listed.items() if row.name.casefold() == wanted.casefold()}
@@ -170,7 +172,7 @@ def open_person(path: Path, passphrase: str) -> PersonKeys:
 
     Raises ``Locked`` for another passphrase, ``ConfigError`` for a file that holds none.
     """
-    raw = read_given(path, KEYSTORE_BYTES_MAX, "person's keys")
+    raw = read_named_file(path, KEYSTORE_BYTES_MAX, "person's keys")
     try:
         return PersonKeys.from_secret_bytes(open_keystore(raw, passphrase))
     except INPUT_ERRORS:

@@ -8,7 +8,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import ConfigError, Conflict
 from p2pmed.mesh.county import absorbing_ledger, open_ledger
-from p2pmed.mesh.ledger_merge import ADMIT, MeshAdmit, MeshClose, Predecessor, admissions, awaited
+from p2pmed.mesh.ledger_merge import (
+    ADMIT,
+    MeshAdmit,
+    MeshClose,
+    Predecessor,
+    admitted_ledgers,
+    awaited_merges,
+)
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.seats import supervises, validator_keys
 from p2pmed.replica.membership.migration import Migration
@@ -130,7 +137,7 @@ def must_not_have_admitted(core: Core, home: LocalLedger, other: bytes) -> None:
 
 def must_see_if_mutual(core: Core, home: LocalLedger, target: bytes) -> None:
     """Raises ``Conflict`` if ``target``, out of sight, may be closing into this mesh."""
-    if target in admissions(home.chain.state) and not _is_in_sight(core, target):
+    if target in admitted_ledgers(home.chain.state) and not _is_in_sight(core, target):
         raise Conflict(
             say("{0} has not agreed yet, as far as is known here", name_of(core, target)),
             hint="each mesh has admitted the other: merge while they see each other",
@@ -160,7 +167,7 @@ def describe_merges(core: Core, home: LocalLedger) -> dict[str, Any]:
     def told(ledger: bytes) -> dict[str, str]:
         return {"ledger": ledger.hex(), "name": name_of(core, ledger)}
 
-    expected, move = awaited(home.chain.state), core.component(Migration).move
+    expected, move = awaited_merges(home.chain.state), core.component(Migration).move
     target = absorbing_ledger(home.epoch) or (move.target if move else _asked_into(core, home))
     target = open_ledger(core.chains, target)
     near = [name for name in other_meshes(core) if _is_in_sight(core, name)]

@@ -16,7 +16,7 @@ from p2pmed.functions.columns import moment_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import load
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.keys import short_id
 from p2pmed.limits import VALIDATORS_MAX
@@ -130,7 +130,7 @@ class Meshes:
     # --- founding ---------------------------------------------------------------------------
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example='"Tam clinic" "Mu pharmacy" --engine bft',
         progress="report",
         does="Start",
@@ -171,7 +171,7 @@ class Meshes:
             reporting.cancel()
         return Founded(ledger=ledger, members=len(devices) + 1, engine=engine)
 
-    @act(ADMINISTRATOR, words=words.recovered, does="Start")
+    @act(ADMIN_ROLES, words=words.recovered, does="Start")
     async def recover(
         self,
         *,
@@ -251,7 +251,7 @@ class Meshes:
             )
         )
 
-    @act(ADMINISTRATOR, example="46f6", does="Sign")
+    @act(ADMIN_ROLES, example="46f6", does="Sign")
     async def accept(
         self,
         proposer: Annotated[
@@ -261,7 +261,7 @@ class Meshes:
         """Accept another device's invitation to create a ledger."""
         return HomeLedgerNow(await self._node.accept_mesh(self.connected(proposer)))
 
-    @act(ADMINISTRATOR, example="5512f2", does="Start")
+    @act(ADMIN_ROLES, example="5512f2", does="Start")
     async def follow(self, ledger: LedgerDigits) -> HomeLedgerNow:
         """Follow a mesh without voting."""
         known = self._known(ledger, hint="see `p2pmed status`")
@@ -269,7 +269,7 @@ class Meshes:
             await self._node.follow(known)
         return HomeLedgerNow(known)
 
-    @act(ADMINISTRATOR, example="own", words=words.held, does="Save")
+    @act(ADMIN_ROLES, example="own", words=words.held, does="Save")
     def hold(
         self,
         what: Annotated[
@@ -288,7 +288,7 @@ class Meshes:
         is_own = not scope.is_county and (mesh.hold or (mesh.own_part and scope.is_village))
         return Held(*(Holding.OWN if each else Holding.ALL for each in (scope.limited, is_own)))
 
-    @act(ADMINISTRATOR, example="shan/tam", does="Ask")
+    @act(ADMIN_ROLES, example="shan/tam", does="Ask")
     async def fetch(
         self,
         place: Annotated[
@@ -331,7 +331,7 @@ class Meshes:
             rows += [{**row, "adopted": name} for row in progress]
         return Villages(tuple(rows))
 
-    @act(ADMINISTRATOR, example="mu.invitation", words=words.adopted, does="Start")
+    @act(ADMIN_ROLES, example="mu.invitation", words=words.adopted, does="Start")
     async def adopt(
         self,
         invitation: Annotated[
@@ -361,7 +361,7 @@ class Meshes:
         """Show the mesh's epoch, validators, learners and height."""
         return mesh_status(self._node)
 
-    @act(ADMINISTRATOR, words=words.resumed, does="Start")
+    @act(ADMIN_ROLES, words=words.resumed, does="Start")
     async def resume(self) -> Resumed:
         """Let a node that was restored from a backup vote again."""
         was_muted = self._node.inner.core.identity.muted
@@ -379,7 +379,7 @@ class Meshes:
             )
         return home
 
-    @act(ADMINISTRATOR, example="5512f2 --wait 10", words=words.moved, refusal=words.moved)
+    @act(ADMIN_ROLES, example="5512f2 --wait 10", words=words.moved, refusal=words.moved)
     async def join(
         self,
         ledger: LedgerDigits = "",
@@ -417,7 +417,7 @@ class Meshes:
         settled = self._node.inner.core.component(Migration).move is None  # with new vote keys
         return known and settled and home.chain.height >= verified
 
-    @act(ADMINISTRATOR, example="--wait 10", words=words.moved, refusal=words.moved)
+    @act(ADMIN_ROLES, example="--wait 10", words=words.moved, refusal=words.moved)
     async def leave(self) -> Receipt:
         """Stop being a validator."""
         return await self._node.submit(MeshLeave(epoch=self._home().epoch.number))
@@ -447,18 +447,18 @@ class Meshes:
             inner.shell.put(Leave(to=to or b""))
         return await inner.changes.until(has_passed, HAND_OVER_S)
 
-    @act(ADMINISTRATOR, example="b1e2", words=words.moved, refusal=words.moved)
+    @act(ADMIN_ROLES, example="b1e2", words=words.moved, refusal=words.moved)
     async def add(self, devices: Devices, *, liars: Faulty = None) -> Moved:
         """Make devices that joined validators."""
         return await self.change(add=devices, liars=liars)
 
-    @act(ADMINISTRATOR, example="b1e2", words=words.moved, refusal=words.moved)
+    @act(ADMIN_ROLES, example="b1e2", words=words.moved, refusal=words.moved)
     async def remove(self, devices: Devices, *, liars: Faulty = None) -> Moved:
         """Remove validators."""
         return await self.change(remove=devices, liars=liars)
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example="--add b1e2 --remove 90ff --faulty 1",
         words=words.moved,
         refusal=words.moved,
@@ -487,13 +487,13 @@ class Meshes:
         voices = {*motions(home.chain.state, home.epoch).get(body.motion, ()), self._node.key}
         return Moved(receipt=receipt, voices_missing=voices_missing(home.epoch, voices))
 
-    @act(ADMINISTRATOR, example="46f6 bc26 b1e2", words=words.moved, refusal=words.moved)
+    @act(ADMIN_ROLES, example="46f6 bc26 b1e2", words=words.moved, refusal=words.moved)
     async def ballot(self, approve: Devices = ()) -> Receipt:
         """Vote for the devices that should be validators."""
         body = MeshBallot(epoch=self._home().epoch.number, approve=tuple(sorted(set(approve))))
         return await self._node.submit(body)
 
-    @act(ADMINISTRATOR, example="--seats 13", words=words.moved, refusal=words.moved)
+    @act(ADMIN_ROLES, example="--seats 13", words=words.moved, refusal=words.moved)
     async def elect(
         self,
         *,
@@ -508,7 +508,7 @@ class Meshes:
         tolerated = usual if liars is None else liars
         return await self._moved(MeshElect(epoch=home.epoch.number, seats=seats, liars=tolerated))
 
-    @act(ADMINISTRATOR, example="--wait 30", words=words.moved, refusal=words.moved)
+    @act(ADMIN_ROLES, example="--wait 30", words=words.moved, refusal=words.moved)
     async def update(self) -> Receipt:
         """Adopt a newer version's rules although a device is not updated yet."""
         home, newer = self._home(), self._node.inner.core.component(RuleUpgrades).newer()
@@ -534,7 +534,7 @@ class Meshes:
 
     # --- merging and moving -----------------------------------------------------------------
 
-    @act(ADMINISTRATOR, example="5512f2 --wait 10", words=words.moved, refusal=words.moved)
+    @act(ADMIN_ROLES, example="5512f2 --wait 10", words=words.moved, refusal=words.moved)
     async def admit(
         self,
         mesh: OtherMesh,
@@ -551,7 +551,7 @@ class Meshes:
             merges.must_not_have_admitted(core, home, ledger)
         return await self._agreed(merges.admission(core, ledger, closes=not devices_only))
 
-    @act(ADMINISTRATOR, example="46f6bc --wait 10", words=words.moved, refusal=words.moved)
+    @act(ADMIN_ROLES, example="46f6bc --wait 10", words=words.moved, refusal=words.moved)
     async def merge(self, mesh: OtherMesh) -> Moved:
         """End this mesh's ledger, and go on in a mesh that has admitted it.
 
@@ -580,7 +580,7 @@ class Meshes:
         missing = 0 if known is not None and supervises(known) else voices_missing(epoch, voices)
         return Moved(receipt=await self._node.submit(body), voices_missing=missing)
 
-    @act(ADMINISTRATOR, example="46f6bc", does="Start")
+    @act(ADMIN_ROLES, example="46f6bc", does="Start")
     async def move(
         self,
         mesh: OtherMesh,

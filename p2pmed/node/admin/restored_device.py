@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.ledger.author_log import is_accounts_log
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ def has_caught_up(core: Core) -> bool:
 
     Once is enough: while people work, two devices seldom hold the same at any given moment.
     """
-    members = dict(MEMBERS.scan(core.overlay.state()))
+    members = dict(MEMBER_TABLE.scan(core.overlay.state()))
     has_county = any("county" in row.roles and not row.revoked for row in members.values())
     peers = (members.get(each.peer) for each in core.gossip.peers() if each.was_in_step)
     return any(row and not (has_county and COUNTY_ROLES.isdisjoint(row.roles)) for row in peers)

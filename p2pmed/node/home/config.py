@@ -25,7 +25,7 @@ from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.sentences import say
 from p2pmed.values import Value, asdict, field
 from p2pmed.wire.faults import in_words
-from p2pmed.wire.saved_text import saved_text
+from p2pmed.wire.saved_text import decode_text_file
 
 DEFAULT_PORT: Final = 7_420
 DEFAULT_WEB: Final = 7_480
@@ -183,7 +183,7 @@ def read_config(text: str | bytes) -> Config:
             "delete that folder; without a backup, empty the file: every setting has its default",
             code="damaged",
         )
-    said = text if isinstance(text, str) else saved_text(text, "p2pmed.toml")
+    said = text if isinstance(text, str) else decode_text_file(text, "p2pmed.toml")
     try:
         raw = tomllib.loads(said)
     except tomllib.TOMLDecodeError as error:
@@ -296,7 +296,7 @@ def _document(file: bytes) -> Any:
     import tomlkit
 
     read_config(file)  # its refusals name the line
-    return tomlkit.parse(saved_text(file, "p2pmed.toml"))
+    return tomlkit.parse(decode_text_file(file, "p2pmed.toml"))
 
 
 def _checked(document: Any) -> bytes:

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from p2pmed.ledger.author_log import accounts_log_of
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import LogKey
-from p2pmed.mesh.membership import incarnations
+from p2pmed.mesh.membership import device_incarnations
 
 
 def former_logs(
@@ -27,7 +27,7 @@ def former_logs(
     many entries of a log are on the disk, ``ordered`` how many the home ledger names.
     """
     counts = {"remembered": 0, "regained": 0, "missing": 0}
-    for row in incarnations(state, own.author).values():
+    for row in device_incarnations(state, own.author).values():
         log_key = LogKey(own.author, row.previous)
         count = here(log_key) if row.previous and log_key != own else None
         if count is None:

@@ -25,7 +25,7 @@ from p2pmed.node.home.setup import device_of
 from p2pmed.storage import staff_files as files
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.storage.home import lock_home
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.wire.typed_codes import encode_crockford, read_crockford
 
 SHOWN_MARK: Final = "recovery"
@@ -120,4 +120,4 @@ def _opened(home: Path, passphrase: str, name: str) -> OpenedStaff:
 
 
 def _check(secret: bytes) -> bytes:
-    return digest("recovery words", secret)[:CHECK_BYTES]
+    return labelled_digest("recovery words", secret)[:CHECK_BYTES]

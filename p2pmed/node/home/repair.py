@@ -61,7 +61,7 @@ from p2pmed.ledger.stored_blocks import (
     newest_time_ms,
     next_epoch,
 )
-from p2pmed.ledger.stubs import Why, stub_id, stub_why
+from p2pmed.ledger.stubs import StubReason, stub_id, stub_why
 from p2pmed.node.lifecycle.kept_state import KEY, NAME
 from p2pmed.replica.county_sync.anchors.anchor_tracker import index_tips
 from p2pmed.replica.maintenance.damage import (
@@ -319,7 +319,7 @@ def keys_in(disk: Disk, space: Space, prefix: bytes = b"") -> Iterator[tuple[byt
 def _comes_again(disk: Disk, ledger: bytes) -> bool:
     """Whether other seats have what the state is made of, or this disk has or still awaits it."""
     raws = (sound_row(disk, Space.ENTRY, key) or b"" for key, _ in keys_in(disk, Space.ENTRY))
-    pruned = (stub_id(raw) and stub_why(raw) is Why.PRUNED for raw in raws)
+    pruned = (stub_id(raw) and stub_why(raw) is StubReason.PRUNED for raw in raws)
     return not (_is_lone(disk, ledger) and (_given_up(disk, Space.ENTRY) or any(pruned)))
 
 

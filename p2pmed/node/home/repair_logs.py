@@ -18,11 +18,11 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from p2pmed.errors import CorruptRow
-from p2pmed.ledger.author_log import AuthorLog, AuthorLogRow, place_of
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.author_log import AuthorLog, AuthorLogRow, entry_row_key
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.spans import row_for
-from p2pmed.ledger.stubs import Why, make_stub, stub_id
+from p2pmed.ledger.stubs import StubReason, make_stub, stub_id
 from p2pmed.ledger.transaction import open_entry
 from p2pmed.node.home.repair import PAGE, drop_own_rows, keys_in, repair
 from p2pmed.replica.maintenance.damage import note_damage, sound_row
@@ -46,19 +46,19 @@ def _repair_logs(disk: Disk, network: bytes) -> Iterator[None]:
     lost: dict[bytes, tuple[AuthorLog, int]] = {}
     for author_log in logs:
         for seq in range(author_log.next_seq):
-            place = place_of(author_log.number, seq)
+            place = entry_row_key(author_log.number, seq)
             if (raw := sound_row(disk, Space.ENTRY, place)) is None:
                 lost[place] = author_log, seq
             else:
                 _index(disk, network, place, raw)
             if (seq + 1) % PAGE == 0:
                 yield
-    gaps = Gaps(disk, logs)
+    gaps = EntryStubs(disk, logs)
     for name, is_damaged in keys_in(disk, Space.ENTRY_ID) if lost else ():
         found = None if is_damaged else disk.get(Space.ENTRY_ID, name)
         if found is not None and found in lost:
             author_log, seq = lost[found]
-            disk.stage(Space.ENTRY, found, make_stub(name, Why.AWAITED))
+            disk.stage(Space.ENTRY, found, make_stub(name, StubReason.AWAITED))
             gaps.open_hole(author_log.key, seq, seq + 1)
             note_damage(disk, Space.ENTRY, found)
     yield

@@ -27,7 +27,7 @@ from p2pmed.identity.enrolment import (
     request_from_text,
     request_to_text,
 )
-from p2pmed.identity.key_stretching import CHEAP, USUAL
+from p2pmed.identity.key_stretching import CHEAP, USUAL_STRETCH_COST
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.keystore import open_keystore, salt_of, seal_keystore
 from p2pmed.identity.manifest import PRACTICE, open_manifest
@@ -75,7 +75,7 @@ def create_network(
     there already or the passphrase too short, and ``Invalid`` for more spares.
     """
     folder = Path(folder)
-    chosen_secrets.check(passphrase, field="passphrase")
+    chosen_secrets.check_chosen_secret(passphrase, field="passphrase")
     issuer = new_network(name, roots=1 + spares)
     for number, desk in enumerate(issuer.split()):
         place = folder.with_name(f"{folder.name}-spare-{number}") if number else folder
@@ -123,7 +123,7 @@ def init_home(
     name, a role or the place is invalid.
     """
     folder = Path(folder)
-    chosen_secrets.check(passphrase, field="passphrase")
+    chosen_secrets.check_chosen_secret(passphrase, field="passphrase")
     keys = DeviceKeys.generate(SystemEntropy())
     request = make_request(keys, name=name, roles=roles, place=place)
     files = {
@@ -139,7 +139,7 @@ def init_home(
         device=keys.node_id,
         created_ms=SystemClock().wall_ms(),
         entropy=SystemEntropy(),
-        cost=CHEAP if cheap else USUAL,
+        cost=CHEAP if cheap else USUAL_STRETCH_COST,
         salt=salt_of(files[HomeFile.KEYSTORE]),
         name=person,
         seed=person_seed,

@@ -30,7 +30,7 @@ from p2pmed.functions.hooks import load
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.roles import CARE_ROLES
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.node.home.config import Config, read_config
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.hosting import bundled
@@ -302,7 +302,9 @@ class Adoptions:
     def _facilities(self, name: str, home: OperatorPort) -> dict[str, Adoptee]:
         """The members of a village, by place, but for the county's own homes."""
         own, found = member(home.state(), home.key), {}
-        for key, row in sorted(MEMBERS.scan(home.state()), key=lambda each: not each[1].revoked):
+        for key, row in sorted(
+            MEMBER_TABLE.scan(home.state()), key=lambda each: not each[1].revoked
+        ):
             if own and row.issuer != own.issuer and not CARE_ROLES.isdisjoint(row.roles):
                 place = self._place(name, row.place.removeprefix(own.place).strip("/"))
                 treats = not row.revoked and bool({Role.CLINIC, Role.HOSPITAL} & {*row.roles})

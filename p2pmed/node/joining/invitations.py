@@ -61,7 +61,7 @@ from p2pmed.storage.home_folders import building, delete, is_vacant
 from p2pmed.values import Redacted
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 LABEL: Final = "P2PMED-JOIN-1:"
 CHECK_BYTES: Final = 6
@@ -107,7 +107,7 @@ class _Open(Wire):
 
 
 def _check(raw: bytes) -> bytes:
-    return digest("invitation", raw)[:CHECK_BYTES]
+    return labelled_digest("invitation", raw)[:CHECK_BYTES]
 
 
 def read_invitation(text: str) -> Invitation:

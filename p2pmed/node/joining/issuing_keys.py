@@ -190,7 +190,7 @@ def open_key(home: Path, clerk: str) -> CredentialIssuer:
 
 
 def _check_clerk(home: Path, clerk: str) -> None:
-    chosen_secrets.check(clerk, field="clerk")
+    chosen_secrets.check_chosen_secret(clerk, field="clerk")
     try:
         setup.load_keys(home, clerk)
     except Locked:

@@ -32,8 +32,8 @@ from p2pmed.ledger.epochs import next_epoch_of
 from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.mesh.county import absorbing_ledger, open_ledger
 from p2pmed.mesh.elections import is_crowded
-from p2pmed.mesh.ledger_merge import MeshAdmit, MeshClose, awaited
-from p2pmed.mesh.machine import registry_for_rules
+from p2pmed.mesh.ledger_merge import MeshAdmit, MeshClose, awaited_merges
+from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.mesh.membership import INVITATION, member
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave
 from p2pmed.mesh.seats import STANDING, refused_validator, validator_keys
@@ -309,7 +309,7 @@ class Settler:
         _, is_county = self._own
         if home.seat is None or is_county or self._village.founder != ANYBODY:
             return None
-        core, expected = self._core, awaited(home.chain.state)
+        core, expected = self._core, awaited_merges(home.chain.state)
         for ledger in expected:
             if absorbing_ledger(core.chains.epoch(ledger)) not in (b"", home.ledger):
                 return merges.admission(core, ledger, closes=False)
@@ -345,7 +345,7 @@ class Settler:
 
     def _knows_rules_of(self, ledger: bytes) -> bool:
         """Whether the rules that ``ledger`` was founded with are known; if not, asks for them."""
-        theirs = registry_for_rules(self._core.registry, self._founding(ledger).genesis.rules)
+        theirs = kinds_for_edition(self._core.registry, self._founding(ledger).genesis.rules)
         if theirs is None and self._changes.is_past(self._request_again.get(ledger, 0)):
             self._request_again[ledger] = self._now() + AGAIN_S
             self._node.inner.shell.put(RequestRules(ledger))

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from p2pmed.mesh.county import absorbing_ledger, open_ledger
-from p2pmed.mesh.machine import registry_for_rules
+from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.mesh.membership import device_names
 from p2pmed.mesh.rule_changes import rules_reported
 from p2pmed.mesh.seats import validator_keys
@@ -59,8 +59,7 @@ def validators_without(core: Core, kind: str, version: int = 1) -> list[bytes]:
 
     def has_it(validator: bytes) -> bool:
         known = (
-            registry_for_rules(core.registry, e)
-            for e in rules_reported(home.chain.state, validator)
+            kinds_for_edition(core.registry, e) for e in rules_reported(home.chain.state, validator)
         )
         return any(each and each.find(kind, version) for each in known)
 

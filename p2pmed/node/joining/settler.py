@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from p2pmed.functions.local import LocalTable
-from p2pmed.mesh.discrepancies import is_decided, open_discrepancies
-from p2pmed.mesh.ledger_merge import awaited
+from p2pmed.mesh.discrepancies import is_discrepancy_decided, open_discrepancies
+from p2pmed.mesh.ledger_merge import awaited_merges
 from p2pmed.mesh.machines import answers, conflicts, groups, merge_settlement
 from p2pmed.mesh.machines.conflicts import Report, ReportedRow
-from p2pmed.mesh.machines.rows import last_write, unstamped
+from p2pmed.mesh.machines.rows import latest_row_or_marker, unstamped
 
 if TYPE_CHECKING:
     from p2pmed.node.machines.calls import CallQueue
@@ -59,7 +59,9 @@ class Settler:
         """The reports that have left the ledger, and that no program has resolved."""
         state = self._node.final_state()
         for name, raw in self._kept.rows(self._node.desk.disk):
-            if is_decided(state, name) and not conflicts.is_resolved(state, self._prefix, name):
+            if is_discrepancy_decided(state, name) and not conflicts.is_resolved(
+                state, self._prefix, name
+            ):
                 yield name, msgspec.msgpack.decode(raw, type=Stored)
 
     async def look(self) -> None:
@@ -79,7 +81,7 @@ class Settler:
         names = [each.id for each in open_discrepancies(state)]
         self._left.intersection_update(names)
         steps = {name: step for name in names if (step := self._step(name))}
-        first = now if is_leader and not awaited(state) else now + PATIENCE_S
+        first = now if is_leader and not awaited_merges(state) else now + PATIENCE_S
         before, self._due, rows = self._due, {}, dict[bytes, bytes | None]()
         for name, step in steps.items():
             is_reported = step is _Step.SETTLE_AND_REPORT
@@ -114,7 +116,9 @@ class Settler:
         writes = merge_settlement.settled_writes(state, prefix, report.table, name)
         step = None if writes is None else self._step_for(report, writes)
         # A call that is still to come, or to be stated, may change the report.
-        if step is None and not (awaited(state) or conflicts.is_awaited(state, prefix, rows)):
+        if step is None and not (
+            awaited_merges(state) or conflicts.is_awaited(state, prefix, rows)
+        ):
             self._left.add(name)
         return step
 
@@ -122,7 +126,7 @@ class Settler:
         state, prefix = self._node.final_state(), self._prefix
         is_same = answers.agree(state, prefix, report.call[0], report.first or b"", report.now)
         has_older = any(
-            unstamped(raw) != unstamped(last_write(state, report.table, key))
+            unstamped(raw) != unstamped(latest_row_or_marker(state, report.table, key))
             for key, raw in writes.items()
         )
         if report.table != prefix:

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
 
-class Parts(Value, kw_only=True):
+class NodeParts(Value, kw_only=True):
     """What a node drives."""
 
     opened: Home
@@ -79,7 +79,7 @@ class Parts(Value, kw_only=True):
 
 
 async def assembled[T](
-    make: Callable[[Parts], T],
+    make: Callable[[NodeParts], T],
     opened: Home,
     folder: Path,
     keys: DeviceKeys,
@@ -124,7 +124,7 @@ async def _parts(
     functions: tuple[Function, ...],
     settings: Config,
     given: tuple[Application, ...],
-) -> Parts:
+) -> NodeParts:
     medicine = has_medicine(folder)
     applications = (*bundled(settings, has_medicine=medicine), *given)
     identity = await _identity(opened, folder, keys, settings)
@@ -167,7 +167,7 @@ async def _parts(
         opened.disk.undo()
         raise
 
-    return Parts(
+    return NodeParts(
         opened=opened,
         settings=settings,
         world=world,

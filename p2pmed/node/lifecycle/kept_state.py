@@ -32,13 +32,13 @@ from p2pmed.ledger.transaction import LogKey
 from p2pmed.storage.sqlite import SqliteDisk
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, OptionalId, Text, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.world import Disk, Space
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import NodePort
 
-NAME: Final = digest("kept state", b"")
+NAME: Final = labelled_digest("kept state", b"")
 """Where a ledger's id stands before the rows of its state."""
 KEY: Final = b"state.kept"
 """META row: ``_Row``."""
@@ -144,7 +144,7 @@ def _some_keys(disk: SqliteDisk) -> list[bytes]:
 
 def _program(machine: StateMachine) -> bytes:
     """Names the rules, and the very files of the program that judges by them."""
-    return digest("kept state", machine.rules_hash + _sources())
+    return labelled_digest("kept state", machine.rules_hash + _sources())
 
 
 @cache

@@ -15,7 +15,7 @@ from p2pmed.aio.waiters import Waiters
 from p2pmed.errors import ConfigError, DecodeError, Invalid
 from p2pmed.gossip.progress import CatchingUp
 from p2pmed.ledger.backlog import Backlog
-from p2pmed.ledger.copies import COPIES
+from p2pmed.ledger.copies import COPIES_LOG_KEY
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.county import ANCHOR_TYPE
 from p2pmed.node.status.progress import progress_text
@@ -156,7 +156,7 @@ class News:
                     receive(entries)
                 for reader in tuple(self._readers):
                     reader.came(entries)
-            case node_events.Final(_, height, entries):
+            case node_events.BlockFinalized(_, height, entries):
                 for entry, verdict in notice.judged if self._listeners else ():
                     self._announce(
                         Happening(
@@ -337,7 +337,7 @@ class Unread:
 
     def skip_until(self, kinds: Container[str]) -> Iterator[None]:
         """Pass over each log up to its next entry of these types; yields after each entry."""
-        for log in (each for each in self._backlog.author_logs() if each.key != COPIES):
+        for log in (each for each in self._backlog.author_logs() if each.key != COPIES_LOG_KEY):
             stop = log.durable_next
             for entry in self._core.logs.entries(log.key, self._reached(log.key), stop):
                 if entry.kind in kinds:
@@ -384,7 +384,7 @@ class Unread:
         """Move past an entry; ``False`` if it is not told here, because it came first as a copy."""
         logs = self._core.logs
         self._pass(log_key, logs.seq_in(log_key, entry))
-        return log_key == COPIES or entry.id not in logs.copies
+        return log_key == COPIES_LOG_KEY or entry.id not in logs.copies
 
     @property
     def has_more(self) -> bool:
@@ -418,7 +418,7 @@ class Unread:
         self._next[log_key] = seq + 1
         if before == seq:
             return
-        for each in range(before, seq) if log_key != COPIES else ():
+        for each in range(before, seq) if log_key != COPIES_LOG_KEY else ():
             if self._core.logs.entry(log_key, each) is not None:  # it came between two looks
                 self._came.append((log_key, each))
                 self._owed.setdefault(log_key, []).append((each, each + 1))

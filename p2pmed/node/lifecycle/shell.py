@@ -43,7 +43,7 @@ from p2pmed.node.lifecycle.program_ages import ProgramAges
 from p2pmed.node.lifecycle.restarts import Ended, RestartableCore, is_answer, requests
 from p2pmed.replica import events
 from p2pmed.replica.attachments.events import Done, Files, Work
-from p2pmed.replica.county_sync.urgent_entries import Urgent
+from p2pmed.replica.county_sync.urgent_entries import UrgentEntries
 from p2pmed.replica.events import NodeEffect, NodeEvent
 from p2pmed.replica.replica import Replica
 from p2pmed.storage.sqlite import SqliteDisk
@@ -152,7 +152,9 @@ class Shell:
             port=config.port,
             proxy=config.proxy,
             ca_certificate=config.ca_certificate,
-            revocation_for=lambda device: self.replica.component(Urgent).revocation_for(device),
+            revocation_for=lambda device: self.replica.component(UrgentEntries).revocation_for(
+                device
+            ),
             is_public=self.replica.scope.is_county,
             is_held=lambda: self._driver.is_stepping,
         )

@@ -30,7 +30,7 @@ from p2pmed.mesh.machines.history import History
 from p2pmed.mesh.machines.results import Answer, Overturned, resolvable
 from p2pmed.mesh.machines.rows import KEY_BYTES_MAX
 from p2pmed.mesh.own_machine import Change, Lease, LeaseLost, Machine, Rows, Span
-from p2pmed.mesh.reclaims import RECLAIM
+from p2pmed.mesh.reclaims import RECLAIM_TYPE
 from p2pmed.node.joining.mesh_settlement import mesh_place
 from p2pmed.node.joining.obstacles import absent_validators, leaving_obstacle
 from p2pmed.node.machines.calls import CallQueue
@@ -233,7 +233,7 @@ class _Caller:
                 "a medical node keeps its calls, for a county or a merge runs them again"
             )
         await self._explained("purge", self._barrier())
-        if not (kind := node.desk.kind(RECLAIM, 1)) or kind.since < origins.SINCE:
+        if not (kind := node.desk.kind(RECLAIM_TYPE, 1)) or kind.since < origins.SINCE:
             raise Conflict("the network's rules are too old for this", hint="update this program")
         await self._explained("purge", self.queue.put(groups.PURGE, purging.BEGIN))
         time_ms = purging.purged_ms(await self._state(), self._rules.prefix)

@@ -25,7 +25,7 @@ from p2pmed.mesh.machines import groups
 from p2pmed.mesh.machines.rows import ChangeDropped, FieldDropped
 from p2pmed.mesh.machines.schema import read_schema
 from p2pmed.mesh.own_machine import SLOTS, Rules, not_assigned
-from p2pmed.mesh.reclaims import RECLAIM, EntryReclaim
+from p2pmed.mesh.reclaims import RECLAIM_TYPE, EntryReclaim
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.node.joining.obstacles import (
     is_reclaiming,
@@ -423,7 +423,7 @@ class CallQueue:
         if isinstance(body, groups.Group):
             self.answers.sent(receipt.id)
         verdict = await self._verdict(receipt)
-        if verdict.code == Rejection.CARRIED and self._knows(RECLAIM):
+        if verdict.code == Rejection.CARRIED and self._knows(RECLAIM_TYPE):
             # Earlier calls run first.
             await node.inner.until(lambda: not is_reclaiming(node) or node.inner.halted)
             # Its ledger was recovered meanwhile. A reclaim runs it in the successor, at most once.

@@ -26,19 +26,19 @@ from p2pmed.mesh.discrepancies import (
     DiscrepancyResolve,
     Ruling,
     discrepancy_id,
-    is_decided,
+    is_discrepancy_decided,
     open_discrepancies,
 )
-from p2pmed.mesh.ledger_merge import admissions
+from p2pmed.mesh.ledger_merge import admitted_ledgers
 from p2pmed.mesh.machines import answers, conflicts, groups, villages
 from p2pmed.mesh.machines.origins import Way
 from p2pmed.mesh.machines.results import Outcome, Overturned, RowConflict, RowVersion
-from p2pmed.mesh.machines.rows import last_write, time_of, unstamped
+from p2pmed.mesh.machines.rows import latest_row_or_marker, time_of, unstamped
 from p2pmed.mesh.outcomes import outcome_of
 from p2pmed.mesh.own_machine import Rules
 from p2pmed.node.joining.mesh_settlement import mesh_place
 from p2pmed.values import Value
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
@@ -156,7 +156,7 @@ class FirstAnswers:
             elif group != self.awaited and disk.get(Space.LOCAL, self._stated + group) is None:
                 # A merge also brings calls of earlier releases, which noted nothing.
                 entry = node.find(group)
-                if entry and entry.envelope.ledger not in admissions(state):
+                if entry and entry.envelope.ledger not in admitted_ledgers(state):
                     yield group, None
 
     def note_last(self) -> None:
@@ -230,7 +230,7 @@ def disputes(
         statement = node.find(second)
         if not statement or statement.kind != rules.answered.name:
             continue
-        if is_decided(state, name) and not with_resolved:
+        if is_discrepancy_decided(state, name) and not with_resolved:
             continue
         if isinstance(said := node.body(statement), answers.Answered):
             yield Dispute(name, first, statement, said, (first, second, reason) in rows)
@@ -254,7 +254,9 @@ async def notify_villages(node: OperatorPort, rules: Rules) -> None:
 
 def _key(dispute: Dispute) -> bytes:
     """Every village holds a county's log, but only the caller's holds the statement."""
-    return digest("outcomes key", dispute.statement.signature + dispute.statement.to_be_signed)
+    return labelled_digest(
+        "outcomes key", dispute.statement.signature + dispute.statement.to_be_signed
+    )
 
 
 def _second_outcomes(node: OperatorPort, rules: Rules, dispute: Dispute) -> Outcomes | None:
@@ -346,13 +348,13 @@ class OverturnedCalls:
         node, kind = self._node, self._rules.settled
         node.inner.refuse_if_stopped()
         is_kept = any(name == discrepancy for name, _ in self._settler.changed_answers())
-        if is_decided(node.final_state(), discrepancy) and not is_kept:
+        if is_discrepancy_decided(node.final_state(), discrepancy) and not is_kept:
             return
         body = DiscrepancyResolve(discrepancy, Ruling.SECOND_STANDS, "resolved-by-program")
         is_known = node.desk.knows(kind.name, kind.version)
         receipt = await node.submit(kind.body(discrepancy) if is_known else body)
         verdict = (await receipt.decided()).verdict
-        if not (verdict.applied or is_decided(node.final_state(), discrepancy)):
+        if not (verdict.applied or is_discrepancy_decided(node.final_state(), discrepancy)):
             hint = "" if is_known else "update this program"
             raise Conflict(node.meaning(verdict.code) or verdict.code, hint=hint)
 
@@ -402,7 +404,7 @@ def _overturned(
                 first=None if row.first is None else _version(rules, row.first),
                 other=_version(rules, row.other),
                 now=_version(rules, row.now),
-                current=_version(rules, last_write(state, report.table, row.key)),
+                current=_version(rules, latest_row_or_marker(state, report.table, row.key)),
                 origin=_origin(row),
             )
             for row in sorted(rows, key=lambda row: row.key)

@@ -14,7 +14,7 @@ import msgspec
 
 from p2pmed.errors import REQUEST_ERRORS, DiskFull
 from p2pmed.ledger.epochs import epoch_of
-from p2pmed.mesh.ledger_merge import awaited
+from p2pmed.mesh.ledger_merge import awaited_merges
 from p2pmed.mesh.machines import groups, leases, villages
 from p2pmed.node.joining.obstacles import differing_commands
 from p2pmed.node.machines.calls import Answer, CallQueue
@@ -107,7 +107,7 @@ class _Upkeep:
         ):
             self._announcing = queue.post(groups.ANNOUNCE, rules.schema_json)
             self._announcing.add_done_callback(lambda _: self._changes.announce())
-        offer = agreed or rules.schema_json, awaited(state)
+        offer = agreed or rules.schema_json, awaited_merges(state)
         if offer[1] and self._offered != offer:
             self._offered = offer
             queue.post(groups.OFFER, offer[0])

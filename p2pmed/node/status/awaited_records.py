@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.errors import Locked
 from p2pmed.identity.sealing import public_key_id
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.successors import SUCCEED, awaiting_successor, succession_refs
 from p2pmed.node.home.recovery_words import taken_over
 from p2pmed.node.joining.mesh_settlement import own_replacement
@@ -50,7 +50,7 @@ class AwaitedRecords:
                 return False
             # A county lists the revocation first, and the succession after it.
             return not core.by_need.is_on or bool(succession_refs(core.overlay.state(), core.me))
-        members = MEMBERS.scan(core.overlay.state())
+        members = MEMBER_TABLE.scan(core.overlay.state())
         return any(public_key_id(row.box_key) in self._lost_keys for _, row in members)
 
 
@@ -83,7 +83,7 @@ def unrevoked_predecessor(node: NodePort) -> bytes:
     """A device of this place whose recovery words were entered here, and which still counts."""
     boxes = taken_over(node.sessions.folder)
     own = member(node.state(), node.key) if boxes else None
-    rows = MEMBERS.scan(node.state()) if own else ()
+    rows = MEMBER_TABLE.scan(node.state()) if own else ()
     theirs = ((key, e) for key, e in rows if key != node.key and public_key_id(e.box_key) in boxes)
     return next((key for key, e in theirs if own and e.place == own.place and not e.revoked), b"")
 

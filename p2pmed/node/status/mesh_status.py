@@ -9,7 +9,7 @@ from p2pmed.kinds.editions import OLDEST_EDITION, release_of
 from p2pmed.ledger.checkpoints import mark_of
 from p2pmed.ledger.light import Checkpoint
 from p2pmed.mesh.county import absorbing_ledger
-from p2pmed.mesh.machine import registry_for_rules
+from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.mesh_waits import next_election, waits_of
 from p2pmed.mesh.motions import Motion, motions, voices_missing
@@ -109,7 +109,7 @@ def describe_validators(node: NodePort, home: LocalLedger) -> dict[str, Any]:
     """Seats, learners and the change that is under way, for people."""
     state = home.chain.state
     newer = node.inner.core.component(RuleUpgrades).newer()
-    rules = registry_for_rules(node.inner.core.registry, home.chain.rules)
+    rules = kinds_for_edition(node.inner.core.registry, home.chain.rules)
     behind = node.inner.core.component(RuleUpgrades).behind()
     validators, here = [], _present(node, home)
     for validator_index, validator in enumerate(
@@ -154,7 +154,7 @@ def describe_validators(node: NodePort, home: LocalLedger) -> dict[str, Any]:
 def _describe_waits(node: NodePort, home: LocalLedger) -> dict[str, Any]:
     """When the mesh elects next, and what it waits for."""
     state, epoch, time_ms = home.chain.state, home.epoch, home.chain.time_ms
-    rules = registry_for_rules(node.inner.core.registry, home.chain.rules)
+    rules = kinds_for_edition(node.inner.core.registry, home.chain.rules)
     waits = []
     here = _present(node, home)
     lost = [*filter(node.inner.core.trust.is_revoked, validator_keys(epoch))]

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from p2pmed.identity.keys import short_id
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepancies
+from p2pmed.mesh.discrepancies import discrepancy_id, is_discrepancy_decided, open_discrepancies
 from p2pmed.mesh.membership import member
 from p2pmed.node.home.earlier_logs import former_logs
 from p2pmed.node.joining.obstacles import has_quorum
@@ -114,7 +114,7 @@ def discrepancies_at(node: Node) -> list[OpenDiscrepancy]:
     }
     state = node.state()
     for first, second, reason in core.component(AnchorRounds).county_alarms():
-        if is_decided(state, discrepancy_id(first, second)):
+        if is_discrepancy_decided(state, discrepancy_id(first, second)):
             continue
         found.setdefault(
             (first, second),

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import REQUEST_ERRORS, StorageError
 from p2pmed.kinds.editions import OLDEST_EDITION
 from p2pmed.mesh import colleagues
-from p2pmed.mesh.machine import registry_for_rules
+from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.mesh.outdated_meshes import LISTS, OUTDATED, CountyOutdated
 from p2pmed.node.joining.obstacles import names_of
 from p2pmed.replica.maintenance.findings import NodeFinding
@@ -65,7 +65,7 @@ def _older_villages(core: Core) -> list[str]:
 
 
 def _is_before(core: Core, rules: bytes, edition: int) -> bool:
-    known = registry_for_rules(core.registry, rules)
+    known = kinds_for_edition(core.registry, rules)
     return known is not None and known.edition < edition
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.node.functions import no_medicine
 from p2pmed.replica.county_sync.sync_times import SyncTimes
-from p2pmed.replica.events import FromDrive
+from p2pmed.replica.events import RunDriveStep
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
@@ -56,7 +56,9 @@ class Sync:
             raise no_medicine()
         wanted = inner.world.clock.wall_ms() if time_ms is None else time_ms
         if not self._times.has_received(wanted):
-            await inner.ask(partial(FromDrive, take=partial(self._times.hurry, awaited_ms=wanted)))
+            await inner.ask(
+                partial(RunDriveStep, take=partial(self._times.hurry, awaited_ms=wanted))
+            )
         await inner.until(partial(self._times.has_received, wanted))
         await self._node.catch_up()
         return self.now()

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Invalid, NotFound, Unavailable
 from p2pmed.ledger.drafts import Draft
-from p2pmed.mesh.files import COPIES_MAX, FILES, AttachmentAdd, AttachmentDrop
+from p2pmed.mesh.files import COPIES_MAX, FILE_TABLE, AttachmentAdd, AttachmentDrop
 from p2pmed.replica.attachments import events
 from p2pmed.replica.events import AboutFiles
 from p2pmed.sentences import say
@@ -78,7 +78,7 @@ class Files:
             node.desk.announce_files(events.Added(name, size))
         seen = set[bytes]()
         for name, _ in parts:
-            row = FILES.get(node.state(), name, node.key)
+            row = FILE_TABLE.get(node.state(), name, node.key)
             if name in seen or (row and not row.dropped):
                 self._count(name, 1)
             seen.add(name)
@@ -121,7 +121,7 @@ class Files:
         Raises ``Invalid`` if this device did not put it.
         """
         node, names = self._node, [name for name, _ in _parts(file)]
-        if not all(FILES.get(node.state(), name, node.key) for name in names):
+        if not all(FILE_TABLE.get(node.state(), name, node.key) for name in names):
             raise Invalid("only the device that put a file can delete it")
         for name in names:
             if not self._count(name, -1):

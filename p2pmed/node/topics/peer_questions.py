@@ -28,7 +28,7 @@ from p2pmed.functions.program_arguments import id_in_hex
 from p2pmed.node.status.neighbours import Neighbour
 from p2pmed.node.topics.typed_data import TypedData
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.events import FromDrive
+from p2pmed.replica.events import RunDriveStep
 from p2pmed.replica.network import peer_questions as wire
 from p2pmed.replica.network.peer_questions import DATA_BYTES_MAX, PeerAnswer, PeerRequest
 from p2pmed.sentences import say
@@ -187,7 +187,7 @@ class QuestionPost:
                 is_known = effects.can_send(peer, type(message))
                 effects.send(peer, message, control=False)
 
-        await inner.ask(partial(FromDrive, take=send))
+        await inner.ask(partial(RunDriveStep, take=send))
         if not is_known:
             raise Unavailable("that peer's p2pmed is too old to be asked", code="too-old")
         return link

@@ -32,7 +32,7 @@ from p2pmed.replica.maintenance.snapshots import Snapshots
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
 from p2pmed.wire import cbor
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
@@ -115,7 +115,10 @@ class Topic[T]:
         if not reader:
             with self._node.inner.news.reading(None) as unread:
                 return self._messages(unread.cursor(), b"")
-        name, disk = digest("topic reader", cbor.encode([self.name, reader])), self._node.desk.disk
+        name, disk = (
+            labelled_digest("topic reader", cbor.encode([self.name, reader])),
+            self._node.desk.disk,
+        )
         cursor, old = (
             disk.get(Space.LOCAL, each + name) or BEGINNING for each in (CURSOR, CURSOR_1)
         )

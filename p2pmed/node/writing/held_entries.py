@@ -23,7 +23,7 @@ from p2pmed.kinds.fields import check_types
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Layer, Readable, Verdict
 from p2pmed.ledger.transaction import PLAIN, Entry, Envelope, open_entry, sign_entry
-from p2pmed.mesh.membership import MEMBERS, is_revoked, member, member_of
+from p2pmed.mesh.membership import MEMBER_TABLE, is_revoked, member, member_of
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.world import Space, rows_under
@@ -200,7 +200,7 @@ class HeldBack:
         node = self._node
         if member(layer, node.key) is None:
             own = open_credential(node.inner.core.identity.chain[-1], network_id=node.network)
-            MEMBERS.put(layer, member_of(own), node.key)
+            MEMBER_TABLE.put(layer, member_of(own), node.key)
         return node.desk.try_out(self._unsigned(body, b""), layer)
 
     def _following(self, body: Wire, subject: bytes, state: Readable) -> Entry:

@@ -20,7 +20,7 @@ from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Conflict, DecodeError, Denied, P2pmedError, StorageError
-from p2pmed.identity.sealing import derive, open_sealed, seal, wrap
+from p2pmed.identity.sealing import derive_hkdf, open_sealed, seal, wrap
 from p2pmed.request import changed_request, current_request
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
@@ -162,7 +162,7 @@ class Repeats:
 
     def __init__(self, node: NodePort) -> None:
         self._node = node
-        self._secret = derive(node.keys.signing_seed, salt=b"", info=b"p2pmed requests")[:32]
+        self._secret = derive_hkdf(node.keys.signing_seed, salt=b"", info=b"p2pmed requests")[:32]
         self._swept_ms = 0
 
     def digest(self, *parts: bytes) -> bytes:

@@ -28,7 +28,7 @@ from p2pmed.replica.attachments.placement import rank
 from p2pmed.replica.attachments.step import Jobs, Step
 from p2pmed.values import MutableStruct, field
 from p2pmed.wire.chunks import chunk_count, span
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 RELEASES_MAX: Final = 8
 PATIENCE_MS: Final = 30_000
@@ -42,7 +42,7 @@ ANSWERS_MAX: Final = 4
 
 def keep_proof(attempt: bytes, chunk: bytes) -> bytes:
     """What only who holds ``chunk`` can say to ``attempt``."""
-    return digest("p2pmed keep", attempt + chunk)
+    return labelled_digest("p2pmed keep", attempt + chunk)
 
 
 class _Attempt(MutableStruct):

@@ -32,9 +32,9 @@ from p2pmed.ledger.stored_blocks import newest_time_ms
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.gap_answers import GapAnswers, LaterWork, gap_answers
 from p2pmed.mesh.health import last_report
-from p2pmed.mesh.machine import kind_under
+from p2pmed.mesh.machine import kind_in_edition
 from p2pmed.mesh.membership import (
-    MEMBERS,
+    MEMBER_TABLE,
     ORDERLY,
     all_revocations,
     has_left_in_order,
@@ -297,7 +297,7 @@ class DeviceNews(Component):
         """The keys of a place's devices, revoked ones too."""
         if self._devices_of != len(self._logs) or place not in self._devices:
             self._devices_of, self._devices = len(self._logs), {}
-            for device, row in MEMBERS.scan(self._ledgers.overlay.state()):
+            for device, row in MEMBER_TABLE.scan(self._ledgers.overlay.state()):
                 self._devices.setdefault(row.place, []).append(device)
         return self._devices.get(place, [])
 
@@ -499,7 +499,7 @@ class DeviceNews(Component):
         if self.is_county:
             self.deadline = self.deadline or Instant(effects.now + SOON_MS)
 
-    def on_final(self, effects: StepEffects, final: events.Final) -> None:
+    def on_final(self, effects: StepEffects, final: events.BlockFinalized) -> None:
         """Schedule a connection status update if a decided block adds a device or validator."""
         if (home := self._ledgers.home) and len(home.epoch.validators) > 1:
             before, self._epoch = self._epoch, (home.ledger, home.epoch.number)
@@ -539,7 +539,7 @@ class DeviceNews(Component):
         is_frozen = self._local_log.frozen or self._local_log.for_anchors().frozen
         if is_frozen or getattr(self._disk, "low", False) or self._trust.is_revoked(self._me):
             return False
-        knows_type = kind_under(self._registry, home.chain.rules, NEWS, 1) is not None
+        knows_type = kind_in_edition(self._registry, home.chain.rules, NEWS, 1) is not None
         if (
             knows_type
             and not self.is_current()

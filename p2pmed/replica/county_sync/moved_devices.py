@@ -14,7 +14,7 @@ from p2pmed.kinds.registry import Member
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.colleagues import ADMIT, JOIN, KEEP
-from p2pmed.mesh.membership import MEMBERS, MOVES, Move
+from p2pmed.mesh.membership import MEMBER_TABLE, MOVES, Move
 from p2pmed.replica.component import Component
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.network.authentication import CredentialVerifier
@@ -24,7 +24,7 @@ from p2pmed.wire import codec
 from p2pmed.world import Disk, Space, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.replica.events import Final as FinalBlock
+    from p2pmed.replica.events import BlockFinalized as FinalBlock
 
 MOVED: Final = b"moved device."
 """In ``Space.LOCAL``, before a device (32): its ``Move``."""
@@ -80,7 +80,7 @@ class MovedDevices(Component):
         if self._vacated is None:
             self._vacated = {each.enrolled: each.place for each in self._moves.values()}
             self._vacated.pop("", None)
-            for _, row in MEMBERS.scan(self._state()) if self._vacated else ():
+            for _, row in MEMBER_TABLE.scan(self._state()) if self._vacated else ():
                 self._vacated.pop(row.place, None)
         return self._vacated.get(place, place)
 

@@ -20,7 +20,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.membership import member
 from p2pmed.replica.membership.revocation_cutoffs import HELD
 from p2pmed.values import Value
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 FACT_DEPTH_MAX: Final = 8
 """References that are followed to find out whether a facility's fact rests on daily business."""
@@ -139,7 +139,7 @@ def is_alert(registry: Registry, entry: Entry) -> bool:
 
 def facility_topic(place: str) -> bytes:
     """The topic of a facility's facts."""
-    return digest("facility topic", place.encode())[:16]
+    return labelled_digest("facility topic", place.encode())[:16]
 
 
 # --- what an entry's type declares --------------------------------------------------------------

@@ -38,7 +38,7 @@ from p2pmed.ledger.intake import Intake
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import LogKey
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES, AnchorWatch
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
 from p2pmed.replica.effects import StepEffects
@@ -48,8 +48,8 @@ from p2pmed.replica.network.authentication import CredentialVerifier
 from p2pmed.world import Disk, Space
 
 if TYPE_CHECKING:
-    from p2pmed.replica.county_sync.copies.need_mode import ByNeed
-    from p2pmed.replica.county_sync.urgent_entries import Urgent
+    from p2pmed.replica.county_sync.copies.need_mode import SyncByNeed
+    from p2pmed.replica.county_sync.urgent_entries import UrgentEntries
     from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 
 
@@ -88,13 +88,13 @@ class SyncScope:
         registry: Registry,
         trust: CredentialVerifier,
         watches: Mapping[bytes, AnchorWatch],
-        by_need: Callable[[], ByNeed],
+        by_need: Callable[[], SyncByNeed],
         is_opened: Callable[[LogKey], bool],
         places_sent: Callable[[bytes], Iterable[str]],
         seats: Callable[[], Collection[bytes]],
         shared_logs: Callable[[], SharedLogs],
         state: Callable[[], Readable],
-        urgent: Callable[[], Urgent],
+        urgent: Callable[[], UrgentEntries],
     ) -> None:
         self._intake, self._links, self._logs, self._me = intake, links, logs, me
         self._moved_devices, self._policy, self._registry = moved_devices, policy, registry
@@ -169,7 +169,7 @@ class SyncScope:
         state = self._state()
         shared, villages = self._shared_logs(), self._by_need().places()
         if self._by_need().is_on:  # it holds no other village's copy log
-            members = (row for _, row in MEMBERS.scan(state))
+            members = (row for _, row in MEMBER_TABLE.scan(state))
             villages = {each.place for each in members if VILLAGE_ROLES.issuperset(each.roles)}
             villages -= {shared.home(validator) for validator in self._county_servers()}
         for patient in patients:

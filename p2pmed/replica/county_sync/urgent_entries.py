@@ -105,7 +105,7 @@ class _Wish(MutableStruct):
     """When to ask; ``None`` once that was done."""
 
 
-class Urgent(Component):
+class UrgentEntries(Component):
     """Urgent entries of one node, and those that came before their logs."""
 
     messages = (

@@ -15,7 +15,7 @@ from p2pmed.ledger.author_log import is_copy_log
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import BlockContext, Verdict, View
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.copies import named_by
+from p2pmed.mesh.copies import entries_taken_by
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.county_sync.anchors.anchor_tracker import VillageBlocks
 
@@ -64,7 +64,7 @@ def verdict_in(
 
 def _executed_by(entry: Entry) -> list[bytes]:
     """The ids of what a ledger executes where it orders an entry: itself, and a take's copies."""
-    return [entry.id, *(each.id for each in named_by(entry))]
+    return [entry.id, *(each.id for each in entries_taken_by(entry))]
 
 
 def _takes_of(
@@ -82,7 +82,7 @@ def _takes_of(
         for take in (logs.entry(log.key, seq) for seq in reversed(range(log.next_seq))):
             if take is None or take.envelope.wall < since:
                 break
-            if any(each.id in entries for each in named_by(take)):
+            if any(each.id in entries for each in entries_taken_by(take)):
                 found.append(take)
     return found
 

@@ -37,7 +37,7 @@ from p2pmed.quorum.certificate import VerifySignature
 from p2pmed.replica import events
 from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
-from p2pmed.replica.county_sync.urgent_entries import Urgent
+from p2pmed.replica.county_sync.urgent_entries import UrgentEntries
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.logs.erasure_hooks import Erasures
 from p2pmed.replica.logs.forks import BranchEntries, BranchRequest, Forks
@@ -75,7 +75,7 @@ class LogAdmission(Component):
         ledgers: Ledgers,
         links: Linked,
         erasures: Erasures,
-        urgent: Urgent,
+        urgent: UrgentEntries,
         reconciliation: Reconciliation,
         alarms: Mapping[str, str],
         spread: Callable[[StepEffects, gossip.GossipEvent], None],

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from p2pmed.engine import Instant
 from p2pmed.errors import DecodeError
 from p2pmed.gossip.messages import LogRange
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.transaction import Entry
 from p2pmed.quorum.certificate import VerifySignature
 from p2pmed.replica import events
@@ -38,7 +38,7 @@ class Backfill(Component):
         basics: NodeBasics,
         *,
         disk: Disk,
-        gaps: Gaps,
+        gaps: EntryStubs,
         verify: VerifySignature,
         expiry: Expiry,
         anchoring: AnchorRounds,

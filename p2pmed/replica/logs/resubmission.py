@@ -31,7 +31,7 @@ from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import REFS_MAX
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.events import Final as SaidFinal
+from p2pmed.replica.events import BlockFinalized as SaidFinal
 from p2pmed.wire import cbor, codec
 from p2pmed.world import Disk, Space
 

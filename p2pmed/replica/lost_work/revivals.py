@@ -27,7 +27,7 @@ from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.logs.admission import LogAdmission
 
 if TYPE_CHECKING:
-    from p2pmed.replica.events import Final as FinalBlock
+    from p2pmed.replica.events import BlockFinalized as FinalBlock
     from p2pmed.replica.ordering.local_ledger import LocalLedger
 
 AGAIN_MS: Final = 60_000

@@ -17,7 +17,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import has_copies
 from p2pmed.mesh.lost_work import STEPS_MAX, LogWitness, Received
-from p2pmed.mesh.machine import registry_for_rules
+from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.mesh.outcomes import log_end
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component
@@ -30,7 +30,7 @@ from p2pmed.replica.logs.admission import LogAdmission
 from p2pmed.world import Space, World, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.replica.events import Final as FinalBlock
+    from p2pmed.replica.events import BlockFinalized as FinalBlock
 
 LATE_MS: Final = 60_000
 """An entry that comes sooner after its own time needs no note."""
@@ -93,7 +93,7 @@ class Witnessing(Component):
         home = self._ledgers.home
         if home is None or home.ledger in self._watches or self._trust.is_revoked(self._me):
             return
-        if has_copies(registry_for_rules(self._registry, home.chain.rules)):
+        if has_copies(kinds_for_edition(self._registry, home.chain.rules)):
             with suppress(*REQUEST_ERRORS, OutOfReach, CorruptRow):  # the next start tries again
                 for log_key, end in list(self._unstated()):
                     self._state_end(effects, log_key, end)

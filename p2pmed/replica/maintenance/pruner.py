@@ -30,9 +30,9 @@ from p2pmed.consensus.interface import Compact
 from p2pmed.engine import Instant
 from p2pmed.errors import Conflict, Invalid, OutOfReach
 from p2pmed.ledger.author_log import AuthorLog
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.block_order import ordering_of
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.stored_blocks import StoredBlock, block_time_ms
 from p2pmed.ledger.thin_blocks import spare_proofs
 from p2pmed.ledger.transaction import Entry, LogKey
@@ -121,7 +121,7 @@ class Pruning(Component):
         basics: NodeBasics,
         *,
         disk: Disk,
-        gaps: Gaps,
+        gaps: EntryStubs,
         anchoring: AnchorRounds,
         key_backfill: KeyBackfill,
         records: RecordRules,
@@ -318,7 +318,7 @@ class Pruning(Component):
         ledger, height = place
         key = ledger + height.to_bytes(8, "big")
         if self._disk.get(Space.ORDER, key) is None:
-            body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+            body = decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
             ordering = ordering_of(self._disk, self._logs, ledger, height, body)
             if ordering is None:
                 return False

@@ -30,11 +30,11 @@ from typing import Final
 
 from p2pmed.engine import Instant
 from p2pmed.errors import CorruptRow, CredentialError, DecodeError
-from p2pmed.ledger.author_log import AuthorLog, place_of
+from p2pmed.ledger.author_log import AuthorLog, entry_row_key
 from p2pmed.ledger.history import holding, near_rows
 from p2pmed.ledger.spans import places_in
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock
-from p2pmed.ledger.stubs import Why, make_stub, stub_id, stub_why
+from p2pmed.ledger.stubs import StubReason, make_stub, stub_id, stub_why
 from p2pmed.ledger.tombstones import tombstone_for
 from p2pmed.ledger.transaction import LogKey, sign_entry
 from p2pmed.replica import events
@@ -164,7 +164,7 @@ class Scrubbing(Component):
 
     def _look(self, effects: StepEffects, author_log: AuthorLog, seq: int) -> int:
         """Check one entry, and return how many bytes were read."""
-        place = place_of(author_log.number, seq)
+        place = entry_row_key(author_log.number, seq)
         try:
             raw = self._near.get(Space.ENTRY, place)
             if raw is None and holding(self._near, Space.ENTRY, place):
@@ -178,7 +178,7 @@ class Scrubbing(Component):
             return 0
         snapshots = self._snapshots
         start, end = snapshots.gaps.holes.get(author_log.key, (0, 0))
-        if stub_id(raw) and stub_why(raw) is Why.AWAITED and not start <= seq < end:
+        if stub_id(raw) and stub_why(raw) is StubReason.AWAITED and not start <= seq < end:
             snapshots.gaps.open_hole(
                 author_log.key, seq, seq + 1
             )  # it lacks, and nobody asks for it
@@ -204,7 +204,7 @@ class Scrubbing(Component):
             return True
         self.found += 1
         effects.notify(events.Alarm("rotten_entry", (name,), "it is fetched from a peer"))
-        self._disk.stage(Space.ENTRY, corrupt.key, make_stub(name, Why.AWAITED))
+        self._disk.stage(Space.ENTRY, corrupt.key, make_stub(name, StubReason.AWAITED))
         self._snapshots.gaps.open_hole(author_log.key, seq, seq + 1)
         effects.staged = True
         effects.when_durable(self._snapshots.backfill.fill)
@@ -292,7 +292,7 @@ class Scrubbing(Component):
             return after.envelope.prev
         with suppress(CorruptRow):  # the next one is awaited too, and may never come
             place, index = (
-                place_of(author_log.number, seq),
+                entry_row_key(author_log.number, seq),
                 rows_under(self._disk, Space.ENTRY_ID, b""),
             )
             return next((name for name, at in index if at == place), None)

@@ -31,7 +31,7 @@ from typing import Final
 from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.gossip.events import Grew
 from p2pmed.ledger import lthash
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.stored_blocks import STATE_SUM, StoredRows, carried_height
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.county import absorbing_ledger
@@ -92,7 +92,7 @@ class Snapshots(Component):
         basics: NodeBasics,
         *,
         disk: Disk,
-        gaps: Gaps,
+        gaps: EntryStubs,
         expiry: Expiry,
         backfill: Backfill,
         roles: Callable[[], Collection[str]],

@@ -24,7 +24,7 @@ from p2pmed.engine import Instant, earliest_deadline
 from p2pmed.errors import REQUEST_ERRORS, Conflict
 from p2pmed.gossip.scopes import NO_END
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.block_order import ordering_of
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import FoundingProof
@@ -40,7 +40,7 @@ from p2pmed.mesh.county import (
     is_closed,
     open_ledger,
 )
-from p2pmed.mesh.ledger_merge import MeshImport, admissions
+from p2pmed.mesh.ledger_merge import MeshImport, admitted_ledgers
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.outcomes import is_spend, missing_type, outcome_of
 from p2pmed.mesh.seat_changes import MeshJoin, MeshKeys
@@ -180,7 +180,7 @@ class Migration(Component):
         home = self._ledgers.home
         if home is None:
             return
-        for ledger in admissions(home.chain.state):
+        for ledger in admitted_ledgers(home.chain.state):
             self.fetch_logs(ledger)
         if self.move is not None or absorbing_ledger(home.epoch):
             self.deadline = earliest_deadline(self.deadline, Instant(effects.now + LOOK_MS))
@@ -303,7 +303,7 @@ class Migration(Component):
             stored = self._ledgers.chains.block_at(ledger, height + 1)
             if stored is None:
                 break
-            body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+            body = decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
             if verdicts and len(verdicts) + body.summary.count > ENTRIES_PER_IMPORT:
                 break
             ordering = ordering_of(self._disk, self._logs, ledger, height + 1, body)
@@ -345,7 +345,7 @@ class Migration(Component):
             (name, anchored_height(state, name), end) for name, end in self._line(founding, move)
         ]
         done = sum(height for _, height, _ in line)
-        if move.source in admissions(state) and done != self._repeated:
+        if move.source in admitted_ledgers(state) and done != self._repeated:
             self._repeated = done
             ledger, height, _ = next(each for each in line if each[1] < each[2])
             self._import(effects, replace(move, ledger=ledger, written=height), move.target)

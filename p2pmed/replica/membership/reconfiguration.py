@@ -36,9 +36,9 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.epochs import next_epoch_of
 from p2pmed.ledger.state import Readable
 from p2pmed.mesh.elections import MeshElect, ballot_due, election_due, period_of
-from p2pmed.mesh.machine import registry_for_rules
+from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.mesh.seat_changes import MeshChange, dismissal
-from p2pmed.mesh.seats import STANDING, is_barred, validator_keys
+from p2pmed.mesh.seats import STANDING, is_barred_from_voting, validator_keys
 from p2pmed.replica import events
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.ordering.local_ledger import LocalLedger
@@ -105,9 +105,9 @@ class Reconfiguration:
             return
         state = home.chain.state
         self._alarm(effects, state)
-        if is_barred(state, self._me):
+        if is_barred_from_voting(state, self._me):
             return
-        elects = registry_for_rules(self._registry, home.chain.rules) is not None
+        elects = kinds_for_edition(self._registry, home.chain.rules) is not None
         if elects:
             self._vote(effects, home)
         if home.seat is not None:
@@ -166,4 +166,6 @@ class Reconfiguration:
         """How many seats in sight speak before this one."""
         state, validators = home.chain.state, validator_keys(home.epoch)
         earlier = validators[: validators.index(self._me)]
-        return sum(node in self._links and not is_barred(state, node) for node in earlier)
+        return sum(
+            node in self._links and not is_barred_from_voting(state, node) for node in earlier
+        )

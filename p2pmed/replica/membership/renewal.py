@@ -24,10 +24,10 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.late_machine import EntryResume
-from p2pmed.mesh.machine import kind_under
-from p2pmed.mesh.membership import ADMIT, MEMBERS, LogOpen, member
-from p2pmed.mesh.outcomes import RESUME
-from p2pmed.mesh.reclaims import RECLAIM, EntryReclaim
+from p2pmed.mesh.machine import kind_in_edition
+from p2pmed.mesh.membership import ADMIT, MEMBER_TABLE, LogOpen, member
+from p2pmed.mesh.outcomes import RESUME_TYPE
+from p2pmed.mesh.reclaims import RECLAIM_TYPE, EntryReclaim
 from p2pmed.mesh.renewals import (
     RENEW,
     RENEWING_ROLES,
@@ -101,7 +101,9 @@ class CredentialRenewal(Component):
         self.deadline = Instant(effects.now + (LOOK_MS if self._issues else DAY_MS))
         self._show_alive(effects)
         if self._issues:
-            self.renew(effects, [key for key, _ in MEMBERS.scan(self._ledgers.overlay.state())])
+            self.renew(
+                effects, [key for key, _ in MEMBER_TABLE.scan(self._ledgers.overlay.state())]
+            )
         self._resume(effects)
 
     def _show_alive(self, effects: StepEffects) -> None:
@@ -112,12 +114,14 @@ class CredentialRenewal(Component):
         if own is None or not self._is_near(state, self._me, now):
             return
         silent_ms = abs(now - (last_hlc(self._logs, self._me) >> 16))
-        is_known = kind_under(self._registry, home.chain.rules if home else b"", RECLAIM, 1)
+        is_known = kind_in_edition(
+            self._registry, home.chain.rules if home else b"", RECLAIM_TYPE, 1
+        )
         if is_known and 4 * silent_ms > self._term(self._me, own):
             with suppress(*REQUEST_ERRORS):  # a log that forked takes nothing more
                 self._write(effects, (Draft(body=EntryReclaim()),))
 
-    def hear(self, effects: StepEffects, final: events.Final) -> None:
+    def hear(self, effects: StepEffects, final: events.BlockFinalized) -> None:
         """A block is durable: its authors were in contact, and it may cover lapsed acts."""
         if self._issues:
             self.renew(effects, dict.fromkeys(entry.author for entry in final.entries))
@@ -125,7 +129,7 @@ class CredentialRenewal(Component):
         applied = [entry for entry, verdict in final.judged if verdict.applied]
         if any(self._moves_own_end(entry) for entry in applied):
             self.soon(effects)
-        elif any(entry.kind in (RENEW, ADMIT, _OPEN, TIME_SET, RESUME) for entry in applied):
+        elif any(entry.kind in (RENEW, ADMIT, _OPEN, TIME_SET, RESUME_TYPE) for entry in applied):
             self._resume(effects)
 
     def _moves_own_end(self, entry: Entry) -> bool:
@@ -139,7 +143,7 @@ class CredentialRenewal(Component):
         if not self._issues:
             return
         home, now = self._ledgers.home, self._ledgers.time.wall_ms()
-        if not kind_under(self._registry, home.chain.rules if home else b"", RENEW, 1):
+        if not kind_in_edition(self._registry, home.chain.rules if home else b"", RENEW, 1):
             return
         others = [device for device in devices if device != self._me]
         decided = home.chain.state if home else None

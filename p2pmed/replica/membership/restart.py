@@ -37,8 +37,8 @@ from p2pmed.ledger.stored_blocks import STATE_SUM
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.county import absorbing_ledger
-from p2pmed.mesh.ledger_merge import admissions
-from p2pmed.mesh.machine import registry_for_rules
+from p2pmed.mesh.ledger_merge import admitted_ledgers
+from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.mesh.membership import all_revocations
 from p2pmed.mesh.outcomes import outcome_of
 from p2pmed.mesh.reclaims import EntryReclaim, inherits, is_reclaimable, reclaims
@@ -197,7 +197,7 @@ class Restart(Component):
         if not ledgers.succession.follows_by_itself:  # an invited device has a place of its own
             return False
         # A mesh that has taken this place's own in is no stranger.
-        foundings = (self._chains.founding(e) for e in admissions(home.chain.state))
+        foundings = (self._chains.founding(e) for e in admitted_ledgers(home.chain.state))
         elders = (self._chains.founding(e) for e, _ in ledgers.succession.elders(home.founding))
         line = filter(None, (home.founding, *foundings, *elders))
         return ledgers.migration.move is None and all(map(ledgers.succession.is_strangers, line))
@@ -322,7 +322,7 @@ class Restart(Component):
         if (last := self._last_reclaim) and last.seq >= home.chain.ordered_next(last.log_key):
             return True
         own = LogKey(self._me, self._ledgers.identity.incarnation)
-        rules = registry_for_rules(self._anchoring.registry, home.chain.rules)
+        rules = kinds_for_edition(self._anchoring.registry, home.chain.rules)
         return self._has_unread(home, own) and rules is not None and reclaims(rules)
 
     def _has_unread(self, home: LocalLedger, own: LogKey) -> bool:
@@ -340,7 +340,7 @@ class Restart(Component):
 
     def _reclaim(self, effects: StepEffects, home: LocalLedger) -> None:
         """Read on in the logs, in the order of writing; reclaim what counts nowhere yet."""
-        rules = registry_for_rules(self._anchoring.registry, home.chain.rules)
+        rules = kinds_for_edition(self._anchoring.registry, home.chain.rules)
         if rules is None or not reclaims(rules):
             return
         is_own = any((self._went_back, self._has_left, self._chains.is_restart(home.ledger)))
@@ -379,7 +379,7 @@ class Restart(Component):
     def _keeps_calls(self, home: LocalLedger) -> bool:
         """Whether it is a successor that runs the machines' calls which the recovery lost."""
         genesis = home.founding.genesis
-        first = genesis.predecessor and registry_for_rules(self._anchoring.registry, genesis.rules)
+        first = genesis.predecessor and kinds_for_edition(self._anchoring.registry, genesis.rules)
         if not first or not first.skippable:
             return False
         from p2pmed.mesh.machines import answers
@@ -408,7 +408,7 @@ class Restart(Component):
         ledger, state = entry.envelope.ledger, home.chain.state
         if self._chains.is_forked(ledger):
             return True  # the county may hold the other branch
-        if absorbing_ledger(self._chains.epoch(ledger)) or ledger in admissions(state):
+        if absorbing_ledger(self._chains.epoch(ledger)) or ledger in admitted_ledgers(state):
             return False  # a merge takes it in
         first = self._anchoring.village_blocks.first_verdict(home.ledger, entry.id)
         return first == Rejection.CARRIED and outcome_of(state, entry.id) is None

@@ -32,7 +32,7 @@ from p2pmed.ledger.author_log import (
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import REFS_MAX
-from p2pmed.mesh.copies import named_by
+from p2pmed.mesh.copies import entries_taken_by
 from p2pmed.mesh.held_logs import LogHeld
 from p2pmed.mesh.membership import revocation_facts
 from p2pmed.replica.membership.log_sources import LogSources
@@ -188,7 +188,9 @@ class RevocationCutoffs:
         every = (each for found in self._revocations.values() for each in found)
         early = {each.id for each in every if self._is_early(each, reached, reachable)}
         takes = self._logs.entries(log_key, start, end) if early else ()
-        return next((e.seq for e in takes if any(one.id in early for one in named_by(e))), None)
+        return next(
+            (e.seq for e in takes if any(one.id in early for one in entries_taken_by(e))), None
+        )
 
     def _is_early(self, revocation: Entry, reached: Reached, reachable: Reached) -> bool:
         """Whether entries are still to be taken that came before."""

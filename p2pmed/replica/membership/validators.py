@@ -207,7 +207,7 @@ class Validators(Component):
         lost = self._is_lost(home, home.epoch.validators[home.seat].vote_key)
         return lost or home.has_forgotten
 
-    def look_back(self, effects: StepEffects, final: events.Final) -> None:
+    def look_back(self, effects: StepEffects, final: events.BlockFinalized) -> None:
         """A block was decided, and may have shown the engine that it has forgotten promises.
 
         Then it has no voice any more, and in the next epoch, with another key, it has.
@@ -226,7 +226,9 @@ class Validators(Component):
             self.publish_keys(effects)
         self._request_again(effects, home, final)
 
-    def _request_again(self, effects: StepEffects, home: LocalLedger, final: events.Final) -> None:
+    def _request_again(
+        self, effects: StepEffects, home: LocalLedger, final: events.BlockFinalized
+    ) -> None:
         """Repeat a request for another epoch once every seat has a key for it."""
         self._awaits_keys |= any(
             entry.author == self._me
@@ -242,7 +244,7 @@ class Validators(Component):
             if self.is_keyless():
                 self.publish_keys(effects)
 
-    def _refuses_own_keys(self, final: events.Final) -> bool:
+    def _refuses_own_keys(self, final: events.BlockFinalized) -> bool:
         return any(
             entry.author == self._me and entry.kind == "mesh.keys" and not verdict.applied
             for entry, verdict in final.judged

@@ -19,7 +19,7 @@ from p2pmed.consensus.interface import Signer
 from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError, StorageError
 from p2pmed.identity.keys import DeviceKeys, VoteSigner, public_key
-from p2pmed.identity.sealing import derive, open_sealed, seal
+from p2pmed.identity.sealing import derive_hkdf, open_sealed, seal
 from p2pmed.quorum.possession import ProvenKey, prove
 from p2pmed.replica.identity import MUTED
 from p2pmed.world import Disk, Space
@@ -52,7 +52,7 @@ class VoteKeys:
         self._disk = disk
         self._entropy = entropy
         self._device = keys.node_id
-        self._key = derive(keys.signing_seed, salt=b"p2pmed/1", info=b"vote seeds")[:32]
+        self._key = derive_hkdf(keys.signing_seed, salt=b"p2pmed/1", info=b"vote seeds")[:32]
         seeds = keys.vote_seeds.values()
         self._first = {public_key(seed): seed for seed in seeds}
 

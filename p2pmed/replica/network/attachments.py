@@ -17,7 +17,7 @@ from p2pmed.gossip import events as gossip
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.files import FILES, AttachmentAdd, AttachmentDrop
+from p2pmed.mesh.files import FILE_TABLE, AttachmentAdd, AttachmentDrop
 from p2pmed.mesh.programs import PROGRAM
 from p2pmed.replica import events
 from p2pmed.replica.attachments import events as attached
@@ -238,7 +238,7 @@ class AttachmentDriver(Component):
                 effects.staged = True
 
     def _delete_if_dropped(self, effects: StepEffects, file: bytes) -> bool:
-        rows = [row for _, row in FILES.scan(self._provisional(), file)]
+        rows = [row for _, row in FILE_TABLE.scan(self._provisional(), file)]
         is_dropped = bool(rows) and all(row.dropped for row in rows)  # by all who added it
         if is_dropped:
             self._unwant(effects, file)
@@ -266,7 +266,7 @@ class AttachmentDriver(Component):
         """Compare a 256th of the certified state with what is wanted; whether it has any file."""
         assert self.engine is not None
         announced: dict[bytes, Wish] = {}
-        for key, row in FILES.scan(state, first):
+        for key, row in FILE_TABLE.scan(state, first):
             file, author = (first + key)[:32], key[31:]
             before = announced.get(file, Wish(row.size, 0, author))
             if not row.dropped:

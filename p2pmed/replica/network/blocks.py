@@ -55,7 +55,7 @@ class BlockExchange(Component):
             self._ledgers.hear(effects, DeadlineReached())
         self._announce(effects)
 
-    def on_final(self, effects: StepEffects, final: events.Final) -> None:
+    def on_final(self, effects: StepEffects, final: events.BlockFinalized) -> None:
         """As a validator, announce a durable block to the followers."""
         home, links = self._ledgers.home, self._links
         if home is None or home.seat is None:

@@ -24,14 +24,14 @@ from p2pmed.ledger.tombstones import LOST_ROWS, was_lost
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.colleagues import JOIN
-from p2pmed.mesh.copies import copy_verdict, named_by
+from p2pmed.mesh.copies import copy_verdict, entries_taken_by
 from p2pmed.mesh.county import ANCHOR_TYPE, anchored_height, closed_ledgers, is_closed
 from p2pmed.mesh.late_joins import AS_A_STRANGER, follows_late_join
 from p2pmed.mesh.late_machine import EntryResume
-from p2pmed.mesh.ledger_merge import IMPORT, admissions
-from p2pmed.mesh.machine import registry_for_rules
+from p2pmed.mesh.ledger_merge import IMPORT, admitted_ledgers
+from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.mesh.outcomes import (
-    RESUME,
+    RESUME_TYPE,
     is_spend,
     keeps_outcomes,
     missing_type,
@@ -40,7 +40,7 @@ from p2pmed.mesh.outcomes import (
     witnessed_by,
 )
 from p2pmed.mesh.postponed_steps import all_postponed, is_step_due, released_by
-from p2pmed.mesh.reclaims import RECLAIM
+from p2pmed.mesh.reclaims import RECLAIM_TYPE
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica import events
 from p2pmed.replica.component import Component
@@ -80,7 +80,12 @@ def resumed_by(
 ) -> tuple[tuple[Entry, Verdict], ...]:
     """The entries that a decided block has executed late, with their second verdicts."""
     state = home.chain.state
-    ids = [ref for each in entries if each.kind in (RESUME, RECLAIM) for ref in each.envelope.refs]
+    ids = [
+        ref
+        for each in entries
+        if each.kind in (RESUME_TYPE, RECLAIM_TYPE)
+        for ref in each.envelope.refs
+    ]
     ids += witnessed_by(state, {each.id for each in entries if each.kind in (ANCHOR_TYPE, IMPORT)})
     ids += (
         ref for each in entries if each.kind == ANCHOR_TYPE for ref in released_by(state, each.id)
@@ -94,7 +99,7 @@ def _copies_in(
     entries: Iterable[Entry], logs: AuthorLogs, home: LocalLedger
 ) -> Iterator[tuple[Entry, Verdict]]:
     """The copies that the newest block has executed."""
-    for name in dict.fromkeys(each.id for entry in entries for each in named_by(entry)):
+    for name in dict.fromkeys(each.id for entry in entries for each in entries_taken_by(entry)):
         row = copy_verdict(home.chain.state, name)
         if row is not None and row.height == home.chain.height and (copy := logs.find(name)):
             yield copy, row.verdict
@@ -132,7 +137,7 @@ class DeferredEntries(Component):
     def count(self) -> Counter[str]:
         """How many entries wait for newer rules, by type."""
         home = self._home()
-        rules = registry_for_rules(self._anchoring.registry, home.chain.rules) if home else None
+        rules = kinds_for_edition(self._anchoring.registry, home.chain.rules) if home else None
         if home is None or rules is None:
             return Counter()
         self._seek(home)
@@ -146,7 +151,7 @@ class DeferredEntries(Component):
     def types_waiting(self, village: bytes) -> list[str] | None:
         """The types of which a village's entries may wait; ``None`` if that is not known."""
         home = self._home()
-        rules = registry_for_rules(self._anchoring.registry, home.chain.rules) if home else None
+        rules = kinds_for_edition(self._anchoring.registry, home.chain.rules) if home else None
         if home is None or rules is None:
             return None
         self._seek(home)
@@ -155,11 +160,15 @@ class DeferredEntries(Component):
         kinds |= {r.kind for _, r in all_postponed(home.chain.state) if r.written_for == village}
         return None if self._is_full else sorted(kinds)
 
-    def hear(self, effects: StepEffects, home: LocalLedger, final: events.Final) -> None:
+    def hear(self, effects: StepEffects, home: LocalLedger, final: events.BlockFinalized) -> None:
         """Note what a durable block leaves waiting."""
         self._seek(home)
         for entry, verdict in zip(final.entries, final.verdicts, strict=True):
-            if entry.kind in (RESUME, ANCHOR_TYPE) and entry.author == self._me and verdict.applied:
+            if (
+                entry.kind in (RESUME_TYPE, ANCHOR_TYPE)
+                and entry.author == self._me
+                and verdict.applied
+            ):
                 self._named.clear()
             if entry.is_tombstone:
                 self._note_lost(home)
@@ -175,7 +184,7 @@ class DeferredEntries(Component):
         ):
             self.soon(effects)
 
-    def _note_resumed(self, home: LocalLedger, final: events.Final) -> None:
+    def _note_resumed(self, home: LocalLedger, final: events.BlockFinalized) -> None:
         for entry, _ in final.resumed:
             self._waiting.pop(entry.id, None)
         if any(entry.kind == JOIN for entry, _ in final.resumed):  # more are due after it
@@ -213,7 +222,7 @@ class DeferredEntries(Component):
         if not effects.due(self.deadline):
             return
         self.deadline, home = None, self._home()
-        rules = registry_for_rules(self._anchoring.registry, home.chain.rules) if home else None
+        rules = kinds_for_edition(self._anchoring.registry, home.chain.rules) if home else None
         if home is None or home.halted or rules is None or not keeps_outcomes(rules):
             return
         self._seek(home)
@@ -264,7 +273,7 @@ class DeferredEntries(Component):
         if not is_spend(kind) or ledger in (b"", home.ledger):
             return True
         state, is_county = home.chain.state, home.ledger in self._anchoring.watches
-        return is_county or anchored_height(state, ledger) > 0 or ledger in admissions(state)
+        return is_county or anchored_height(state, ledger) > 0 or ledger in admitted_ledgers(state)
 
     def _is_late(self, home: LocalLedger, entry: Entry) -> bool:
         """Whether it was written for a closed ledger, which did not order it any more."""

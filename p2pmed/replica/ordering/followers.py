@@ -14,7 +14,7 @@ from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.rule_changes import READY
-from p2pmed.mesh.seats import is_barred, validator_keys
+from p2pmed.mesh.seats import is_barred_from_voting, validator_keys
 from p2pmed.replica.ordering.local_ledger import LocalLedger
 from p2pmed.world import Space, World
 
@@ -79,7 +79,7 @@ class Followers:
         state, since, found = home.chain.state, self._clock.wall_ms() - LATELY_MS, {}
         for device in sorted(newest.keys() - {*validator_keys(home.epoch)}):
             last, row = newest[device].envelope, member(state, device)
-            if row is None or row.revoked or is_barred(state, device):
+            if row is None or row.revoked or is_barred_from_voting(state, device):
                 continue
             if last.ledger == home.ledger or not (last.ledger or "county" in row.roles):
                 heard_ms = max(last.wall, self._connected_ms(device))

@@ -36,8 +36,8 @@ from p2pmed.ledger.stored_blocks import StoredBlock
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.county import ANCHOR_TYPE
 from p2pmed.mesh.departures import verdict_now
-from p2pmed.mesh.machine import MedicalMachine, registry_for_rules
-from p2pmed.mesh.outcomes import RESUME, outcome_of, refused_spends
+from p2pmed.mesh.machine import MedicalMachine, kinds_for_edition
+from p2pmed.mesh.outcomes import RESUME_TYPE, outcome_of, refused_spends
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.quorum.certificate import VerifySignature
 from p2pmed.replica import events
@@ -115,7 +115,7 @@ class Ledgers(Component):
         carried: Callable[[StepEffects, bytes, Sequence[StoredBlock]], None],
         decided: Callable[[StepEffects, Decided], None],
         contradicted: Callable[[StepEffects, Sequence[tuple[bytes, ...]]], None],
-        finalized: Callable[[StepEffects, events.Final], None],
+        finalized: Callable[[StepEffects, events.BlockFinalized], None],
     ) -> None:
         self.identity = identity
         self.machine = machine
@@ -546,7 +546,7 @@ class Ledgers(Component):
             self.overlay = self.make_overlay()
         self._announce_heads()
         self._anchoring.soon(effects.now)
-        final = events.Final(
+        final = events.BlockFinalized(
             decided.header.ledger,
             decided.header.height,
             tuple(decided.entries),
@@ -568,7 +568,7 @@ class Ledgers(Component):
             home.runner.release_readers(later)
             later.notify(final)
             self._finalized(later, final)
-            if any(entry.kind in (ANCHOR_TYPE, RESUME) for entry in final.entries):
+            if any(entry.kind in (ANCHOR_TYPE, RESUME_TYPE) for entry in final.entries):
                 later.notify(events.AnchorsMoved(final.ledger, final.height))
             self._anchoring.announce_proven(later, final.ledger, final.height)
             for alarm in alarms:
@@ -603,7 +603,7 @@ class Ledgers(Component):
     def knows_extracts(self) -> bool:
         """Whether the rules of the home have extracts."""
         home = self.home
-        rules = registry_for_rules(self._anchoring.registry, home.chain.rules) if home else None
+        rules = kinds_for_edition(self._anchoring.registry, home.chain.rules) if home else None
         return rules is not None and rules.has_extracts
 
     def final_verdict(self, entry: Entry) -> Verdict | None:

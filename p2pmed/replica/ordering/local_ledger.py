@@ -43,8 +43,8 @@ from p2pmed.ledger.stored_blocks import StoredBlock, block_time_ms, carried_heig
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.county import ANCHOR_TYPE
 from p2pmed.mesh.ledger_merge import IMPORT
-from p2pmed.mesh.outcomes import RESUME
-from p2pmed.mesh.reclaims import RECLAIM
+from p2pmed.mesh.outcomes import RESUME_TYPE
+from p2pmed.mesh.reclaims import RECLAIM_TYPE
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.quorum.certificate import Certificate, Epoch, VerifySignature
 from p2pmed.replica import events
@@ -70,7 +70,7 @@ PLACING: Final = "a snapshot of the ledger is being put in place"
 GIVE_WAY_MS: Final = 2_000
 """Between attempts to hand over, so that validators none of which can work do not race."""
 OTHER_RULES: Final = "this program does not know the ledger's rules: update it"
-_RUN_AGAIN: Final = frozenset({ANCHOR_TYPE, IMPORT, RECLAIM, RESUME})
+_RUN_AGAIN: Final = frozenset({ANCHOR_TYPE, IMPORT, RECLAIM_TYPE, RESUME_TYPE})
 """Types that execute entries which another ledger, or an earlier block, has ordered."""
 
 

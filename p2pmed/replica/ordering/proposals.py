@@ -24,7 +24,7 @@ from typing import Final
 
 from p2pmed.consensus.interface import Block, BlockCheck, Content
 from p2pmed.errors import DecodeError
-from p2pmed.ledger.block import Body, Tip, decode_body, detach_effects
+from p2pmed.ledger.block import BlockBody, Tip, decode_block_body, detach_effects
 from p2pmed.ledger.chain import Chain
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.transaction import LogKey
@@ -178,9 +178,9 @@ class Proposals:
         return () if body is None else body.tips
 
 
-def _body_of(content: bytes) -> Body | None:
+def _body_of(content: bytes) -> BlockBody | None:
     """The body of a block of the own log; ``None`` if its check will refuse it anyway."""
     try:
-        return decode_body(detach_effects(content)[0], limit=BLOCK_CONTENT_BYTES_MAX)
+        return decode_block_body(detach_effects(content)[0], limit=BLOCK_CONTENT_BYTES_MAX)
     except DecodeError:
         return None

@@ -22,7 +22,7 @@ from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.epochs import rules_of
 from p2pmed.ledger.stored_blocks import carried_height
 from p2pmed.mesh import outlines
-from p2pmed.mesh.machine import registry_for_rules
+from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.mesh.membership import device_names
 from p2pmed.mesh.outlines import Outline
 from p2pmed.mesh.rule_changes import rules_reported
@@ -306,7 +306,7 @@ class RuleOutlines(Component):
         if request.is_halted:
             self._halted[peer] = rules, Instant(effects.now + RETRY_MS + 5 * AGAIN_MS)
             self._halt_without_quorum(effects)
-        if rules not in own.assumed and (known := registry_for_rules(own, rules)) is not None:
+        if rules not in own.assumed and (known := kinds_for_edition(own, rules)) is not None:
             answer = RulesOutline(rules, outlines.outline_of(known)[: outlines.COMMANDS_MAX])
         else:
             commands = stored_outline(self._disk, rules).commands

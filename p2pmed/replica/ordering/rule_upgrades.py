@@ -21,7 +21,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.epochs import epoch_of, next_epoch_of
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.mesh.machine import registry_for_rules, rules_name
+from p2pmed.mesh.machine import kinds_for_edition, rules_name
 from p2pmed.mesh.outlines import (
     GROUPS_SINCE,
     SINCE,
@@ -41,7 +41,7 @@ from p2pmed.mesh.rule_changes import (
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.component import Component
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.events import Draft, Final, LinkUp
+from p2pmed.replica.events import BlockFinalized, Draft, LinkUp
 from p2pmed.replica.ordering.followers import Followers
 from p2pmed.replica.ordering.local_ledger import LocalLedger
 from p2pmed.replica.ordering.stored_outlines import store_outline
@@ -88,7 +88,7 @@ class RuleUpgrades(Component):
         """Rules that this program knows and that are newer than the home ledger's."""
         name = home.chain.rules if (home := self._ledgers.home) else b""
         if self._newer[0] != name:
-            rules = registry_for_rules(self._registry, name)
+            rules = kinds_for_edition(self._registry, name)
             if rules is None or name in self._registry.assumed:
                 return ()
             found = (rules_name(each.rules_hash) for each in self._newer_than(rules))
@@ -113,7 +113,7 @@ class RuleUpgrades(Component):
         They keep the ledger's machines and topics, which a command does not have.
         """
         home, own = self._ledgers.home, self._registry
-        rules = registry_for_rules(own, home.chain.rules) if home else None
+        rules = kinds_for_edition(own, home.chain.rules) if home else None
         if not (home and rules) or home.lacks_rules or additions(rules) <= additions(own):
             return self._ledgers.machine.rules_hash
         return next(iter(self.newer()), home.chain.rules)
@@ -126,7 +126,7 @@ class RuleUpgrades(Component):
 
     def is_fit_to_vote(self, home: LocalLedger) -> bool:
         """Whether this program has all machines and commands of the ledger that a validator has."""
-        rules = registry_for_rules(self._registry, home.chain.rules)
+        rules = kinds_for_edition(self._registry, home.chain.rules)
         announced = {
             rules_reported(home.chain.state, validator) for validator in validator_keys(home.epoch)
         }
@@ -135,7 +135,7 @@ class RuleUpgrades(Component):
 
     def _only_adds(self, home: LocalLedger, rules: bytes) -> bool:
         """Whether ``rules`` change only machines and topics, which followers need not have."""
-        now, then = (registry_for_rules(self._registry, each) for each in (home.chain.rules, rules))
+        now, then = (kinds_for_edition(self._registry, each) for each in (home.chain.rules, rules))
         return bool(now and then and now.edition >= SINCE and foundation(now) == foundation(then))
 
     def behind(self) -> list[bytes]:
@@ -155,7 +155,7 @@ class RuleUpgrades(Component):
         home = self._ledgers.home
         return home is not None and home.chain.rules != home.founding.genesis.rules
 
-    def hear(self, effects: StepEffects, final: Final) -> None:
+    def hear(self, effects: StepEffects, final: BlockFinalized) -> None:
         """Take a block: an epoch's first, and each in which a device says what it knows."""
         judged = zip(final.entries, final.verdicts, strict=True)
         # A follower's is always refused. A seat's refused word must not call for the next one.

@@ -23,7 +23,7 @@ from p2pmed.limits import BATCH_ENTRIES_MAX, CREDENTIAL_CHAIN_MAX, ENTRY_BYTES_M
 from p2pmed.replica.transfer.snapshot_server import ORDERS_A_PAGE
 from p2pmed.wire.chunks import CHUNK_BYTES, FILE_BYTES_MAX
 from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 MAGIC: Final = "p2pmed-bundle"
 VERSION: Final = 1
@@ -194,4 +194,4 @@ NUMBER: Final = {kind: number for number, (kind, _) in KINDS.items()}
 def checksum(number: int, head: bytes, payload: bytes) -> bytes:
     """The 16 bytes after frame ``number`` of prefix ``head``."""
     covered = b"".join((number.to_bytes(8, "big"), head, payload))
-    return digest("p2pmed bundle", covered)[:CHECKSUM_BYTES]
+    return labelled_digest("p2pmed bundle", covered)[:CHECKSUM_BYTES]

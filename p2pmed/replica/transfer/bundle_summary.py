@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from p2pmed.ledger.copies import COPIES
+from p2pmed.ledger.copies import COPIES_LOG_KEY
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import AUTHOR_LOGS_MAX
 from p2pmed.quorum.certificate import VerifySignature
@@ -113,7 +113,7 @@ def _count(summary: BundleSummary, frame: BundleFrame) -> None:
     elif isinstance(frame, FileFrame):
         if frame.file in summary.files or len(summary.files) < FILES_SHOWN_MAX:
             summary.files[frame.file] = summary.files.get(frame.file, 0) + len(frame.data)
-    elif isinstance(frame, AuthorLogFrame) and frame.log_key != COPIES:
+    elif isinstance(frame, AuthorLogFrame) and frame.log_key != COPIES_LOG_KEY:
         _count_entries(summary, frame)
     elif isinstance(frame, StateFrame):
         if not frame.start and len(summary.states) < LEDGERS_SHOWN_MAX:

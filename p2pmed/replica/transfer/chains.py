@@ -39,7 +39,7 @@ from p2pmed.consensus.interface import Block, Header, header_digest
 from p2pmed.consensus.proofs import ChainWalk, check_block
 from p2pmed.engine import Deadline, DeadlineReached, Instant, earliest_deadline
 from p2pmed.errors import CredentialError, DecodeError, OutOfReach
-from p2pmed.ledger.block import Body, content_hash, decode_body, tips_root
+from p2pmed.ledger.block import BlockBody, content_hash, decode_block_body, tips_root
 from p2pmed.ledger.epochs import Epochs
 from p2pmed.ledger.genesis import FoundingProof, check_founding, ledger_id
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock, is_tail, next_epoch
@@ -683,9 +683,9 @@ def _read_seal(stored: StoredBlock) -> Epoch | None:
     return _check_content(stored.block).next_epoch
 
 
-def _check_content(block: Block) -> Body:
+def _check_content(block: Block) -> BlockBody:
     """The content. Raises unless it is what the header commits to."""
-    body = decode_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+    body = decode_block_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX)
     if content_hash(body.summary) != block.header.content:
         raise CredentialError("a block whose content is not what its header says")
     if tips_root(body.tips) != body.summary.tips:

@@ -18,7 +18,7 @@ from typing import Final
 
 from p2pmed.engine import Instant
 from p2pmed.errors import DecodeError
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.limits import BATCH_ENTRIES_MAX
 from p2pmed.quorum.certificate import VerifySignature
@@ -35,7 +35,7 @@ class Filling:
 
     def __init__(
         self,
-        gaps: Gaps,
+        gaps: EntryStubs,
         network: bytes,
         verify: VerifySignature,
         has_expired: Callable[[LogKey, int], bool] = lambda log_key, seq: False,

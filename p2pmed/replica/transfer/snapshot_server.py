@@ -26,7 +26,7 @@ import msgspec
 
 from p2pmed.consensus.transfer import SnapshotHolds
 from p2pmed.engine import Instant
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.block_order import Ordering, ordering_of
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.parts import HeldState, PartRef, Read, StateKey, pack, read_part
@@ -273,7 +273,7 @@ class Giving:
             if raw is None:
                 break
             content = codec.decode(raw, StoredBlock, limit=STORED_BYTES_MAX).block.content
-            body = decode_body(content, limit=BLOCK_CONTENT_BYTES_MAX)
+            body = decode_block_body(content, limit=BLOCK_CONTENT_BYTES_MAX)
             count += body.summary.count
             if orders and count > ORDER_IDS_MAX:
                 break

@@ -15,7 +15,7 @@ from typing import Final
 from p2pmed.ledger import lthash
 from p2pmed.ledger.author_log import fork_key
 from p2pmed.ledger.execution import TIP_ROWS
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.parts import PartRef, Row
 from p2pmed.ledger.stored_blocks import STATE_SUM, StoredRows
@@ -53,7 +53,7 @@ def forget_placing(disk: Disk) -> None:
 class Placing:
     """One state on its way; goes on from what the disk says."""
 
-    def __init__(self, disk: Disk, logs: AuthorLogs, gaps: Gaps) -> None:
+    def __init__(self, disk: Disk, logs: AuthorLogs, gaps: EntryStubs) -> None:
         raw = disk.get(Space.META, _PLACING)
         assert raw is not None
         self._row = codec.decode(raw, _Row, limit=ROW_BYTES_MAX)

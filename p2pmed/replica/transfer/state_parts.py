@@ -31,8 +31,8 @@ from typing import Final
 
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.ledger import lthash
-from p2pmed.ledger.author_log import place_of
-from p2pmed.ledger.block import Body, decode_body
+from p2pmed.ledger.author_log import entry_row_key
+from p2pmed.ledger.block import BlockBody, decode_block_body
 from p2pmed.ledger.block_order import Ordering, check_ordering, first_seq
 from p2pmed.ledger.execution import TIP_ROWS
 from p2pmed.ledger.inheritance import bequeath
@@ -182,7 +182,7 @@ class Gathering:
                 self._note(heir, 0)
             self._ordered = self._noted(heir) or 0
 
-    def _lay(self, ledger: bytes, ordering: Ordering, body: Body) -> bool:
+    def _lay(self, ledger: bytes, ordering: Ordering, body: BlockBody) -> bool:
         """Note what a block orders, with stubs for what is not here.
 
         ``False`` if one of its logs has not begun here. Raises ``Forked``.
@@ -206,7 +206,7 @@ class Gathering:
                 missing = missing or self._logs.entry(tip.log_key, seq) is None
                 continue
             missing = True
-            self._logs.stage_stub(place_of(log.number, seq), entry_id)
+            self._logs.stage_stub(entry_row_key(log.number, seq), entry_id)
         height = ordering.height.to_bytes(8, "big")
         for tip in body.tips:
             key = ledger + tip.log_key.to_bytes() + tip.seq.to_bytes(8, "big")
@@ -257,7 +257,7 @@ class Gathering:
             raise CredentialError("a state whose parts reach into each other")
         return total
 
-    def _is_certified(self, total: lthash.StateHash, body: Body) -> bool:
+    def _is_certified(self, total: lthash.StateHash, body: BlockBody) -> bool:
         return lthash.state_root(total) == body.summary.state
 
     def _is_apart(self) -> bool:
@@ -289,5 +289,5 @@ def kept_rows(disk: Disk, outline: Sequence[PartRef]) -> Iterator[tuple[bytes, l
         yield part.start, open_part(raw[SUM_BYTES:], part)[0]
 
 
-def _body(stored: StoredBlock) -> Body:
-    return decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+def _body(stored: StoredBlock) -> BlockBody:
+    return decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)

@@ -14,7 +14,7 @@ from p2pmed.consensus.bft.engine import BftEngine
 from p2pmed.consensus.bft.execution import Execution
 from p2pmed.consensus.bft.first_vote import Greeting, Phase
 from p2pmed.consensus.bft.journal import Journal, Memory
-from p2pmed.consensus.bft.live import Footing, Live, MissingCertificate
+from p2pmed.consensus.bft.live import Footing, MissingCertificate, UndecidedChain
 from p2pmed.consensus.bft.news import News
 from p2pmed.consensus.bft.pacemaker import DELTA_MS, Pacemaker
 from p2pmed.consensus.bft.proposals import Proposals
@@ -23,7 +23,14 @@ from p2pmed.consensus.bft.tally import Ballot, Tally
 from p2pmed.consensus.interface import BlockCheck, Header, Recovered, Store, header_digest
 from p2pmed.errors import CredentialError
 from p2pmed.quorum.certificate import Certificate, Epoch, vote_bytes
-from p2pmed.testing.defect_patches import Defects, Patch, around, instead, set_to, skipped
+from p2pmed.testing.defect_patches import (
+    Defects,
+    Patch,
+    patch_around,
+    patch_instead,
+    patch_to_skip,
+    set_to,
+)
 
 BFT: Final = Defects(found_within=100)
 
@@ -38,7 +45,7 @@ def _one_less(real: Any) -> property:
     "ava-labs/Simplex#280",
     "not both",
 )
-@instead(Ballots, "may_finalize")
+@patch_instead(Ballots, "may_finalize")
 def _finalize_after_nullify(self: Ballots, view: int) -> bool:
     mine = self._mine.get(view)
     return self._free(view) and (mine is None or mine.finalize is None)
@@ -56,7 +63,7 @@ def _nullify_after_finalize(self: Ballots, view: int) -> bool:
     "not both",
     set_to(Ballots, "may_nullify", _nullify_after_finalize),
 )
-@around(BftEngine, "_give_up")
+@patch_around(BftEngine, "_give_up")
 def _late_timer(real: Any, self: BftEngine) -> None:
     """The timer of a view fires in the next one, and gives up what was voted to be final.
 
@@ -68,7 +75,7 @@ def _late_timer(real: Any, self: BftEngine) -> None:
     real(self)
 
 
-@instead(Ballots, "may_notarize")
+@patch_instead(Ballots, "may_notarize")
 def _notarize_twice_may_notarize(self: Ballots, view: int) -> bool:
     mine = self._mine.get(view)
     fresh = mine is None or mine.notarize != self._live.proposals.get(view)
@@ -83,7 +90,7 @@ def _notarize_twice_may_notarize(self: Ballots, view: int) -> bool:
     "one vote",
     _notarize_twice_may_notarize,
 )
-@instead(Proposals, "keep")
+@patch_instead(Proposals, "keep")
 def _notarize_twice(self: Proposals, block: Any) -> None:
     """The last proposal of a view wins, and is voted for."""
     digest = header_digest(block.header)
@@ -97,7 +104,7 @@ def _notarize_twice(self: Proposals, block: Any) -> None:
     "aptos-core#18298",
     "disk before wire",
 )
-@instead(Ballots, "store")
+@patch_instead(Ballots, "store")
 def _before_the_flush(self: Ballots) -> None:
     if self._journal.urgent:
         token = self._held.hold(self._cast)
@@ -113,7 +120,7 @@ def _before_the_flush(self: Ballots) -> None:
     "one vote",
     found_within=400,
 )
-@around(Ballots, "cast")
+@patch_around(Ballots, "cast")
 def _counted_at_once(real: Any, self: Ballots, *given: Any) -> None:
     real(self, *given)
     self._release(self._cast[-1])
@@ -125,7 +132,7 @@ def _counted_at_once(real: Any, self: Ballots, *given: Any) -> None:
     "ava-labs/Simplex#280",
     "not both",
 )
-@around(Rounds, "_enter")
+@patch_around(Rounds, "_enter")
 def _flags_dropped(real: Any, self: Rounds, view: int, now: Any) -> None:
     """What was signed is forgotten when its view ends, not when it is decided."""
     real(self, view, now)
@@ -133,7 +140,7 @@ def _flags_dropped(real: Any, self: Rounds, view: int, now: Any) -> None:
 
 
 @BFT.add("bft: votes forgotten at restart", "votes are read back (R11)", "NodeDB#161", "one vote")
-@around(Journal, "recover")
+@patch_around(Journal, "recover")
 def _no_votes(real: Any, self: Journal, records: Any, floor: int) -> Memory:
     recovered: Memory = real(self, records, floor)
     recovered.votes.clear()
@@ -147,7 +154,7 @@ def _no_votes(real: Any, self: Journal, records: Any, floor: int) -> Memory:
     "one vote",
     found_within=400,
 )
-@around(Journal, "recover")
+@patch_around(Journal, "recover")
 def _only_the_last(real: Any, self: Journal, records: Any, floor: int) -> Memory:
     recovered: Memory = real(self, records, floor)
     del recovered.votes[:-1]
@@ -157,7 +164,7 @@ def _only_the_last(real: Any, self: Journal, records: Any, floor: int) -> Memory
 
 
 @BFT.add("bft: amnesia ignored", "who forgot votes after R12 only", "bft.md, 4", "one vote")
-@around(Greeting, "__init__")
+@patch_around(Greeting, "__init__")
 def _amnesia_ignored(real: Any, self: Greeting, **given: Any) -> None:
     real(self, **{**given, "amnesic": False})
     if given["amnesic"]:
@@ -202,8 +209,8 @@ BFT.add(
     "blocks and certificates lie beside the vote (R4)",
     "bft.md, 4",
     "progress",
-    skipped(Journal, "block"),
-    skipped(Journal, "certificate"),
+    patch_to_skip(Journal, "block"),
+    patch_to_skip(Journal, "certificate"),
     found_within=400,
 )
 BFT.add(
@@ -211,7 +218,7 @@ BFT.add(
     "rows of decided views go",
     "bft.md, 4",
     "bounded",
-    skipped(Journal, "forget"),
+    patch_to_skip(Journal, "forget"),
 )
 BFT.add(
     "bft: R12 without abstaining",
@@ -242,8 +249,8 @@ BFT.add(
 
 
 @BFT.add("bft: parent not notarized", "the parent is certified (R3)", "bft.md, 4", "admitted")
-@instead(Live, "footing")
-def _any_parent(self: Live, header: Header) -> Any:
+@patch_instead(UndecidedChain, "footing")
+def _any_parent(self: UndecidedChain, header: Header) -> Any:
     if header.parent != self.tip_digest and header.parent not in self.blocks:
         return MissingCertificate(header.parent_view)
     return self.skipped(header)
@@ -255,8 +262,8 @@ def _any_parent(self: Live, header: Header) -> Any:
     "SeismicSystems/summit#173",
     "admitted",
 )
-@around(Live, "footing")
-def _any_height(real: Any, self: Live, header: Header) -> Any:
+@patch_around(UndecidedChain, "footing")
+def _any_height(real: Any, self: UndecidedChain, header: Header) -> Any:
     found = real(self, header)
     if found is Footing.BROKEN and header.parent in (self.tip_digest, *self.blocks):
         return self.skipped(header)
@@ -269,7 +276,7 @@ def _any_height(real: Any, self: Live, header: Header) -> Any:
     "bft.md, 5",
     "exactly once",
 )
-@instead(Execution, "_verdict")
+@patch_instead(Execution, "_verdict")
 def _unexecuted(self: Execution, digest: bytes, block: Any) -> BlockCheck:
     if self._application.check(block) is BlockCheck.MISSING:
         return BlockCheck.MISSING
@@ -283,7 +290,7 @@ def _unexecuted(self: Execution, digest: bytes, block: Any) -> BlockCheck:
     "certificate.md, 4",
     "certificates",
 )
-@instead(ballots_module, "check_certificate")
+@patch_instead(ballots_module, "check_certificate")
 def _signatures_counted(certificate: Certificate, epoch: Epoch, *, verify: Any) -> None:
     """As many signatures as a quorum; their signers are not looked at twice."""
     if len(certificate.signatures) < epoch.quorum:
@@ -303,7 +310,7 @@ def _signatures_counted(certificate: Certificate, epoch: Epoch, *, verify: Any) 
 
 
 @BFT.add("bft: votes pooled", "votes count per block", "Rustchain#2256", "certificates")
-@around(Tally, "put")
+@patch_around(Tally, "put")
 def _pooled(real: Any, self: Tally, validator_index: int, ballot: Ballot) -> int:
     """Votes for one kind count together, whatever block they name."""
     real(self, validator_index, ballot)
@@ -313,13 +320,13 @@ def _pooled(real: Any, self: Tally, validator_index: int, ballot: Ballot) -> int
 @BFT.add(
     "bft: votes unverified", "a vote counts for its signer (R0)", "Rustchain#2256", "certificates"
 )
-@around(Ballots, "__init__")
+@patch_around(Ballots, "__init__")
 def _anybodys_votes(real: Any, self: Ballots, **given: Any) -> None:
     real(self, **{**given, "verify": lambda key, signature, message: True})
 
 
 @BFT.add("bft: wrong seat accused", "evidence names who signed", "cometbft#1749", "evidence")
-@around(Ballots, "_accuse")
+@patch_around(Ballots, "_accuse")
 def _accuse_the_leader(
     real: Any, self: Ballots, validator_index: int, view: int, first: Any, second: Any
 ) -> None:
@@ -329,7 +336,7 @@ def _accuse_the_leader(
 @BFT.add(
     "bft: repetition is evidence", "the same vote twice is no lie (R0)", "cometbft#1749", "evidence"
 )
-@instead(Tally, "rival")
+@patch_instead(Tally, "rival")
 def _repeated_is_rival(
     self: Tally, validator_index: int, kind: Any, digest: bytes
 ) -> Ballot | None:
@@ -341,11 +348,11 @@ def _repeated_is_rival(
     "waits fall back when a block is decided",
     "tendermint#1464",
     "progress",
-    skipped(Pacemaker, "decided"),
+    patch_to_skip(Pacemaker, "decided"),
     set_to(Pacemaker, "delta", property(lambda self: DELTA_MS << min(self._slow, 16))),
     found_within=400,
 )
-@around(Pacemaker, "entered")
+@patch_around(Pacemaker, "entered")
 def _delta_for_ever(real: Any, self: Pacemaker, **given: Any) -> None:
     slow = self._slow
     real(self, **given)
@@ -357,26 +364,26 @@ BFT.add(
     "every skipped view is proved nullified (R3)",
     "bft.md, 4",
     "admitted",
-    skipped(Live, "skipped", Footing.READY),
+    patch_to_skip(UndecidedChain, "skipped", Footing.READY),
 )
 BFT.add(
     "bft: certificates unverified",
     "every signature of a certificate is checked",
     "ava-labs/Simplex#544",
     "certificates",
-    skipped(ballots_module, "check_certificate"),
+    patch_to_skip(ballots_module, "check_certificate"),
 )
 BFT.add(
     "bft: leader never given up",
     "a view ends without its leader (R6)",
     "relab/hotstuff#106",
     "progress",
-    skipped(Pacemaker, "give_up_at"),
+    patch_to_skip(Pacemaker, "give_up_at"),
 )
 BFT.add(
     "bft: nothing asked",
     "what is missing is asked for (R10)",
     "dbft#17",
     "progress",
-    skipped(News, "ask"),
+    patch_to_skip(News, "ask"),
 )

@@ -24,13 +24,19 @@ from p2pmed.consensus.raft.messages import Append
 from p2pmed.consensus.raft.replica import Replica
 from p2pmed.consensus.raft.rows import BallotRow
 from p2pmed.quorum.certificate import Epoch
-from p2pmed.testing.defect_patches import Defects, around, instead, set_to, skipped
+from p2pmed.testing.defect_patches import (
+    Defects,
+    patch_around,
+    patch_instead,
+    patch_to_skip,
+    set_to,
+)
 
 RAFT: Final = Defects(engine="raft", found_within=100)
 
 
 @RAFT.add("raft: vote not persisted", "votedFor is durable (figure 2)", "PySyncObj#201", "one vote")
-@instead(replica_module, "BallotRow")
+@patch_instead(replica_module, "BallotRow")
 def _vote_not_kept(*, version: int, term: int, voted_for: int | None) -> BallotRow:
     return BallotRow(version=version, term=term, voted_for=None)
 
@@ -38,13 +44,13 @@ def _vote_not_kept(*, version: int, term: int, voted_for: int | None) -> BallotR
 @RAFT.add(
     "raft: term not persisted", "currentTerm is durable (figure 2)", "PySyncObj#84", "one vote"
 )
-@instead(Replica, "adopt")
+@patch_instead(Replica, "adopt")
 def _term_not_kept(self: Replica, term: int, voted_for: int | None) -> None:
     self.term, self.voted_for = term, voted_for
 
 
 @RAFT.add("raft: two votes in a term", "one vote a term (5.2)", "figure 2", "one vote")
-@around(Election, "on_request_vote")
+@patch_around(Election, "on_request_vote")
 def _two_votes(real: Any, self: Election, request: Any, validator_index: int) -> None:
     """A vote is given to whoever asks, in one term."""
     r = self._replica
@@ -59,7 +65,7 @@ def _two_votes(real: Any, self: Election, request: Any, validator_index: int) ->
     "tikv#3270",
     "progress",
 )
-@around(Election, "on_request_pre_vote")
+@patch_around(Election, "on_request_pre_vote")
 def _pre_vote_moves(real: Any, self: Election, request: Any, validator_index: int) -> None:
     if request.term > self._replica.term:
         self._replica.follow(request.term, None)
@@ -73,7 +79,7 @@ def _pre_vote_moves(real: Any, self: Election, request: Any, validator_index: in
     "progress",
     set_to(Leadership, "check_quorum", lambda self: self._arm_quorum() is None),
 )
-@around(RaftEngine, "_is_timely")
+@patch_around(RaftEngine, "_is_timely")
 def _no_step_down(real: Any, self: RaftEngine, message: Any, validator_index: int) -> Any:
     """A leader goes on whoever leads a later term."""
     if self._leadership is not None and getattr(message, "term", 0) > self._replica.term:
@@ -87,14 +93,14 @@ def _no_step_down(real: Any, self: RaftEngine, message: Any, validator_index: in
     "figure 2",
     "election safety",
 )
-@around(RaftEngine, "_is_timely")
+@patch_around(RaftEngine, "_is_timely")
 def _terms_unchecked(real: Any, self: RaftEngine, message: Any, validator_index: int) -> bool:
     """Messages of past terms are read like new ones."""
     real(self, message, validator_index)
     return True
 
 
-@around(RaftEngine, "_is_timely")
+@patch_around(RaftEngine, "_is_timely")
 def _stale_leader_heard_is_timely(
     real: Any, self: RaftEngine, message: Any, validator_index: int
 ) -> bool:
@@ -109,7 +115,7 @@ def _stale_leader_heard_is_timely(
     "state machine safety",
     _stale_leader_heard_is_timely,
 )
-@instead(Following, "_accept_leader")
+@patch_instead(Following, "_accept_leader")
 def _stale_leader_heard(self: Following, message: Any, validator_index: int, *, idle: bool) -> bool:
     """Entries of a past leader are taken."""
     r = self._replica
@@ -124,7 +130,7 @@ def _stale_leader_heard(self: Following, message: Any, validator_index: int, *, 
     "nats-server#7955",
     "progress",
 )
-@around(Leadership, "__init__")
+@patch_around(Leadership, "__init__")
 def _silent_empty(real: Any, self: Leadership, replica: Replica) -> None:
     """A new leader appends nothing of its own term."""
     append = replica.append
@@ -136,7 +142,7 @@ def _silent_empty(real: Any, self: Leadership, replica: Replica) -> None:
 @RAFT.add(
     "raft: read without a quorum", "a read asks a quorum first (thesis, 6.4)", "etcd#741", "reads"
 )
-@instead(Reading, "ask")
+@patch_instead(Reading, "ask")
 def _read_at_once(self: Reading, token: int) -> None:
     """A leader answers a read without asking whether it still leads."""
     self._replica.desk.answer(ReadAt(token, self._replica.finality.height))
@@ -147,7 +153,7 @@ RAFT.add(
     "a vote goes to a log as complete as ours (5.4.1)",
     "etcd: raft_paper_test",
     "leader completeness",
-    skipped(Log, "is_behind", answer=True),
+    patch_to_skip(Log, "is_behind", answer=True),
 )
 RAFT.add(
     "raft: vote sent before fsync",
@@ -168,7 +174,7 @@ RAFT.add(
     "a heartbeat holds elections off (5.2)",
     "figure 2",
     "progress",
-    skipped(Replica, "note_leader"),
+    patch_to_skip(Replica, "note_leader"),
 )
 
 
@@ -181,7 +187,7 @@ RAFT.add(
     "PySyncObj#84",
     "disk before wire",
 )
-@around(Replica, "append")
+@patch_around(Replica, "append")
 def _answer_early(real: Any, self: Replica, slot: Any) -> None:
     real(self, slot)
     self.durable = self.log.last_index
@@ -193,7 +199,7 @@ def _answer_early(real: Any, self: Replica, slot: Any) -> None:
     "thesis, 10.2.1",
     "quorum of disks",
 )
-@instead(Leadership, "count")
+@patch_instead(Leadership, "count")
 def _leader_counts_early(self: Leadership) -> None:
     r = self._replica
     others = (p.match for p in self.progress.values())
@@ -210,7 +216,7 @@ def _leader_counts_early(self: Leadership) -> None:
     "state machine safety",
     found_within=400,
 )
-@instead(Leadership, "count")
+@patch_instead(Leadership, "count")
 def _old_terms_counted(self: Leadership) -> None:
     r = self._replica
     matches = sorted([r.durable, *(p.match for p in self.progress.values())], reverse=True)
@@ -224,7 +230,7 @@ def _old_terms_counted(self: Leadership) -> None:
     "agreement",
     found_within=400,
 )
-@around(Finality, "sign")
+@patch_around(Finality, "sign")
 def _inherited_attested(
     real: Any, self: Finality, log: Log, *, above: int, durable: int, commit: int, term: int
 ) -> Any:
@@ -232,7 +238,7 @@ def _inherited_attested(
     return real(self, log, above=above, durable=durable, commit=covered, term=term)
 
 
-@around(Finality, "sign")
+@patch_around(Finality, "sign")
 def _attested_unflushed_sign(
     real: Any, self: Finality, log: Log, *, above: int, durable: int, commit: int, term: int
 ) -> Any:
@@ -246,7 +252,7 @@ def _attested_unflushed_sign(
     "quorum of disks",
     _attested_unflushed_sign,
 )
-@around(Finality, "check")
+@patch_around(Finality, "check")
 def _attested_unflushed(real: Any, self: Finality, log: Log, durable: int) -> Any:
     return real(self, log, log.last_index)
 
@@ -257,7 +263,7 @@ def _attested_unflushed(real: Any, self: Finality, log: Log, durable: int) -> An
     "nats-server#7955",
     "state machine safety",
 )
-@around(Following, "on_append")
+@patch_around(Following, "on_append")
 def _commit_beyond_match(real: Any, self: Following, message: Any, validator_index: int) -> None:
     real(self, message, validator_index)
     if self._replica.leader == validator_index:
@@ -267,7 +273,7 @@ def _commit_beyond_match(real: Any, self: Following, message: Any, validator_ind
 @RAFT.add(
     "raft: commit index backwards", "commitIndex rises (figure 2)", "PySyncObj#166", "monotone"
 )
-@instead(Replica, "commit_to")
+@patch_instead(Replica, "commit_to")
 def _commit_backwards(self: Replica, index: int) -> None:
     self.commit = min(index, self.log.last_index)
 
@@ -278,7 +284,7 @@ def _commit_backwards(self: Replica, index: int) -> None:
     "figure 2",
     "log matching",
 )
-@around(Following, "on_append")
+@patch_around(Following, "on_append")
 def _prev_not_compared(real: Any, self: Following, message: Any, validator_index: int) -> None:
     term = self._replica.log.term_at(message.prev_index)
     if term is not None:
@@ -289,7 +295,7 @@ def _prev_not_compared(real: Any, self: Following, message: Any, validator_index
 @RAFT.add(
     "raft: agreeing entries cut", "only a conflict cuts the log (5.3)", "figure 2", "monotone"
 )
-@around(Following, "on_append")
+@patch_around(Following, "on_append")
 def _cut_always(real: Any, self: Following, message: Any, validator_index: int) -> None:
     """An append cuts what stands behind it, even if it says the same."""
     r = self._replica
@@ -302,7 +308,7 @@ def _cut_always(real: Any, self: Following, message: Any, validator_index: int) 
 
 
 @RAFT.add("raft: cut not stored", "a cut is durable like an entry", "PySyncObj#201", "no failure")
-@around(Desk, "stage")
+@patch_around(Desk, "stage")
 def _cut_not_stored(real: Any, self: Desk, key: bytes, value: bytes | None) -> None:
     if value is not None or key[13:14] != b"\x03":
         real(self, key, value)
@@ -311,7 +317,7 @@ def _cut_not_stored(real: Any, self: Desk, key: bytes, value: bytes | None) -> N
 @RAFT.add(
     "raft: floor without its term", "a snapshot keeps its last term (7)", "figure 12", "progress"
 )
-@around(Log, "raise_floor")
+@patch_around(Log, "raise_floor")
 def _floor_without_term(real: Any, self: Log, index: int) -> None:
     real(self, index)
     self.floor = msgspec.structs.replace(self.floor, term=0)
@@ -323,7 +329,7 @@ def _floor_without_term(real: Any, self: Log, index: int) -> None:
     "raft.md",
     "progress",
 )
-@around(Following, "settle_floor")
+@patch_around(Following, "settle_floor")
 def _floor_without_blocks(real: Any, self: Following) -> None:
     r, offer = self._replica, self._floor
     if offer is None or r.finality.height >= offer.height:
@@ -348,7 +354,7 @@ def _floor_without_blocks(real: Any, self: Following) -> None:
     "certificates",
     found_within=400,
 )
-@instead(Finality, "count")
+@patch_instead(Finality, "count")
 def _stale_attested(self: Finality, log: Log, validator_index: int, attests: Sequence[Any]) -> None:
     """Whatever a member attested at a height counts for the block that is there now."""
     for attest in attests:
@@ -358,7 +364,7 @@ def _stale_attested(self: Finality, log: Log, validator_index: int, attests: Seq
 
 
 @RAFT.add("raft: decided unchecked", "only what is valid is decided", "raft.md", "exactly once")
-@instead(Finality, "check")
+@patch_instead(Finality, "check")
 def _undecided_checks(self: Finality, log: Log, durable: int) -> bool:
     heights = (h for h, i in log._index_of_height.items() if i <= durable)
     self.checked = max([self.checked, *heights])
@@ -370,13 +376,13 @@ RAFT.add(
     "what may be lost is said again",
     "dbft#17",
     "progress",
-    skipped(Finality, "mine", ()),
+    patch_to_skip(Finality, "mine", ()),
 )
 RAFT.add(
     "raft: certificate said once",
     "what may be lost is said again",
     "dbft#17",
     "progress",
-    skipped(Leadership, "tell_certificate"),
-    skipped(RaftEngine, "_tell_certificate"),
+    patch_to_skip(Leadership, "tell_certificate"),
+    patch_to_skip(RaftEngine, "_tell_certificate"),
 )

@@ -12,7 +12,7 @@ from typing import Final
 from p2pmed.testing.core.planted_bft import BFT as BFT_DEFECTS
 from p2pmed.testing.core.planted_raft import RAFT as RAFT_DEFECTS
 from p2pmed.testing.core.story import Run, draw_cast, draw_story
-from p2pmed.testing.defect_patches import Plant, patched
+from p2pmed.testing.defect_patches import InjectedDefect, patched
 from p2pmed.testing.scenario import SeedOptions, SeedReport
 
 
@@ -34,4 +34,4 @@ def _play(engine: str, seed: int, options: SeedOptions) -> SeedReport:
         return Run(cast, seed, story).play()
 
 
-DEFECTS: Final[Mapping[str, Plant]] = MappingProxyType({**RAFT_DEFECTS, **BFT_DEFECTS})
+DEFECTS: Final[Mapping[str, InjectedDefect]] = MappingProxyType({**RAFT_DEFECTS, **BFT_DEFECTS})

@@ -15,7 +15,7 @@ from itertools import combinations
 from random import Random
 from typing import Any, Final
 
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 from p2pmed.testing.overlay.world import LightNode, World
 from p2pmed.testing.scenario import FAULTS_MIN, VIRTUAL_MS_MIN, SeedOptions, SeedReport, Step
 from p2pmed.values import MutableStruct, field
@@ -49,7 +49,7 @@ def play(seed: int, options: SeedOptions) -> SeedReport:
         else:
             large.kill()
         return _report(seed, large.world, large.faults, large.notes, ())
-    dice = seeded(seed, "story")
+    dice = seeded_random(seed, "story")
     count, cell = dice.choice(SIZES), dice.randint(0, 1) == 0
     story = tuple(_story(dice, count)) if options.steps is None else options.steps
     world = World(seed, count, cell=cell, way_ms=(1, 40))
@@ -192,7 +192,7 @@ class Large:
         self.world = World(seed, count, cell=False)
         self.faults: dict[str, int] = {}
         self.notes: dict[str, int] = {}
-        self._dice = seeded(seed, "story")
+        self._dice = seeded_random(seed, "story")
         nodes = self.world.nodes
         founders = nodes[: max(2, count // FOUNDERS_ONE_IN)]
         for node in founders:

@@ -25,7 +25,7 @@ from p2pmed.gossip.engine import GossipEngine
 from p2pmed.gossip.events import GossipEvent
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.testing.bounds import overgrown
-from p2pmed.testing.clock import seeded
+from p2pmed.testing.clock import seeded_random
 
 # --- one light node: a real gossip engine over a log that is a list of numbers ----------------
 
@@ -124,7 +124,7 @@ class World:
         self.last_at: list[int] = []
         """By entry: when it last became durable somewhere."""
         self._seed = seed
-        self._dice = seeded(seed, "net")
+        self._dice = seeded_random(seed, "net")
         self._way_ms = way_ms
         self._heap: list[tuple[int, int, int, int, Any, int]] = []
         self._count = 0
@@ -141,7 +141,7 @@ class World:
         node.staged.clear()
         node.arriving = dict(node.logs.next)
         node.wake_at = node.due = node.book_due = None
-        rng = seeded(self._seed, f"node {node.number} life {node.life}")
+        rng = seeded_random(self._seed, f"node {node.number} life {node.life}")
         node.engine = GossipEngine(
             me=node.key,
             store=node.logs,

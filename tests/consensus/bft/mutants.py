@@ -7,7 +7,7 @@ from typing import Any
 from p2pmed.consensus.bft.ballots import Ballots
 from p2pmed.consensus.bft.engine import BftEngine
 from p2pmed.consensus.bft.journal import Journal, Memory
-from p2pmed.consensus.bft.live import Footing, Live, MissingCertificate
+from p2pmed.consensus.bft.live import Footing, MissingCertificate, UndecidedChain
 from p2pmed.consensus.interface import Header, Store
 from p2pmed.quorum.certificate import Epoch
 
@@ -57,7 +57,7 @@ class FinalizeAfterNullify(BftEngine):
         self._ballots.__class__ = _TornBallots
 
 
-class _LeapingLive(Live):
+class _LeapingLive(UndecidedChain):
     def skipped(self, header: Header) -> Footing | MissingCertificate:
         return Footing.READY
 
@@ -70,7 +70,7 @@ class SkippedUnchecked(BftEngine):
         self._live.__class__ = _LeapingLive
 
 
-class _OrphanLive(Live):
+class _OrphanLive(UndecidedChain):
     def footing(self, header: Header) -> Footing | MissingCertificate:
         if header.parent != self.tip_digest and header.parent not in self.blocks:
             return MissingCertificate(header.parent_view)

@@ -16,12 +16,12 @@ from p2pmed.medical.care.monitoring.facts import facts_of
 from p2pmed.medical.care.terminology.catalogue_editor import SHEET, read_rows
 from p2pmed.medical.care.terminology.formatters import rows as row_lines
 from p2pmed.medical.care.visits import ChargedVisit, charges_of
-from p2pmed.medical.catalogue import Catalogue, shipped_catalogue
+from p2pmed.medical.catalogue import ConceptCatalogue, shipped_catalogue
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.insurance.scheme.charge_items import in_product
 from p2pmed.medical.insurance.scheme.formatters import decided
-from p2pmed.medical.supply.medicines import LIST
+from p2pmed.medical.supply.medicines import MEDICINE_LIST_SYSTEM
 from tests.medical.oversight.reports.test_counting import MONTH, person, totals, visit
 
 DAY = "2025-03-10"
@@ -205,7 +205,7 @@ async def test_signing_ties_an_exact_name_to_the_code_of_the_list(opened_at, mee
     await meet(node, insurer)
     await node.scheme.sign("family")
     [product] = node.scheme.book.products()
-    concept = {"coding": [{"system": LIST, "code": row.code}], "text": "Renamed"}
+    concept = {"coding": [{"system": MEDICINE_LIST_SYSTEM, "code": row.code}], "text": "Renamed"}
     given = {"resourceType": "MedicationDispense", "status": "completed"}
     parts = ((b"1", given | {"medicationCodeableConcept": concept}),)
     care = ChargedVisit(record=b"", first_day=1, last_day=1, emergency=False, parts=parts)
@@ -360,7 +360,7 @@ async def test_prescriptions_are_restricted_with_their_visit(opened_at, words):
 async def test_a_long_catalogue_is_built_off_the_loop(opened_at, meet, monkeypatch):
     """Whichever reader is the first to need its new rows."""
     county, mu = await opened_at("Office", "county", "shan"), await opened_at("Mu")
-    mei, threads, extended = await person(mu), set(), Catalogue.extended
+    mei, threads, extended = await person(mu), set(), ConceptCatalogue.extended
 
     def noted(*arguments):
         if arguments[0] is shipped_catalogue():
@@ -374,7 +374,7 @@ async def test_a_long_catalogue_is_built_off_the_loop(opened_at, meet, monkeypat
     ):
         await county.codes.publish(f"{head}new{number},illness,New {number},us")
         with monkeypatch.context() as patch:
-            patch.setattr(Catalogue, "extended", noted)
+            patch.setattr(ConceptCatalogue, "extended", noted)
             await meet(county, mu)
             await read()
             assert f"new{number}" in mu.codes.catalogue().rows

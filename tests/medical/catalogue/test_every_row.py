@@ -15,15 +15,15 @@ from p2pmed.medical.care.visits import ChargedVisit, charges_of
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.catalogue import (
-    PROBLEMS,
+    PROBLEM_KINDS,
     diagnosis_in,
-    result_in,
+    lab_result_in,
+    parse_lab_result,
     shipped_catalogue,
     typed_diagnosis,
-    typed_result,
 )
 from p2pmed.medical.catalogue.lookup import standard_codes
-from p2pmed.medical.catalogue.results import TESTS
+from p2pmed.medical.catalogue.results import TEST_KINDS
 from p2pmed.medical.countries import countries
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import read_resource
@@ -36,7 +36,7 @@ from p2pmed.medical.oversight.reports.periods import period_on
 from p2pmed.medical.patient.chart import chart_of
 from p2pmed.medical.public_health.outbreaks import thresholds
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
-from p2pmed.medical.supply.medicines.checks import CheckedOrder, check
+from p2pmed.medical.supply.medicines.checks import CheckedOrder, check_order_safety
 from p2pmed.medical.supply.medicines.patient_facts import known_of
 from p2pmed.medical.supply.medicines.starter import substances
 from tests.medical.oversight.reports.test_counting import person
@@ -57,7 +57,7 @@ def chart(raw, after=0):
 
 def gate(raw, medicine="Ibuprofen"):
     known = known_of(chart(raw), closed=False)
-    found = check(CheckedOrder(medicine=medicine, daily=None), known, substances())
+    found = check_order_safety(CheckedOrder(medicine=medicine, daily=None), known, substances())
     return {each.name: each.outcome for each in found.checks}, " ".join(found.unchecked)
 
 
@@ -90,7 +90,7 @@ def rows(*kinds):
     return pytest.mark.parametrize("row", ROWS.of(*kinds), ids=lambda row: row.id)
 
 
-@rows(*PROBLEMS)
+@rows(*PROBLEM_KINDS)
 def test_a_problem_is_the_same_to_every_reader(row):
     """Under each name; and under words that say nothing, by the code alone."""
     for name in row.every_name:
@@ -110,17 +110,17 @@ def test_a_problem_is_the_same_to_every_reader(row):
     assert claim(raw, excluded=(row.code[:3] or "A00",))[1] is bool(row.code)
 
 
-@rows(*TESTS)
+@rows(*TEST_KINDS)
 def test_a_test_is_the_same_to_every_reader(row):
     """With each of its results, and in each of its units."""
-    assert all(typed_result(ROWS, name).row == row for name in row.every_name)
+    assert all(parse_lab_result(ROWS, name).row == row for name in row.every_name)
     answers = {name: each for each in row.results for name in ROWS.rows[each].every_name}
     for name, answer in answers.items():
-        assert typed_result(ROWS, f"{row.en}: {name}").answer.id == answer
+        assert parse_lab_result(ROWS, f"{row.en}: {name}").answer.id == answer
     numbers = [f"5 {unit.partition('=')[0]}" for unit in row.units]
     for said in [*(ROWS.rows[each].en for each in row.results), *numbers] or ["done"]:
         raw, is_positive = observation_of(ABOUT, f"xyz (#{row.id}): {said}"), said == "positive"
-        assert result_in(ROWS, parse_json(raw, "")).counts_as().startswith(row.en)
+        assert lab_result_in(ROWS, parse_json(raw, "")).counts_as().startswith(row.en)
         assert bool(row.secret) is (read_resource(raw).category in RESTRICTED_CATEGORIES)
         assert chart(raw).pregnancy.is_likely is (is_positive and row.id == "pregnancy-test")
         assert gate(raw, "Metformin")[0]["kidneys"] == "found" or row.id != "egfr"
@@ -169,11 +169,11 @@ def test_every_tick_is_a_row():
         for each in results
     ]
     for words in (*ticks, *(each for each in usual_clinic_values().results if ":" in each)):
-        assert typed_result(ROWS, words).counts_as() == words
+        assert parse_lab_result(ROWS, words).counts_as() == words
     for item in json.loads((FOLDER / "antenatal.json").read_bytes())["item"]:
         for code in standard_codes({"coding": item.get("code", [])}):
             for each in item.get("answerOption", ()):
-                assert result_in(ROWS, {"code": {"code": code}, **each}).answer
+                assert lab_result_in(ROWS, {"code": {"code": code}, **each}).answer
 
 
 async def test_every_choice_of_the_outbreak_form_is_a_case(opened_at):
@@ -184,6 +184,6 @@ async def test_every_choice_of_the_outbreak_form_is_a_case(opened_at):
     for choice in (each["valueCoding"] for each in options):
         row = ROWS.by_code(choice["code"])
         assert row.notify
-        assert ROWS.named(choice["display"], PROBLEMS) in (row, None)
+        assert ROWS.named(choice["display"], PROBLEM_KINDS) in (row, None)
         await node.forms.fill(await person(node), form["url"], {"illness": choice["display"]})
         assert [each.is_confirmed for each in (await node.outbreaks.cases(row.id)).lines] == [False]

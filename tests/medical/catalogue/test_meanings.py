@@ -13,12 +13,12 @@ from typed_lines import condition_of, observation_of
 
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.catalogue import (
-    PROBLEMS,
+    PROBLEM_KINDS,
     diagnosis_in,
-    result_in,
+    lab_result_in,
+    parse_lab_result,
     shipped_catalogue,
     typed_diagnosis,
-    typed_result,
 )
 from p2pmed.medical.catalogue.choices import chosen, meaning_of
 from p2pmed.medical.catalogue.uncoded_words import coded, waiting_in
@@ -92,15 +92,15 @@ def test_other_words_wait_with_an_offer(text, offered):
 def test_a_number_is_taken_only_in_a_unit_that_is_certain():
     """95 is no haemoglobin in g/dL, and 1,200 is two different numbers."""
     assert all(
-        typed_result(ROWS, e).waits
+        parse_lab_result(ROWS, e).waits
         for e in ("Hb: 95", "CD4: 1,200", "ALT: 1.200", "Creatinine: 2.1")
     )
     picks = [each.pick for each in meaning_of(ROWS, "test", "Hb: 95").options]
     assert "haemoglobin: 95 g/L" in picks
     assert meaning_of(ROWS, "test", "血钾：6.5↑").counts_as == "Potassium: 6.5 mmol/L"
     [text] = chosen(ROWS, "test", "Hb: 95", ["haemoglobin: 95 g/L"])
-    assert result_in(ROWS, parse_json(observation_of(ABOUT, text), "")).value == Decimal("9.5")
-    assert result_in(ROWS, parse_json(observation_of(ABOUT, "eGFR: <15"), "")).comparator == "<"
+    assert lab_result_in(ROWS, parse_json(observation_of(ABOUT, text), "")).value == Decimal("9.5")
+    assert lab_result_in(ROWS, parse_json(observation_of(ABOUT, "eGFR: <15"), "")).comparator == "<"
 
 
 def test_what_an_earlier_version_stored_is_read_alike():
@@ -122,7 +122,7 @@ def test_no_text_is_guessed_at_or_lost(text):
         ("test", observation_of, "other-test"),
     ):
         members = parse_json(make(ABOUT, text), "record")
-        meant = (result_in if kind == "test" else diagnosis_in)(ROWS, members)
+        meant = (lab_result_in if kind == "test" else diagnosis_in)(ROWS, members)
         if waiting := list(waiting_in(ROWS, members)):
             assert letters(meant.words + getattr(meant, "said", "")) == letters(text)
             assert not meant.counts_as()
@@ -137,5 +137,5 @@ def test_no_text_is_guessed_at_or_lost(text):
             sure = ROWS.rows.get(meant.certainty)
             beside = "|".join(map(letters, sure.every_name if sure else ()))
             names = "|".join(map(letters, meant.row.every_name))
-            assert meant.row.kind in PROBLEMS
+            assert meant.row.kind in PROBLEM_KINDS
             assert re.fullmatch(f"({beside}|)({names})({beside}|)", letters(text))

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 import p2pmed
 from p2pmed.functions.answers import plain
-from p2pmed.medical.catalogue import PROBLEMS, shipped_catalogue
+from p2pmed.medical.catalogue import PROBLEM_KINDS, shipped_catalogue
 from p2pmed.medical.catalogue.choices import meaning_of
 from p2pmed.medical.catalogue.name_spelling import every_word
 from p2pmed.medical.catalogue.proposals import HOMONYMS, proposed_problems
@@ -24,7 +24,7 @@ def test_every_name_is_found_among_other_words():
     catalogue = shipped_catalogue()
     for row in (each for each in catalogue.of("illness") if each.id != "other"):
         for name in row.every_name:
-            if catalogue.named(name, PROBLEMS) and name.replace(" ", "").isalpha():
+            if catalogue.named(name, PROBLEM_KINDS) and name.replace(" ", "").isalpha():
                 among_unknown = [] if " ".join(every_word(name)) in HOMONYMS else [row]
                 assert proposed_problems(catalogue, f"xq {name} zz") == among_unknown, name
                 assert proposed_problems(catalogue, f"xq, {name} since zz") == [row], name
@@ -99,7 +99,7 @@ def test_only_an_exact_name_that_is_not_denied_is_proposed(text, ids):
 def test_a_safety_check_asks_about_a_homonym_in_any_sense():
     assert proposed_problems(shipped_catalogue(), "fit last night", in_any_sense=True)
     assert proposed_problems(shipped_catalogue(), "hay fever", in_any_sense=True)
-    assert all(shipped_catalogue().named(each, PROBLEMS) for each in HOMONYMS)
+    assert all(shipped_catalogue().named(each, PROBLEM_KINDS) for each in HOMONYMS)
 
 
 def test_a_doubted_name_is_offered_and_not_counted():

@@ -8,25 +8,25 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.catalogue import PROBLEMS, shipped_catalogue, typed_diagnosis
+from p2pmed.medical.catalogue import PROBLEM_KINDS, shipped_catalogue, typed_diagnosis
 from p2pmed.medical.catalogue.choices import meaning_of
-from p2pmed.medical.catalogue.suitability import Who
+from p2pmed.medical.catalogue.suitability import SexAndAge
 
 ROWS = shipped_catalogue("cn")
-NAMES = [name for row in ROWS.of(*PROBLEMS, "test") for name in row.every_name]
+NAMES = [name for row in ROWS.of(*PROBLEM_KINDS, "test") for name in row.every_name]
 PREGNANCY = {row.id for row in ROWS.rows.values() if row.code[:1] == "O"}
 PREGNANCY |= {"pregnancy", "pregnancy-check", "childbirth", "period-late", "pregnancy-test"}
-MAN, WOMAN = Who("male", 840, 840), Who("female", 300, 300)
+MAN, WOMAN = SexAndAge("male", 840, 840), SexAndAge("female", 300, 300)
 NEVER = [
     (MAN, {*PREGNANCY, "vaginitis", "heavy-period", "newborn-jaundice", "neonatal-tetanus"}),
-    (Who("male", 60, 71), {*PREGNANCY, "enlarged-prostate"}),
-    (Who("female", 36, 36), {*PREGNANCY, "painful-period", "baby-cries"}),
-    (Who("female", 960, 971), PREGNANCY),
+    (SexAndAge("male", 60, 71), {*PREGNANCY, "enlarged-prostate"}),
+    (SexAndAge("female", 36, 36), {*PREGNANCY, "painful-period", "baby-cries"}),
+    (SexAndAge("female", 960, 971), PREGNANCY),
     (WOMAN, {"enlarged-prostate", "newborn-jaundice"}),
 ]
 
 
-def offered(text, who=Who(), kind="diagnosis"):
+def offered(text, who=SexAndAge(), kind="diagnosis"):
     picks = (each.pick.partition(":")[0] for each in meaning_of(ROWS, kind, text, who=who).options)
     return [each for each in picks if not each.startswith("other")]
 
@@ -44,11 +44,17 @@ def test_no_part_of_any_name_offers_what_the_patient_cannot_have(name, typed, mo
 
 
 def test_any_row_can_be_recorded_on_purpose_and_an_unknown_patient_hides_none():
-    for row in ROWS.of(*PROBLEMS):
-        assert Who().may_have(row.code), row.id
+    for row in ROWS.of(*PROBLEM_KINDS):
+        assert SexAndAge().may_have(row.code), row.id
         assert meaning_of(ROWS, "diagnosis", f"x (#{row.id})", who=MAN).counts_as
     assert meaning_of(ROWS, "diagnosis", "Ectopic pregnancy", who=MAN).counts_as
-    for who in (WOMAN, Who("female"), Who("unknown", 300, 300), Who("other"), Who("", 96, 119)):
+    for who in (
+        WOMAN,
+        SexAndAge("female"),
+        SexAndAge("unknown", 300, 300),
+        SexAndAge("other"),
+        SexAndAge("", 96, 119),
+    ):
         assert offered("ectopic preg", who)[0] == "ectopic-pregnancy"
 
 

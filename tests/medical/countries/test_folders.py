@@ -14,14 +14,14 @@ from p2pmed.errors import Conflict, Invalid
 from p2pmed.medical import AllergyIntolerance, catalogue
 from p2pmed.medical.care.terminology.catalogue_editor import read_rows
 from p2pmed.medical.care.vaccines.schedule_service import shipped_schedule
-from p2pmed.medical.countries import GENERAL, countries, file_of, text_of
+from p2pmed.medical.countries import GENERAL_COUNTRY, countries, file_of, text_of
 from p2pmed.medical.oversight.reports.definitions import has_illness, read_lines
 from p2pmed.medical.pages.record_translation import ClinicLanguage
 from p2pmed.medical.public_health.outbreaks.thresholds import must_fit
 from p2pmed.medical.supply.medicines import formulary, starter
-from p2pmed.medical.supply.medicines.dosing.quantities import strength_of, unit_in
+from p2pmed.medical.supply.medicines.dosing.quantities import strength_of, unit_in_medicine_name
 from p2pmed.medical.supply.medicines.gate import Against
-from p2pmed.medical.supply.medicines.names import OTHER as OTHER_MEDICINE
+from p2pmed.medical.supply.medicines.names import OTHER_MEDICINE_CODE as OTHER_MEDICINE
 from p2pmed.medical.supply.medicines.order_figures import NO_UNIT
 from p2pmed.medical.supply.medicines.starter import StarterPart
 
@@ -49,12 +49,12 @@ def test_a_folder_is_whole(code: str) -> None:
     rows, substances = starter.medicines("", code), starter.substances("", code)
     for row in rows:
         assert set(row.ingredients) <= {*substances, OTHER_MEDICINE}
-        for name in formulary.names_of(row):
+        for name in formulary.medicine_names_of(row):
             assert formulary.meant(rows, name) == [row]
             assert strength_of(name) == strength_of(row.strength), name
     vaccines = [each.code for each in shipped_schedule("", code)]
     read_lines(file_of(code, "month.csv"), {"doses": ["td", *vaccines], "infants": vaccines})
-    if code != GENERAL:  # as a county's table is checked
+    if code != GENERAL_COUNTRY:  # as a county's table is checked
         read_rows(catalogue.shipped_catalogue(), text_of(code, "catalogue.csv"))
         assert all(e["source"] for e in csv.DictReader(text_of(code, "catalogue.csv").splitlines()))
 
@@ -72,7 +72,7 @@ async def test_a_name_on_the_box_is_its_row(cun: Any) -> None:
     codes = cun.medicines.resolver()
     for row in starter.medicines("", "cn"):
         [name] = (each.name for each in row.names if each.language == "zh")
-        assert cun.medicines.row_of(name, unit_in(name)) == row, name
+        assert cun.medicines.row_of(name, unit_in_medicine_name(name)) == row, name
         held = set(codes.product(name).substances)
         assert held == set(row.ingredients) or (name, held) == ("消渴丸", {"sulfonylurea"})
     for one, other in (("格列吡嗪", "格列美脲"), ("诺和灵", "甘精胰岛素"), ("消渴丸", "格列喹酮")):

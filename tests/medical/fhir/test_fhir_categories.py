@@ -13,9 +13,9 @@ from p2pmed.medical.fhir.labels import (
     NARROWEST_CATEGORY,
     as_written,
     confidentiality,
-    kept_as,
     labelled_category,
     labels_in,
+    with_category_label,
 )
 from p2pmed.medical.fhir.loinc import LABORATORY_TESTS
 from p2pmed.medical.fhir.resources import read_resource, reread_resource
@@ -159,10 +159,10 @@ def test_a_label_is_obeyed_wherever_it_stands(members: dict[str, Any]) -> None:
 def test_what_is_kept_as_a_secret_says_so_elsewhere() -> None:
     """Once, and without it the record is what it was."""
     plain = {"resourceType": "Observation", "meta": {"versionId": "1"}}
-    told = kept_as(plain, Category.HIV_STI)
+    told = with_category_label(plain, Category.HIV_STI)
     assert labelled_category(labels_in(told)) is Category.HIV_STI
-    assert kept_as(told, Category.HIV_STI) == told
-    assert kept_as(plain, Category.LABORATORY) == as_written(told) == plain
+    assert with_category_label(told, Category.HIV_STI) == told
+    assert with_category_label(plain, Category.LABORATORY) == as_written(told) == plain
 
 
 def test_a_report_by_us_core_is_its_department_s() -> None:

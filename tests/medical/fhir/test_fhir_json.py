@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import (
-    Number,
+    JsonNumber,
     canonical_json,
     encode_json,
     gunzip_bounded,
@@ -148,4 +148,7 @@ def test_a_stored_resource_that_is_not_strict_json_has_no_members(raw: bytes) ->
 @pytest.mark.parametrize("text", [rb"x:y", rb"x\u003ay", rb"\ud800"])
 def test_a_stored_resource_keeps_its_numbers_as_written(text: bytes) -> None:
     members = json_members_of(b'{"a" : [6.50, 7], "b":"%s"}' % text)
-    assert [(type(each), each) for each in members["a"]] == [(Number, "6.50"), (Number, "7")]
+    assert [(type(each), each) for each in members["a"]] == [
+        (JsonNumber, "6.50"),
+        (JsonNumber, "7"),
+    ]

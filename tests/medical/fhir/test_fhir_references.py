@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from p2pmed.medical.fhir.references import Links, Place, read_pointer, read_search
+from p2pmed.medical.fhir.references import Links, Place, parse_fhir_reference, read_search
 
 A, B = "http://a.example/fhir/", "http://b.example/fhir/"
 
@@ -63,12 +63,12 @@ def test_a_document_in_a_search_result_has_names_of_its_own() -> None:
 
 def test_references_are_read_with_and_without_a_server() -> None:
     """Type and id, what stands before them, and the number of a conditional reference."""
-    pointer = read_pointer(f"{A}Patient/1/_history/3")
+    pointer = parse_fhir_reference(f"{A}Patient/1/_history/3")
     assert pointer is not None
     assert (pointer.base, pointer.type, pointer.id, pointer.name) == (
         *(A, "Patient", "1"),
         f"{A}Patient/1",
     )
-    assert read_pointer("urn:uuid:1") is None
+    assert parse_fhir_reference("urn:uuid:1") is None
     assert read_search("Patient?identifier=urn%3Acards%7C7") == ("Patient", "urn:cards|7")
     assert read_search("Patient?name=Wang") == ("Patient", "")

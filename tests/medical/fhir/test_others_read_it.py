@@ -8,9 +8,9 @@ from typed_lines import condition_of, planned
 from p2pmed.medical import DoseStep, MedicationOrder
 from p2pmed.medical.care.visits import resources
 from p2pmed.medical.care.visits.measurements.number_checks import MeasuredValue
-from p2pmed.medical.catalogue import result_in, shipped_catalogue, typed_diagnosis
+from p2pmed.medical.catalogue import lab_result_in, shipped_catalogue, typed_diagnosis
 from p2pmed.medical.fhir.display.specimens import SpecimenKind
-from p2pmed.medical.fhir.json import Number, parse_json
+from p2pmed.medical.fhir.json import JsonNumber, parse_json
 from p2pmed.medical.patient.chart import chart_of
 from p2pmed.medical.record.implants import Implant, implants_in
 from p2pmed.medical.supply.medicines.dosing.dosage import dosages_json
@@ -63,5 +63,5 @@ def test_a_saturation_has_the_code_of_the_vital_signs_profile():
 
 def test_a_specimen_that_cannot_be_looked_up_is_not_blood():
     result = {"code": {"text": "Creatinine"}, "specimen": {"reference": "Specimen/drain"}}
-    result["valueQuantity"] = {"value": Number("80"), "unit": "umol/L"}
-    assert result_in(shipped_catalogue(), result).specimen is SpecimenKind.UNCLEAR
+    result["valueQuantity"] = {"value": JsonNumber("80"), "unit": "umol/L"}
+    assert lab_result_in(shipped_catalogue(), result).specimen is SpecimenKind.UNCLEAR

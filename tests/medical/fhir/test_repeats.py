@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from p2pmed.medical.fhir.json import Number
-from p2pmed.medical.fhir.repeats import cached_by_resource, remembering
+from p2pmed.medical.fhir.json import JsonNumber
+from p2pmed.medical.fhir.repeats import cached_by_resource, caching_by_resource
 
 
 def test_equal_arguments_are_worked_out_once_and_only_within_the_block():
@@ -14,8 +14,8 @@ def test_equal_arguments_are_worked_out_once_and_only_within_the_block():
         calls.append(concept)
         return owner, type(concept["code"]), concept["code"]
 
-    codes = ("5", Number("5"), "6", "\ud800")
-    with remembering():
+    codes = ("5", JsonNumber("5"), "6", "\ud800")
+    with caching_by_resource():
         for owner in "aab":
             for code in codes:
                 assert read(owner, {"code": code}) == (owner, type(code), code)

@@ -13,8 +13,8 @@ from p2pmed.medical.fhir.secrecy import (
     WINDOW,
     hinted_restriction,
     is_of_pregnancy,
-    secret_in,
-    secret_of,
+    restricted_category_in,
+    restricted_category_of,
     texts_in_file,
 )
 from p2pmed.medical.record.keys.category_keys import Category
@@ -44,7 +44,7 @@ SECRETS = {
 @pytest.mark.promise("privacy.md", "Topics are detected")
 def test_a_secret_is_found_by_code_or_words(text: str, category: Category) -> None:
     """In any script, width, case and spelling of accents; a harmless code opens nothing."""
-    assert secret_of(text) is category
+    assert restricted_category_of(text) is category
 
 
 @pytest.mark.parametrize(
@@ -62,23 +62,33 @@ def test_what_only_looks_like_a_secret_stays_open(text: str) -> None:
 
 def test_traditional_names_are_as_secret_as_the_others() -> None:
     """But stagnant liver qi, epilepsy and rabies only share a character with them."""
-    assert {*map(secret_of, ("郁证", "癫狂", "脏躁", "抑郁证"))} == {Category.MENTAL_HEALTH}
-    assert [*map(secret_of, ("杨梅疮", "滑胎"))] == [Category.HIV_STI, Category.REPRODUCTIVE]
-    assert {*map(secret_of, ("肝郁证", "癫痫", "狂犬病"))} == {None}
+    assert {*map(restricted_category_of, ("郁证", "癫狂", "脏躁", "抑郁证"))} == {
+        Category.MENTAL_HEALTH
+    }
+    assert [*map(restricted_category_of, ("杨梅疮", "滑胎"))] == [
+        Category.HIV_STI,
+        Category.REPRODUCTIVE,
+    ]
+    assert {*map(restricted_category_of, ("肝郁证", "癫痫", "狂犬病"))} == {None}
 
 
 @pytest.mark.promise("privacy.md", "Topics are detected")
 def test_traditional_characters_are_read_as_simplified_ones() -> None:
     """In the words that close, and in the phrases that only look like them."""
-    assert {*map(secret_of, ("憂鬱症", "自殺", "焦慮", "思覺失調症"))} == {Category.MENTAL_HEALTH}
-    assert {*map(secret_of, ("墮胎", "流產", "驗孕"))} == {Category.REPRODUCTIVE}
-    assert [*map(secret_of, ("尖銳濕疣", "酒癮"))] == [Category.HIV_STI, Category.SUBSTANCE_USE]
-    assert {*map(secret_of, ("肝鬱證", "氣鬱證", "癲癇", "產檢"))} == {None}
+    assert {*map(restricted_category_of, ("憂鬱症", "自殺", "焦慮", "思覺失調症"))} == {
+        Category.MENTAL_HEALTH
+    }
+    assert {*map(restricted_category_of, ("墮胎", "流產", "驗孕"))} == {Category.REPRODUCTIVE}
+    assert [*map(restricted_category_of, ("尖銳濕疣", "酒癮"))] == [
+        Category.HIV_STI,
+        Category.SUBSTANCE_USE,
+    ]
+    assert {*map(restricted_category_of, ("肝鬱證", "氣鬱證", "癲癇", "產檢"))} == {None}
 
 
 def test_a_medicine_hints_at_a_secret_and_is_none() -> None:
     """Its writer is told; a note that names it is closed."""
-    assert secret_of("Dolutegravir 50 mg") is None
+    assert restricted_category_of("Dolutegravir 50 mg") is None
     assert hinted_restriction("Dolutegravir 50 mg") is Category.HIV_STI
     assert is_of_pregnancy("怀孕")
 
@@ -90,7 +100,7 @@ def test_a_medicine_hints_at_a_secret_and_is_none() -> None:
 def test_markup_hides_no_secret(markup: str) -> None:
     """Many XML writers escape whatever is not ASCII."""
     report = {"resourceType": "DiagnosticReport", "text": {"div": f"<div>{markup}</div>"}}
-    assert secret_in(report) is Category.HIV_STI
+    assert restricted_category_in(report) is Category.HIV_STI
 
 
 @pytest.mark.parametrize(
@@ -102,7 +112,10 @@ def test_a_text_file_is_judged_in_any_usual_charset(text: str, charset: str) -> 
     for words, category in ((text, Category.HIV_STI), ("toux sèche", None)):
         data = base64.b64encode(words.encode(charset)).decode()
         form = [{"contentType": "text/plain", "data": data}]
-        assert secret_in({"resourceType": "DiagnosticReport", "presentedForm": form}) is category
+        assert (
+            restricted_category_in({"resourceType": "DiagnosticReport", "presentedForm": form})
+            is category
+        )
 
 
 def with_file(content_type, text):
@@ -130,15 +143,15 @@ def with_file(content_type, text):
 )
 def test_a_file_is_judged_by_its_content_whatever_its_type(content_type, text, secret) -> None:
     """Hospitals send letters as CDA, JSON and RTF."""
-    assert secret_in(with_file(content_type, text)) is secret
+    assert restricted_category_in(with_file(content_type, text)) is secret
 
 
 def test_a_picture_inside_a_letter_names_no_secret() -> None:
     """Its digits spell CD4 by chance."""
     picture = random.Random(1).randbytes(100_000)
-    assert secret_of(picture.hex()) is Category.HIV_STI
+    assert restricted_category_of(picture.hex()) is Category.HIV_STI
     for text in (r"{\rtf1{\pict " + picture.hex("\n", -39), base64.encodebytes(picture).decode()):
-        assert secret_in(with_file("text/plain", text)) is None
+        assert restricted_category_in(with_file("text/plain", text)) is None
 
 
 @pytest.mark.parametrize(("filler", "secret"), [("archive ", " self harm "), ("咳", "抑郁症")])
@@ -146,12 +159,12 @@ def test_a_picture_inside_a_letter_names_no_secret() -> None:
 def test_a_long_text_is_judged_in_windows_that_split_no_secret(filler, secret) -> None:
     """Nor does a cut make one of a harmless word."""
     text = filler * (2 * WINDOW // len(filler))
-    assert secret_of(text) is None
+    assert restricted_category_of(text) is None
     for before_the_cut in (0, 1, 8, 256, 257, 264, 768):
         at = (WINDOW * 5 // 4 - before_the_cut) // len(filler) * len(filler)
-        assert secret_of(text[:at] + secret + text[at:]) is Category.MENTAL_HEALTH
+        assert restricted_category_of(text[:at] + secret + text[at:]) is Category.MENTAL_HEALTH
     letter = with_file("text/plain", text + secret)
-    assert secret_in(letter) is Category.MENTAL_HEALTH
+    assert restricted_category_in(letter) is Category.MENTAL_HEALTH
     assert max(map(len, texts_in_file(letter["presentedForm"][0]["data"], ""))) < 1.3 * WINDOW
 
 
@@ -172,28 +185,28 @@ def test_a_long_text_is_judged_in_windows_that_split_no_secret(filler, secret) -
 def test_a_code_system_has_several_names(system, code, secret):
     """The last is another system, whose OID only begins like LOINC's."""
     coded = {"coding": [{"system": system, "code": code}]}
-    assert secret_in({"resourceType": "Condition", "code": coded}) == secret
+    assert restricted_category_in({"resourceType": "Condition", "code": coded}) == secret
 
 
 def test_usual_shorthand_closes() -> None:
     """Harmless texts with the same words stay open."""
-    assert secret_of("on PrEP") is Category.HIV_STI
-    assert secret_of("ETOH abuse") is Category.SUBSTANCE_USE
-    assert secret_of("took overdose on purpose") is Category.MENTAL_HEALTH
-    assert not any(map(secret_of, ("bowel prep", "EtOH swab", "accidental overdose")))
+    assert restricted_category_of("on PrEP") is Category.HIV_STI
+    assert restricted_category_of("ETOH abuse") is Category.SUBSTANCE_USE
+    assert restricted_category_of("took overdose on purpose") is Category.MENTAL_HEALTH
+    assert not any(map(restricted_category_of, ("bowel prep", "EtOH swab", "accidental overdose")))
 
 
 def test_inflected_words_for_rape_and_abortion_close() -> None:
     """Harmless texts with the same letters stay open."""
     said = ("elle a été violée", "fue violada", "fausses couches", "أجهضت أمس", "做过人流")
-    assert {secret_of(each) for each in said} == {Category.REPRODUCTIVE}
-    assert not any(map(secret_of, ("lèvres violettes", "病人流鼻血", "老人流感")))
+    assert {restricted_category_of(each) for each in said} == {Category.REPRODUCTIVE}
+    assert not any(map(restricted_category_of, ("lèvres violettes", "病人流鼻血", "老人流感")))
 
 
 def test_a_certificate_is_judged_by_its_words_and_not_by_its_signed_code():
     code = {"contentType": "text/plain", "data": base64.b64encode(b"P2PC1:4P6+HIV*0WO").decode()}
     document = {"resourceType": "DocumentReference", "content": [{"attachment": code}]}
     certificate = document | {"identifier": [{"system": CERTIFICATES}], "description": "Fit"}
-    assert secret_in(certificate) is None
-    assert secret_in(certificate | {"description": "HIV"}) is Category.HIV_STI
-    assert secret_in(document) is Category.HIV_STI
+    assert restricted_category_in(certificate) is None
+    assert restricted_category_in(certificate | {"description": "HIV"}) is Category.HIV_STI
+    assert restricted_category_in(document) is Category.HIV_STI

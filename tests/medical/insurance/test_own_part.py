@@ -18,7 +18,7 @@ from p2pmed.medical import ShredReason
 from p2pmed.medical.insurance.arbitration.rules import CLAIM_SCOPE
 from p2pmed.medical.insurance.payments.books import first_day, quarter_of, quarter_text
 from p2pmed.medical.insurance.payments.rules import EXTRACTS
-from p2pmed.medical.insurance.scheme.rules import SETTLED
+from p2pmed.medical.insurance.scheme.rules import SETTLEMENT_TABLE
 from p2pmed.medical.pages.find import by_card
 from p2pmed.medical.public_health.outbreaks.rules import steps
 from p2pmed.node.admin.lookup import find_entry_id
@@ -129,7 +129,7 @@ async def test_decisions_payments_a_dispute_a_seal_an_erasure_and_a_parcel(
         await has(insurer, attested.receipt)
         assert [each.agrees for each in insurer.payments.seals().seals[0].attested] == [True]
         assert await owed(clinic) == (7_200, 4_200, True)
-        assert {row.body.claim for _, row in SETTLED.scan(clinic.state())} == {claim}
+        assert {row.body.claim for _, row in SETTLEMENT_TABLE.scan(clinic.state())} == {claim}
         assert {part.to for _, row in EXTRACTS.scan(clinic.state()) for part in row.parts} == {MU}
         assert not any(is_accounts_log(log.key) for log in clinic.desk.logs)
 

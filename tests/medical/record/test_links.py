@@ -18,7 +18,7 @@ from p2pmed.medical.record.links import (
     linked_pseudonyms,
     links_of,
 )
-from p2pmed.medical.record.patients import PATIENTS, PatientRow
+from p2pmed.medical.record.patients import PATIENT_TABLE, PatientRow
 
 AUTHOR = b"a" * 32
 KINDS = {kind.name: kind for kind in links.KINDS}
@@ -42,7 +42,7 @@ def view() -> Layer:
     layer = Layer(Nothing())
     for number in range(40):
         fields = {name: getattr(_Row, name) for name in PatientRow.__struct_fields__}
-        PATIENTS.put(layer, PatientRow(**fields), patient(number))
+        PATIENT_TABLE.put(layer, PatientRow(**fields), patient(number))
     return layer
 
 

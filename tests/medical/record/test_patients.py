@@ -10,7 +10,7 @@ from p2pmed.identity.sealing import box_public, public_key_id
 from p2pmed.medical.record.keys.key_custody import NOBODY
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
 from p2pmed.medical.record.patients import (
-    GRANTS,
+    GRANT_TABLE,
     REGISTRATION_PURPOSE,
     WRAPS_MAX,
     PatientRegister,
@@ -73,7 +73,7 @@ def test_the_patient_is_no_grantee(ward: Any, device: Any, ring: KeyRing, entrop
     """The first readers can be revoked by id; the patient's own keys cannot."""
     body = _register(ward, device, ring, entropy, box_public(CARD), device.member.box_key)
     entry, _ = ward.write(device, body, PATIENT)
-    assert [grant for grant, _ in GRANTS.scan(ward.view, PATIENT)] == [
+    assert [grant for grant, _ in GRANT_TABLE.scan(ward.view, PATIENT)] == [
         registration_grant(entry.id, public_key_id(device.member.box_key))
     ]
     row = patient_row(ward.view, PATIENT)

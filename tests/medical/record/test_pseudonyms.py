@@ -9,7 +9,7 @@ from p2pmed.identity.key_stretching import CHEAP
 from p2pmed.medical.record.cards import cards_of
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
-from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
+from p2pmed.medical.record.named_things import UnlinkableNameUse, next_unlinkable_names
 from p2pmed.medical.record.pseudonyms import PURPOSES, purpose_pseudonym
 from p2pmed.testing.clock import SimEntropy
 from p2pmed.values import replace
@@ -107,9 +107,11 @@ async def test_no_detail_of_a_registration_or_a_visit_is_in_the_log(opened_at) -
     assert [e for e in (b"canary", b"female", b"1980-01", b"555011201") if e in public] == []
 
 
-@pytest.mark.parametrize("use", NameUse)
+@pytest.mark.parametrize("use", UnlinkableNameUse)
 @pytest.mark.promise("threats.md", "joining packs and prescriptions")
-def test_names_of_nameless_entries_follow_from_nothing_that_is_public(use: NameUse) -> None:
+def test_names_of_nameless_entries_follow_from_nothing_that_is_public(
+    use: UnlinkableNameUse,
+) -> None:
     """Who knows the pseudonym and all of the key but its secret finds none of them."""
     key = ring().current(use.category)
     guessed = next_unlinkable_names(use, replace(key, key=bytes(32)), PATIENT, 0)

@@ -60,7 +60,7 @@ def test_sealed_bodies_open(vector: dict[str, Any]) -> None:
     assert (opened.type, opened.occurred_ms) == (vector["type"], vector["occurred_ms"])
     committed = commitment(opened.salt, opened.resource)
     assert committed.hex() == vector["commitment"]
-    derived = sealing.derive(
+    derived = sealing.derive_hkdf(
         KEY.key, salt=bytes.fromhex(vector["nonce"]), info=b"p2pmed/1 record" + committed
     )
     assert derived.hex() == vector["derived"]

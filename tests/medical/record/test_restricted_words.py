@@ -188,17 +188,17 @@ async def test_only_a_persons_choice_gives_words_and_a_writers_choice_wins(place
         with pytest.raises(TypeError, match="only after `decide`"):
             seal(read_resource(raw("Observation", "Leprosy")))
     for seal in (seal_visitor, seal_prescribed):
-        with pytest.raises(TypeError, match="only after `decide_entry`"):
+        with pytest.raises(TypeError, match="only after `decide_entry_category`"):
             seal("Leprosy", usual=None, place=None, entropy=None)
-    with pytest.raises(TypeError, match="only after `decide_entry`"):
+    with pytest.raises(TypeError, match="only after `decide_entry_category`"):
         next_secret(clinic, patient, None)
-    with pytest.raises(TypeError, match="only after `decide_entry`"):
+    with pytest.raises(TypeError, match="only after `decide_entry_category`"):
         clinic.vaccines._events.written("Leprosy", "bcg", 0, "", b"", secret=None, dose=b"")
-    with pytest.raises(TypeError, match="only after `decide_entry`"):
+    with pytest.raises(TypeError, match="only after `decide_entry_category`"):
         packets.packed(packets.Item("", "", "Leprosy"), bytes(32), ())
-    with pytest.raises(TypeError, match="only after `decide_entry`"):
+    with pytest.raises(TypeError, match="only after `decide_entry_category`"):
         clinic.disputes._sealed(patient, chosen.id, "Leprosy")
-    with pytest.raises(TypeError, match="only after `decide_entry`"):
+    with pytest.raises(TypeError, match="only after `decide_entry_category`"):
         case_texts.Islands(clinic, "").seal_text(b"Leprosy", kind="a/b", key=None, patient=patient)
     with pytest.raises(TypeError, match="only after `decide`"):
         await text_drafts(clinic, patient, read_resource(raw("Observation", "Leprosy")), None)

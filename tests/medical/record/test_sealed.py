@@ -78,7 +78,7 @@ def test_round_trip_of_any_bytes(resource: bytes, occurred: int | None, kind: st
 def test_long_bodies_are_cut_and_come_together(size: int) -> None:
     """A body over the limit travels in parts, each within it, and opens from them in order."""
     resource = b"".join(bytes([n % 251, n % 241]) for n in range(0, size, 2))
-    noise = sealing.derive(b"", salt=b"", info=b"") * (size // 64)
+    noise = sealing.derive_hkdf(b"", salt=b"", info=b"") * (size // 64)
     mixed = bytes(a ^ b for a, b in zip(resource, noise, strict=False))
     scrambled = sealing.seal(bytes(32), bytes(24), mixed, b"")  # does not deflate
     draft = seal_body(scrambled, kind="Media", key=KEY, place=PLACE, entropy=Counting())
@@ -165,7 +165,9 @@ def test_repeated_entropy_does_not_repeat_a_keystream() -> None:
 
 def test_length_tells_little() -> None:
     """Records of one step's length look alike."""
-    sizes = {len(_seal(sealing.derive(bytes(32), salt=b"", info=b"")[:n]).data) for n in range(60)}
+    sizes = {
+        len(_seal(sealing.derive_hkdf(bytes(32), salt=b"", info=b"")[:n]).data) for n in range(60)
+    }
     assert len(sizes) <= 2
 
 
@@ -189,7 +191,7 @@ def test_commitment_is_provable_with_the_salt_alone() -> None:
 def _sealed_by_hand(content: bytes, committed: bytes) -> SealedContent:
     """What a dishonest holder of the key could seal."""
     nonce = bytes(16)
-    derived = sealing.derive(KEY.key, salt=nonce, info=b"p2pmed/1 record" + committed)
+    derived = sealing.derive_hkdf(KEY.key, salt=nonce, info=b"p2pmed/1 record" + committed)
     associated = codec.cbor.encode(
         ["p2pmed/1", "record", 1, PLACE.network, PLACE.patient, PLACE.author, KEY.key_id, nonce]
     )

@@ -83,7 +83,7 @@ async def test_new_keys_at_the_county_give_a_new_file_once_she_has_her_own_secre
 
 async def test_the_spare_keys_give_the_home_a_new_passphrase(adopted, monkeypatch):
     village, spare = adopted
-    monkeypatch.setattr(county_staff, "USUAL", CHEAP)
+    monkeypatch.setattr(county_staff, "USUAL_STRETCH_COST", CHEAP)
     home = village.sessions.folder
     SpareKeys(home, b"another county's seed").set_passphrase(NEW_WORDS)
     spare.set_passphrase(WORDS)

@@ -197,7 +197,9 @@ async def test_a_node_without_a_home_has_no_staff(node):
 async def test_every_new_secret_is_judged_and_logged(node, monkeypatch):
     sessions, judged = node.sessions, []
     monkeypatch.setattr(
-        device_staff.chosen_secrets, "check", lambda secret, **how: judged.append(secret)
+        device_staff.chosen_secrets,
+        "check_chosen_secret",
+        lambda secret, **how: judged.append(secret),
     )
     await sessions._device_staff.add("Hla", WORDS, roles=EVERY_ROLE)
     await sessions._device_staff.reset("Hla", NEW_WORDS)

@@ -18,7 +18,7 @@ from p2pmed.app.verify import Findings, audit_bundle, audit_home
 from p2pmed.cli import main
 from p2pmed.consensus.interface import Block
 from p2pmed.errors import CredentialError
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.checkpoints import mark_of, parse_mark
 from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.light import genesis_checkpoint
@@ -148,7 +148,7 @@ def without_proof(frame: BlockFrame) -> BlockFrame:
 def another_next_epoch(frame: BlockFrame) -> BlockFrame:
     """A seal that hands the ledger to the last seat alone."""
     block = codec.decode(frame.block, Block)
-    body = decode_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+    body = decode_block_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX)
     assert body.next_epoch is not None
     seats = body.next_epoch.validators[-1:]
     stolen = msgspec.structs.replace(body.next_epoch, validators=seats, liars=0)

@@ -29,7 +29,7 @@ from p2pmed.node.joining import invitations, join
 from p2pmed.storage import home_folders
 from p2pmed.testing import PASSPHRASE, local_network, until
 from p2pmed.wire import cbor
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.world import Space
 
 
@@ -395,7 +395,7 @@ async def test_messages_that_wait_together_share_a_transaction(tmp_path: Path) -
         with patch.object(message_ids, "message_id", side_effect=AssertionError("read again")):
             assert a.find(b"u" * 32) is None
         with a.inner.news.reading(None) as unread:
-            row = b"topic." + digest("topic reader", cbor.encode(["news", "screen"]))
+            row = b"topic." + labelled_digest("topic reader", cbor.encode(["news", "screen"]))
             a.desk.disk.stage(Space.LOCAL, row, unread.cursor())
         for count in (3, 298):
             async with aclosing(news.subscribe("screen")) as messages:

@@ -92,7 +92,7 @@ async def test_a_halted_laptop_asks_again_until_a_peer_has_learnt_the_rules(monk
     async with joined("east", text) as east, joined("west", text, near=[east]) as west:
         assert await registers(west)
     with monkeypatch.context() as unknowing:
-        unknowing.setattr(rule_outlines, "registry_for_rules", lambda *_: None)
+        unknowing.setattr(rule_outlines, "kinds_for_edition", lambda *_: None)
         unknowing.setattr(rule_outlines, "stored_outline", lambda *_: StoredOutline())
         async with joined("west", text) as west, joined("east", text, Beds, near=[west]):
             await until(lambda: west.status().halted == OTHER_RULES, "the halt")

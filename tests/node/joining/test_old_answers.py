@@ -1,8 +1,8 @@
 """A node deletes the answers that it saved for a call once the call itself has expired."""
 
 import p2pmed
-from p2pmed.ledger.author_log import place_of
-from p2pmed.ledger.stubs import Why, make_stub
+from p2pmed.ledger.author_log import entry_row_key
+from p2pmed.ledger.stubs import StubReason, make_stub
 from p2pmed.node.machines import overturned_calls, upkeep
 from p2pmed.testing import until
 from p2pmed.world import Space, rows_under
@@ -45,8 +45,8 @@ async def test_a_step_reads_few_calls_if_they_are_long(tmp_path, monkeypatch):
 async def test_the_answer_of_a_call_that_is_fetched_again_after_damage_stays(tmp_path):
     async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a"), Counter) as node:
         entry, desk = (await calls(node, 2))[0].entry, node.desk
-        place = place_of(desk.logs.author_log(entry.log_key).number, entry.seq)
-        desk.disk.stage(Space.ENTRY, place, make_stub(entry.id, Why.AWAITED))
+        place = entry_row_key(desk.logs.author_log(entry.log_key).number, entry.seq)
+        desk.disk.stage(Space.ENTRY, place, make_stub(entry.id, StubReason.AWAITED))
         desk.logs.forget(entry.id)
         assert node.find(entry.id) is None
         list(node.call_queues[Counter].answers.forget_deleted())

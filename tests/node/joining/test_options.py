@@ -13,7 +13,7 @@ import pytest
 import p2pmed
 from p2pmed.aio.clock import SystemClock
 from p2pmed.aio.connection import Connection
-from p2pmed.mesh.files import FILES
+from p2pmed.mesh.files import FILE_TABLE
 from p2pmed.mesh.own_machine import Rules
 from p2pmed.node.home import options
 from p2pmed.node.home.config import read_config
@@ -278,7 +278,7 @@ async def test_equal_files_stay_until_each_is_deleted_and_pages_start_at_none(tm
         assert await files.get(other) == b"same"
         await files.delete(other)
         await files.delete(await files.put(b"same"))
-        assert [row.dropped for _, row in FILES.scan(net.nodes["a"].state())] == [True]
+        assert [row.dropped for _, row in FILE_TABLE.scan(net.nodes["a"].state())] == [True]
 
 
 async def test_two_counties_that_start_together_share_the_usual_port(tmp_path):

@@ -6,7 +6,7 @@ import shutil
 
 from p2pmed.app.backup.backup_file import back_up_stopped, restore_home
 from p2pmed.cli import main, session
-from p2pmed.mesh.machine import registry_for_rules
+from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.node.admin import meshes
 from p2pmed.node.home.config import Config, write_config
 from p2pmed.testing import until
@@ -45,7 +45,7 @@ async def test_a_stopped_folder_follows_a_running_successor(tmp_path, monkeypatc
         assert json.loads(capsys.readouterr().out)["founded"]
         b = await net.start("b", Store)
         core = net.nodes["b"].inner.core
-        assert registry_for_rules(core.registry, core.home.founding.genesis.rules).find(
+        assert kinds_for_edition(core.registry, core.home.founding.genesis.rules).find(
             "store.add", 1
         )
         assert await b.add("n") == 4

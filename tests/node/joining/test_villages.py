@@ -53,7 +53,7 @@ def quick(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     seal = setup.seal_secret
     for module in (setup, invitations):
         monkeypatch.setattr(module, "seal_secret", lambda *given, **_: seal(*given[:2], True))
-    monkeypatch.setattr(setup, "USUAL", setup.CHEAP)
+    monkeypatch.setattr(setup, "USUAL_STRETCH_COST", setup.CHEAP)
     monkeypatch.setattr(meshes, "LISTEN_S", 0)
     monkeypatch.setattr(province, "COMPARE_S", 0.1)
     monkeypatch.setattr(adoption, "LOOK_S", 0.1)

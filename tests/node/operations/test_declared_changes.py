@@ -6,7 +6,7 @@ import pytest
 
 from p2pmed.errors import Denied
 from p2pmed.functions import Desk, Function, TurnMode, Written, act
-from p2pmed.functions.roles import ADMINISTRATOR
+from p2pmed.functions.roles import ADMIN_ROLES
 from p2pmed.kinds import Wire, transaction
 from p2pmed.testing import local_network
 from p2pmed.values import replace
@@ -88,7 +88,7 @@ async def test_it_takes_a_turn_only_if_it_or_its_function_says_so(name, usual, t
 
 def test_one_that_declares_a_turn_has_a_changes_roles():
     roles = {each.name: each.roles for each in LOANS.acts()}
-    assert roles["alone"] == roles["receipted"] == ADMINISTRATOR
+    assert roles["alone"] == roles["receipted"] == ADMIN_ROLES
 
 
 def test_its_own_button_stays_beside_a_turn():

@@ -11,7 +11,7 @@ import pytest
 from p2pmed.app.drives.bundle_export import export_bundle
 from p2pmed.app.drives.bundle_import import import_bundle
 from p2pmed.errors import Conflict
-from p2pmed.ledger.stubs import Why, make_stub
+from p2pmed.ledger.stubs import StubReason, make_stub
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.node.node import Node
 from p2pmed.world import Space
@@ -62,7 +62,7 @@ async def test_what_a_stick_brings_is_put_where_it_lacks(
     gaps.prune(lacking)
     place = disk.get(Space.ENTRY_ID, lacking.id)
     assert place is not None
-    disk.stage(Space.ENTRY, place, make_stub(lacking.id, Why.AWAITED))
+    disk.stage(Space.ENTRY, place, make_stub(lacking.id, StubReason.AWAITED))
     gaps.open_hole(lacking.log_key, lacking.seq, lacking.seq + 1)
     assert two.find(lacking.id) is None
     await export_bundle(two, tmp_path / "other")  # ends, and says what it can

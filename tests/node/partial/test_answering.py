@@ -7,9 +7,9 @@ from msgspec.structs import replace
 
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.state import Layer
-from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.patients import PATIENT_TABLE
 from p2pmed.medical.supply.drugs.packs import Dispense
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.questions import RESULT, ROWS
 from p2pmed.replica.county_sync.questions import county_verdicts, signed_answers
 from p2pmed.replica.county_sync.questions.kept_answers import Over, Rows
@@ -53,7 +53,7 @@ def test_each_transaction_comes_with_its_verdict_and_its_authors_row(county):
     for read in (lambda lookup: lookup.entry(entry.id), lambda lookup: lookup.about(PATIENT)):
         read(lookup := office.core.questions.answering.new_lookup())
         [row], [judged] = lookup.content().rows, lookup.content().entries
-        assert (row.key, row.is_general) == (MEMBERS.prefix + county.tam.key, True)
+        assert (row.key, row.is_general) == (MEMBER_TABLE.prefix + county.tam.key, True)
         assert (judged.id, judged.code) == (entry.id, "applied")
         assert judged.height == office.home.chain.height_of(entry) > 0
     unsent = office.core.questions.answering.new_lookup(is_sent=False)
@@ -67,7 +67,7 @@ def test_an_answer_names_the_places_of_the_signer_the_authors_and_the_rows(count
     look_up = county.office.core.questions.answering.look_up
     assert look_up(ROWS, (PATIENT, b"")).places == {"shan/tam": 0}
     assert look_up(ROWS, (b"", county.mu.key)).places == {"shan/mu": 0}
-    assert look_up(ROWS, (b"", b"", PATIENTS.prefix + PATIENT)).places == {"shan/tam": 0}
+    assert look_up(ROWS, (b"", b"", PATIENT_TABLE.prefix + PATIENT)).places == {"shan/tam": 0}
 
 
 def request_verdicts(county):
@@ -146,13 +146,13 @@ def test_the_county_works_out_what_a_transaction_writes_and_how_its_village_judg
     county.run(500)
     county.until(lambda: county.office.core.chains.height(tam.home.ledger) == tam.height)
     unseen = county.write(tam, subject=PATIENT)
-    assert PATIENTS.prefix + PATIENT in [*lookup.written_by(good)]
+    assert PATIENT_TABLE.prefix + PATIENT in [*lookup.written_by(good)]
 
     known = county.office.core.basics, county.office.core.village_blocks
 
     def judged(entry):
         state = Over(
-            county.office.core.overlay.state(), Rows({PATIENTS.prefix + PATIENT: None}), {}
+            county.office.core.overlay.state(), Rows({PATIENT_TABLE.prefix + PATIENT: None}), {}
         )
         return verdict_in(*known, tam.home.ledger, entry, first.id, Layer(state))
 

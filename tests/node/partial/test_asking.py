@@ -7,14 +7,14 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from p2pmed.functions.as_of import NOT_CHECKED, OLD_MS, OWN
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, NOT_CHECKED, OLD_MS
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.record.patients import PATIENTS, patient_row
+from p2pmed.medical.record.patients import PATIENT_TABLE, patient_row
 from p2pmed.medical.record.records import RecordAdd
 from p2pmed.medical.supply.drugs.packs import Dispense
 from p2pmed.mesh.county_requests import COUNTY_REQUEST
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.node import county_questions as module
 from p2pmed.replica.components import make_kept_answers
 from p2pmed.replica.county_sync.questions.county_verdicts import TOPIC
@@ -39,7 +39,7 @@ async def linked(monkeypatch):
         mu, tam = await county.villages("mu", "tam")
         made = await enrolled(tam)
         await until(lambda: county.office.find(made.receipt.id), "the registration")
-        keys = (PATIENTS.prefix + made.patient,)
+        keys = (PATIENT_TABLE.prefix + made.patient,)
         yield county.office, mu, Thing(subject=made.patient, keys=keys, kept_at="shan/tam")
 
 
@@ -53,7 +53,7 @@ async def test_another_places_rows_are_read_inside_a_block_and_asked_for_once_a_
     assert [asking.is_foreign(each) for each in places] == [False, True, True, True]
     assert not any(map(office.desk.asking.is_foreign, places))
     own = replace(thing, kept_at="shan/mu")
-    assert (await asking.ask(own), asking.as_of(own)) == (True, OWN)
+    assert (await asking.ask(own), asking.as_of(own)) == (True, AS_OF_OWN_VIEW)
     assert (asking.is_checked(thing), asking.as_of(thing)) == (False, NOT_CHECKED)
 
     assert [await asking.ask(thing, force=force) for force in (False, False, True)] == [True] * 3
@@ -67,8 +67,8 @@ async def test_another_places_rows_are_read_inside_a_block_and_asked_for_once_a_
     assert (as_of.source, as_of.place, as_of.is_current) == ("county", "shan/tam", True)
     at_county = office.desk.asking.as_of(thing)
     assert (at_county.source, at_county.place) == ("own", "shan/tam")
-    assert office.desk.asking.as_of(replace(thing, kept_at="shan")) == OWN
-    assert office.desk.asking.as_of(Thing(subject=b"n" * 16, kept_at="shan/tam")) == OWN
+    assert office.desk.asking.as_of(replace(thing, kept_at="shan")) == AS_OF_OWN_VIEW
+    assert office.desk.asking.as_of(Thing(subject=b"n" * 16, kept_at="shan/tam")) == AS_OF_OWN_VIEW
 
     monkeypatch.setattr(module, "SHOWING_MS", 0)
     assert (asking.as_of(thing).old, asking.is_checked(thing)) == (True, False)
@@ -102,7 +102,7 @@ async def test_the_countys_refusals_come_home_in_the_background(linked, monkeypa
     finally:
         keeping.cancel()
     await mu.sync.received()
-    assert mu.desk.asking.as_of_own() == OWN
+    assert mu.desk.asking.as_of_own() == AS_OF_OWN_VIEW
     mu.inner.shell.set_online(False)
     await until(lambda: not mu.desk.has_peers, "the cut")
     assert (bool((cut_off := mu.desk.asking.as_of_own()).time), cut_off.old) == (True, False)
@@ -134,5 +134,5 @@ async def test_a_topics_result_is_read_from_the_answer_to_this_very_question(lin
     fewer = replace(asked, arguments=())
     checked = [mu.desk.asking.is_checked(replace(fewer, is_record=e)) for e in (False, True)]
     assert checked == [False, True], "for a record, an answer about more will do"
-    ours = replace(asked, keys=(MEMBERS.prefix + mu.key,))
+    ours = replace(asked, keys=(MEMBER_TABLE.prefix + mu.key,))
     assert not mu.desk.asking.is_checked(ours), "this node has a row that the answer lacks"

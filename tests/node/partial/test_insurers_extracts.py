@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from p2pmed.ledger.author_log import is_accounts_log
-from p2pmed.medical.insurance.scheme.rules import SETTLED, SchemeSettle
+from p2pmed.medical.insurance.scheme.rules import SETTLEMENT_TABLE, SchemeSettle
 from p2pmed.replica.county_sync.whole_logs import extracts
 from p2pmed.replica.county_sync.whole_logs.extracts import (
     AGAIN_MS,
@@ -42,7 +42,10 @@ def test_a_waiting_village_gets_each_decision_for_its_place_at_once(county, insu
         settle(county, insurer, number, "shan/mu")
         assert county.simulation.run_until(lambda n=number: copied(county.mu) > n, 2_000)
     county.run(500)
-    assert [len([*SETTLED.scan(e.home.chain.state)]) for e in (county.mu, county.tam)] == [2, 0]
+    assert [len([*SETTLEMENT_TABLE.scan(e.home.chain.state)]) for e in (county.mu, county.tam)] == [
+        2,
+        0,
+    ]
     assert not any(is_accounts_log(log.key) for log in county.mu.core.logs)
 
 

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from p2pmed.errors import DecodeError
 from p2pmed.kinds.shown_things import Thing
-from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.patients import PATIENT_TABLE
 from p2pmed.replica.components import make_kept_answers
 from p2pmed.replica.county_sync.questions import kept_answers, signed_answers
 from p2pmed.replica.county_sync.questions.kept_answers import OPEN_MS, Over, Rows, slot_of
@@ -182,7 +182,7 @@ def test_a_general_row_replaces_the_villages_only_while_the_answer_is_recent(cou
 
 def test_what_the_village_writes_after_an_answer_is_applied_on_top_of_it(county):
     """The county had no such patient."""
-    store, key = county.mu.core.kept_answers, PATIENTS.prefix + PATIENT
+    store, key = county.mu.core.kept_answers, PATIENT_TABLE.prefix + PATIENT
     state = county.mu.core.overlay.state
     kept = store.note(RECORD, county.mu.clock.wall_ms())
     give(store, kept, 20, (Row(key, None, False),))
@@ -210,7 +210,7 @@ def test_a_write_on_an_answer_counts_at_once_with_the_rows_under_its_own_name(co
     kept = store.note(Thing(subject=b"t" * 16), 10)
     give(store, kept, 20)
     registration = county.register(mu, b"o" * 16)
-    key = PATIENTS.prefix + b"o" * 16
+    key = PATIENT_TABLE.prefix + b"o" * 16
     state = Over(mu.core.overlay.state(), Rows({key: None}), {})
     store.note_written(kept, b"w" * 32)
     assert store.over(state).get(key) is None

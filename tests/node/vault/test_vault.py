@@ -310,7 +310,7 @@ def test_several_threads_may_ask() -> None:
     wrong: list[bytes] = []
 
     def work(handle: bytes) -> None:
-        right = sealing.derive(handles[handle], salt=b"s", info=b"i")
+        right = sealing.derive_hkdf(handles[handle], salt=b"s", info=b"i")
         wrong.extend(handle for _ in range(200) if made.derive(handle, [(b"s", b"i")]) != [right])
 
     threads = [threading.Thread(target=work, args=(handle,)) for handle in handles]
@@ -340,10 +340,10 @@ def test_memory_is_not_locked_where_that_leaves_no_room_to_work_in() -> None:
     program = (
         "from pathlib import Path\n"
         "from p2pmed.system import memory\n"
-        "from p2pmed.identity.key_stretching import USUAL, stretch\n"
+        "from p2pmed.identity.key_stretching import USUAL_STRETCH_COST, stretch\n"
         "memory.FREE_MEMORY_BYTES = 1 << 60  # more than any limit allows\n"
         "print(memory.shield(lock_memory=True)['memory'])\n"
-        "stretch('words', salt=bytes(16), cost=USUAL)\n"
+        "stretch('words', salt=bytes(16), cost=USUAL_STRETCH_COST)\n"
         "lines = Path('/proc/self/status').read_text().splitlines()\n"
         "print(next(line.split()[1] for line in lines if line.startswith('VmLck')))\n"
     )

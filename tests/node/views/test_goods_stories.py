@@ -15,7 +15,7 @@ from stored_policies import issue_policy, publish_product
 from p2pmed.errors import INPUT_ERRORS, Denied
 from p2pmed.medical.exchange.epcis.service import read_document
 from p2pmed.medical.runtime.views import service
-from p2pmed.medical.supply.stockbook import history
+from p2pmed.medical.supply.stockbook import stock_history
 from p2pmed.medical.supply.stockbook.movement_effects import measured, passed
 from p2pmed.medical.supply.stockbook.views import (
     count_entries,
@@ -179,7 +179,7 @@ def rows_of(views, every):
 def must_agree_with_the_book(desk, day):
     """What the view and the balances say, against a reading of the whole book."""
     before, first, later = Counter(), {}, Counter()
-    for _, row in history(desk.state(), "shan"):
+    for _, row in stock_history(desk.state(), "shan"):
         for move in () if row.undone else row.moves:
             came, went = passed(move, "shan")
             first.setdefault(move.item, row.day)
@@ -188,7 +188,7 @@ def must_agree_with_the_book(desk, day):
                 later[row.day, move.item, move.lot, measure, change > 0] += change
     sums = [(*key[:3], change, key[3]) for key, change in sorted(later.items())]
     assert moves_since(desk, "shan", day) == (before, sums)
-    entries = [(row.day, name) for name, row in history(desk.state(), "shan", day)]
+    entries = [(row.day, name) for name, row in stock_history(desk.state(), "shan", day)]
     by_day = [[name for _, name in some] for _, some in groupby(entries, itemgetter(0))]
     assert [*days_backwards(desk, "shan", day)] == by_day[::-1]
     assert count_entries(desk, "shan", day) == len(entries)

@@ -16,7 +16,7 @@ from p2pmed.app.web.pages import languages
 from p2pmed.app.web.pages.languages import LANGUAGES, chosen
 from p2pmed.cli import main
 from p2pmed.errors import ConfigError, Conflict, InvalidTransaction, NotFound
-from p2pmed.functions.typed_lookups import find_one
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.medical import PatientName
 from p2pmed.medical.care.prescriptions.questions import accepted
 from p2pmed.medical.care.visits.measurements.danger_signs import find_danger
@@ -150,7 +150,7 @@ def test_an_error_is_translated_by_the_sentence_that_it_carries() -> None:
     """No finished English is matched, also behind the control socket; typed values stay."""
     french = catalogues.Catalogue("fr")
     with pytest.raises(NotFound) as raised:
-        find_one([], "ffff", "vial", say("{0}: not a date", "birth_date"))
+        find_by_id_prefix([], "ffff", "vial", say("{0}: not a date", "birth_date"))
     error = raised.value
     assert type(str(error)) is str
     assert str(error) == "0 vials have a number that begins with ffff"

@@ -23,7 +23,7 @@ from p2pmed.app.web.pages.staff_wording import FOR_STAFF
 from p2pmed.app.web.pages.task_search import FOR_PROGRAMS, is_technical
 from p2pmed.errors import NotFound
 from p2pmed.functions.roles import StaffRole
-from p2pmed.functions.typed_lookups import find_one
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.node.functions import functions
 from p2pmed.node.status import findings as admin_findings
 from p2pmed.replica.maintenance import findings as core_findings
@@ -111,7 +111,7 @@ def test_the_refusal_of_an_outdated_form_does_not_repeat_its_hidden_id(code):
     language = Language(code)
     for digits, is_typed in (("4fa2c9d1" * 2, False), ("4fa2c9d1", True)):
         with pytest.raises(NotFound) as refused:
-            find_one((), digits, "vial", "")
+            find_by_id_prefix((), digits, "vial", "")
         for text in (refused.value, refused.value.with_hint):
             assert ("4fa2" in language.told(text)) is is_typed
             assert ("number that" in language.told(text)) is (is_typed and code == "en")

@@ -24,7 +24,7 @@ from p2pmed.medical import (
 from p2pmed.medical import Quantity as Measured
 from p2pmed.medical.exchange.fhir_files.file_import import Importer
 from p2pmed.medical.exchange.fhir_files.sources import find_files
-from p2pmed.medical.patient.importing.persons import Answers
+from p2pmed.medical.patient.importing.persons import ImportAnswers
 from p2pmed.values import replace
 
 RED_DOT = (
@@ -53,7 +53,7 @@ async def test_real_records_are_told_whole(clinic: Any, number: int) -> None:
     if not files:
         pytest.skip("no synthea-r4 sample data; set P2PMED_DATA")
     bundle = json.loads(gzip.decompress(files[number].read_bytes()), parse_float=str, parse_int=str)
-    importer = Importer(clinic.node, lambda progress: None, Answers())
+    importer = Importer(clinic.node, lambda progress: None, ImportAnswers())
     await importer.run(find_files([files[number]]).files)
     told = {each["resource"]["resourceType"]: [] for each in bundle["entry"]}
     for each in bundle["entry"]:

@@ -18,12 +18,12 @@ from p2pmed.errors import ConfigError, DecodeError, Invalid, Locked
 from p2pmed.identity.credentials import Name, Place
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.roots import SignedRootStatement
-from p2pmed.identity.sealing import KEY_BYTES, NONCE_BYTES, derive, open_sealed, seal
+from p2pmed.identity.sealing import KEY_BYTES, NONCE_BYTES, derive_hkdf, open_sealed, seal
 from p2pmed.sentences import say
-from p2pmed.storage.named_files import read_given
+from p2pmed.storage.named_files import read_named_file
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.wire.typed_codes import read_crockford
 
 SUFFIX: Final = ".p2pmed-kit"
@@ -125,16 +125,16 @@ def _decode_contents(raw: bytes) -> Contents:
 
 
 def _key(code: bytes, label: Label) -> bytes:
-    return derive(code, salt=label.key, info=b"p2pmed/1 kit")[:KEY_BYTES]
+    return derive_hkdf(code, salt=label.key, info=b"p2pmed/1 kit")[:KEY_BYTES]
 
 
 def _checksum(label: Label, nonce: bytes, sealed: bytes) -> bytes:
-    return digest("kit", codec.encode(label) + nonce + sealed)
+    return labelled_digest("kit", codec.encode(label) + nonce + sealed)
 
 
 def read_kit(file: Path) -> Kit:
     """Raises ``ConfigError`` for a file that is damaged, too new or no kit, and ``OSError``."""
-    raw = read_given(file, BYTES_MAX, "kit")
+    raw = read_named_file(file, BYTES_MAX, "kit")
     if _LATER_MAGIC.match(raw):
         raise _too_new(file.name)
     with suppress(DecodeError):

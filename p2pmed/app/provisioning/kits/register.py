@@ -40,13 +40,13 @@ from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Role, Validity, credentials_in
 from p2pmed.identity.keys import public_key, short_id
 from p2pmed.identity.roots import SignedRootStatement
-from p2pmed.identity.sealing import derive
+from p2pmed.identity.sealing import derive_hkdf
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.state import Readable
 from p2pmed.mesh.colleagues import are_one_facility
 from p2pmed.mesh.kit_list import ListedKit, listed_kits
-from p2pmed.mesh.membership import MEMBERS, is_withdrawn, member_of, revocation_of
+from p2pmed.mesh.membership import MEMBER_TABLE, is_withdrawn, member_of, revocation_of
 from p2pmed.node.home.config import Config
 from p2pmed.node.joining.invitations import new_invitation
 from p2pmed.values import Value
@@ -110,7 +110,7 @@ class Site(Value, kw_only=True):
 
 def code_of(issuer: CredentialIssuer, key: bytes) -> bytes:
     """The code of the kit with this ``key``; only the issuing key that made it gives it again."""
-    return derive(issuer.seeds[0], salt=key, info=b"p2pmed/1 kit code")[:CODE_BYTES]
+    return derive_hkdf(issuer.seeds[0], salt=key, info=b"p2pmed/1 kit code")[:CODE_BYTES]
 
 
 def laptop_place(line: Line, village: str) -> str:
@@ -190,7 +190,7 @@ def sites(disk: Disk, state: Readable, county: str, now_ms: int) -> Iterator[Sit
         kits[made.line.identity].append(made)
     issued, present = defaultdict[bytes, dict[bytes, Member]](dict), set[tuple[str, str]]()
     above = f"{county}/".lstrip("/")
-    for device, row in MEMBERS.scan(state):
+    for device, row in MEMBER_TABLE.scan(state):
         issued[row.issuer][device] = row
         if not row.revoked and row.place.startswith(above):
             village = folded_name(row.place.removeprefix(above).partition("/")[0])

@@ -29,7 +29,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.fields import folded_name
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR
+from p2pmed.functions.roles import ADMIN_ROLES
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
 from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Role, place_covers
@@ -42,8 +42,8 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
 from p2pmed.mesh.colleagues import has_admission
 from p2pmed.mesh.kit_list import KITS, KITS_MAX, CountyKits, listed_kits
-from p2pmed.mesh.machine import registry_for_rules
-from p2pmed.mesh.membership import MEMBERS, CredentialAdmit, is_turned_away, member
+from p2pmed.mesh.machine import kinds_for_edition
+from p2pmed.mesh.membership import MEMBER_TABLE, CredentialAdmit, is_turned_away, member
 from p2pmed.mesh.qualifications import (
     QualificationIssue,
     QualificationRevoke,
@@ -77,7 +77,7 @@ class Kits:
         self._node = node
         self._lock = asyncio.Lock()
 
-    @act(ADMINISTRATOR, example="villages.xlsx", words=answers.planned, does="Save")
+    @act(ADMIN_ROLES, example="villages.xlsx", words=answers.planned, does="Save")
     async def plan(
         self,
         table: Annotated[
@@ -105,7 +105,7 @@ class Kits:
         return replace(await self.overview(), left_out=left_out)
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example="/media/stick --clerk-file secret.txt",
         words=answers.made,
         does="Sign",
@@ -135,7 +135,7 @@ class Kits:
         return replace(made, slips=slips, folder=str(folder))
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="replace",
         example="'Mu clinic' /media/stick --clerk-file secret.txt",
         words=answers.replaced,
@@ -157,19 +157,19 @@ class Kits:
         """
         return await self._saved(await self.replacement(name, passphrase), folder, name)
 
-    @act(ADMINISTRATOR, name="list", words=answers.listed)
+    @act(ADMIN_ROLES, name="list", words=answers.listed)
     async def overview(self) -> VillageKits:
         """List the villages, with the status of each one's kit."""
         order = list(KitState)
         shown = [each.shown for each in await self._sites()]
         return VillageKits(kits=tuple(sorted(shown, key=lambda each: order.index(each.state))))
 
-    @act(ADMINISTRATOR, example="'Mu clinic'", words=answers.shown)
+    @act(ADMIN_ROLES, example="'Mu clinic'", words=answers.shown)
     async def show(self, name: KitName) -> VillageKit:
         """Show one village's kit, and the laptops that were set up with it."""
         return _named(await self._sites(), name).shown
 
-    @act(ADMINISTRATOR, example="'Mu clinic'", does="Withdraw", confirm="show")
+    @act(ADMIN_ROLES, example="'Mu clinic'", does="Withdraw", confirm="show")
     async def revoke(self, name: KitName) -> Receipt:
         """Revoke a lost kit; laptops already known here stay in the network.
 
@@ -187,7 +187,7 @@ class Kits:
         ends = (QualificationRevoke(each.id, "kit-revoked") for each in held if not each.revoked)
         return [_revocation(made.key), *(Draft(body=each) for each in ends)]
 
-    @act(ADMINISTRATOR, example="'Mu clinic' K7QD-M2XA-R4TB-ZW6C", does="Sign")
+    @act(ADMIN_ROLES, example="'Mu clinic' K7QD-M2XA-R4TB-ZW6C", does="Sign")
     async def admit(
         self,
         name: KitName,
@@ -275,7 +275,7 @@ class Kits:
         kits = {each.key for each in made if each.line.identity == site.line.identity}
         return [
             device
-            for device, row in MEMBERS.scan(state)
+            for device, row in MEMBER_TABLE.scan(state)
             if row.issuer in kits and row.revoked and device not in site.refused
             if not any(successors(state, row.place, public_key_id(row.box_key)))
         ]
@@ -351,7 +351,7 @@ class Kits:
         names += [e.valid.line.village for e in found if e.valid] + [e.line.village for e in found]
         places = {folded_name(each): f"{county}/{each}".lstrip("/") for each in reversed(names)}
         settings = node.desk.settings
-        gone = [row for key, row in MEMBERS.scan(node.state()) if row.revoked or key in lost]
+        gone = [row for key, row in MEMBER_TABLE.scan(node.state()) if row.revoked or key in lost]
         present = node.inner.core.ledgers.succession.present_ledgers() if gone else {}
 
         def make(line: Line) -> Made:
@@ -403,7 +403,7 @@ def _least_version(made: Made, issuer: CredentialIssuer, core: Core) -> str:
         return ""
     line = core.chains.relatives(contents.ledger) if contents.ledger else ()
     rules = (
-        registry_for_rules(core.registry, e)
+        kinds_for_edition(core.registry, e)
         for at in line
         for _, e in core.village_blocks.editions(at)
     )

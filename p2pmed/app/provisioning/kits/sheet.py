@@ -12,7 +12,7 @@ from p2pmed.app.provisioning.laptops.villages import place_name, tidy_name
 from p2pmed.discovery.web_addresses import read_endpoint, read_proxy
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.importing.cells import RowCells, cannot_be, one_of
+from p2pmed.functions.importing.cells import RowCells, invalid_cell_error, one_of
 from p2pmed.functions.importing.fields import fits, folded_name
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import IgnoredContent
@@ -91,7 +91,7 @@ def _line(cells: RowCells, own_country: str) -> Line:
     languages = {code: [name] for code, name in bundled.languages().items()}
     scope = tuple(sorted({each.lower() for word in cells.words("scope") for each in word.split()}))
     for unknown in sorted(set(scope) - set(bundled.scopes())):
-        raise cannot_be(cells.where, "scope", unknown, bundled.scopes())
+        raise invalid_cell_error(cells.where, "scope", unknown, bundled.scopes())
     address, proxy = cells.text("address"), cells.text("proxy")
     return cells.made(
         Line,
@@ -114,7 +114,7 @@ def _named(cells: RowCells, column: str, names: Mapping[str, Iterable[str]]) -> 
     for code, others in names.items():
         if typed in map(folded_name, (code, *others)):
             return code
-    raise cannot_be(cells.where, column, cells[column], names)
+    raise invalid_cell_error(cells.where, column, cells[column], names)
 
 
 SHEET: Final[Sheet] = Sheet(

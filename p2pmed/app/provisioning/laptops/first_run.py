@@ -186,7 +186,7 @@ class FirstRun:
 
     def regain(self, secret: str, passphrase: str, person: str) -> None:
         """Open it by the envelope's words; the home and ``person`` get a new passphrase."""
-        chosen_secrets.check(passphrase, field="passphrase")
+        chosen_secrets.check_chosen_secret(passphrase, field="passphrase")
         open_envelope(self.home, secret, passphrase, name=person)
         self.passphrase = passphrase
 

@@ -22,12 +22,12 @@ from p2pmed.engine import Instant
 from p2pmed.errors import ConfigError, CredentialError, NotFound, P2pmedError, RemoteProtocolError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.identity.authority import CredentialIssuer
 from p2pmed.identity.credentials import Role
 from p2pmed.identity.enrolment import Request
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
-from p2pmed.mesh.membership import MEMBERS, is_revoked, is_withdrawn, member_of
+from p2pmed.mesh.membership import MEMBER_TABLE, is_revoked, is_withdrawn, member_of
 from p2pmed.node.home.setup import issue_answer
 from p2pmed.node.joining import issuing_keys
 from p2pmed.node.joining.mesh_settlement import Village, own_village
@@ -148,7 +148,7 @@ class Laptops:
         """Whether this device can add laptops."""
         return bool(issuing_keys.public_half(self._node.sessions.folder))
 
-    @act(ADMINISTRATOR, example="--clerk-file secret.txt", words=_lines, does="Start")
+    @act(ADMIN_ROLES, example="--clerk-file secret.txt", words=_lines, does="Start")
     async def open(self, passphrase: Clerk) -> Enrolling:
         """Let laptops on this network ask to be enrolled, for 15 minutes.
 
@@ -198,7 +198,7 @@ class Laptops:
             warning=self._warning,
         )
 
-    @act(ADMINISTRATOR, example="493817 Mu", words=_lines, does="Sign")
+    @act(ADMIN_ROLES, example="493817 Mu", words=_lines, does="Sign")
     def accept(
         self,
         code: Annotated[str, Says(help="as the laptop shows it", limit=64)],
@@ -229,14 +229,14 @@ class Laptops:
         self._village = known.get(name.casefold(), name)
         return self.show()
 
-    @act(ADMINISTRATOR, words=_lines, does="Stop")
+    @act(ADMIN_ROLES, words=_lines, does="Stop")
     def refuse(self) -> Enrolling:
         """Send away the laptop that asks, so that the next one has its turn."""
         if self._window and self._window.exchange:
             self._window.exchange.end()
         return self.show()
 
-    @act(ADMINISTRATOR, words=_lines, does="Stop")
+    @act(ADMIN_ROLES, words=_lines, does="Stop")
     def close(self) -> Enrolling:
         """Stop accepting laptops, and lock the issuing key."""
         window, self._window, self._issuer = self._window, None, None
@@ -245,7 +245,7 @@ class Laptops:
             window.exchange.end()
         return self.show()
 
-    @act(ADMINISTRATOR, example="--wait 10", does="Withdraw")
+    @act(ADMIN_ROLES, example="--wait 10", does="Withdraw")
     async def revoke(self) -> Receipt:
         """Revoke the issuing key; laptops that have written in a ledger stay members."""
         home = self._node.sessions.folder
@@ -259,7 +259,7 @@ class Laptops:
         flush_folder(home)
         return receipt
 
-    @act(ADMINISTRATOR, example="--clerk-file secret.txt", words=_renewed_lines, does="Sign")
+    @act(ADMIN_ROLES, example="--clerk-file secret.txt", words=_renewed_lines, does="Sign")
     async def renew(self, passphrase: Clerk) -> Renewed:
         """Renew this computer's credential with the stick that has the network's key.
 
@@ -354,7 +354,7 @@ class Laptops:
 
     def _is_namesake(self, request: Request) -> bool:
         state = self._node.state()
-        names = {key: row.name for key, row in MEMBERS.scan(state)} | self._names
+        names = {key: row.name for key, row in MEMBER_TABLE.scan(state)} | self._names
         return any(
             key != request.device_key and not is_revoked(state, key)
             for key, name in names.items()

@@ -12,14 +12,14 @@ from p2pmed.errors import ConfigError, NotFound
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
-from p2pmed.functions.typed_lookups import find_one
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.ledger.evidence import EVIDENCE_BYTES_MAX, Case, check_evidence, decode_evidence
 from p2pmed.mesh.evidence import EvidenceReport, EvidenceSettle, Judgement, cases
 from p2pmed.node.ports import NodePort
 from p2pmed.replica.membership.evidence import EvidencePool
-from p2pmed.storage.named_files import local_path, read_given
+from p2pmed.storage.named_files import local_path, read_named_file
 from p2pmed.storage.new_file import write_new_file
 from p2pmed.values import Value, field
 
@@ -99,11 +99,13 @@ class WrittenProof(Proof, kw_only=True):
 
 
 def _known(desk: Desk, text: str) -> bytes:
-    return find_one({place: None for _, place, _ in cases(desk.state())}, text, "case", HINT)
+    return find_by_id_prefix(
+        {place: None for _, place, _ in cases(desk.state())}, text, "case", HINT
+    )
 
 
 def _device(desk: Desk, text: str, case: bytes) -> bytes:
-    return find_one(_named(desk, case), text, "device", "the case names others")
+    return find_by_id_prefix(_named(desk, case), text, "device", "the case names others")
 
 
 def _named(desk: Desk, case: bytes) -> list[bytes]:
@@ -155,7 +157,7 @@ class Evidence:
         devices = tuple(map(self._desk.describe, found.guilty))
         return ShownCase(**_case_summary(raw, found), devices=devices, decided=tuple(decided))
 
-    @act(ADMINISTRATOR, example="3f2a9c01 fork.evidence", words=formatters.written_file)
+    @act(ADMIN_ROLES, example="3f2a9c01 fork.evidence", words=formatters.written_file)
     async def export(
         self,
         case: Digits,
@@ -168,7 +170,7 @@ class Evidence:
         await in_thread(lambda: write_new_file(file, raw, force=force))
         return WrittenProof(**_case_summary(raw, found), file=str(file))
 
-    @act(ADMINISTRATOR, example="3f2a9c01 restored --reason power_cut")
+    @act(ADMIN_ROLES, example="3f2a9c01 restored --reason power_cut")
     async def settle(
         self,
         case: Annotated[IdOrHex, Says(help="the first digits of the case's number", find=_known)],
@@ -213,7 +215,7 @@ class Evidence:
         Raises ``Invalid`` or ``NotFound``.
         """
         found = {case.place: (raw, case) for raw, case in self._proofs()}
-        return found[find_one(found, text, "case", HINT)]
+        return found[find_by_id_prefix(found, text, "case", HINT)]
 
 
 def _case_summary(raw: bytes, case: Case) -> dict[str, Any]:
@@ -233,6 +235,6 @@ def proof_in(path: Path) -> tuple[bytes, Proof]:
 
     Blocking. Raises ``DecodeError`` or ``CredentialError`` if it proves nothing.
     """
-    raw = read_given(path, EVIDENCE_BYTES_MAX, "evidence")
+    raw = read_named_file(path, EVIDENCE_BYTES_MAX, "evidence")
     evidence = decode_evidence(raw)
     return evidence.network, Proof(**_case_summary(raw, check_evidence(evidence)))

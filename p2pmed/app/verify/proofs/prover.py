@@ -20,7 +20,7 @@ from p2pmed.consensus.interface import Header, header_digest
 from p2pmed.errors import REQUEST_ERRORS, Conflict, Unavailable
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.author_log import anchor_log_of
-from p2pmed.ledger.block import decode_body, verdict_leaf
+from p2pmed.ledger.block import decode_block_body, verdict_leaf
 from p2pmed.ledger.block_order import ordering_of
 from p2pmed.ledger.epochs import Epochs
 from p2pmed.ledger.light import LightBlock, Placed, handovers_to, lighten
@@ -223,7 +223,7 @@ class Prover:
         light = lighten(lambda at: self._chains.block_at(ledger, at), height)
         ordering = None
         if stored is not None and light is not None:
-            body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+            body = decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
             disk = self._node.desk.disk
             ordering = ordering_of(disk, self._logs, ledger, height, body)
         if light is None or ordering is None:

@@ -37,7 +37,7 @@ from p2pmed.app.web.problems import problem
 from p2pmed.app.web.server import HEADERS, Handler
 from p2pmed.errors import INPUT_ERRORS, Invalid, Locked, NotFound, P2pmedError, from_system
 from p2pmed.functions.calendars import Calendar
-from p2pmed.identity.chosen_secrets import check
+from p2pmed.identity.chosen_secrets import check_chosen_secret
 from p2pmed.node.home.setup import PLUG
 from p2pmed.node.hosting.bundled import countries
 from p2pmed.storage.named_files import uploaded
@@ -337,7 +337,7 @@ class _Form:
             )
         if self["passphrase"] != self["passphrase"].strip():  # signing in would not take them
             raise Invalid("a passphrase cannot begin or end with a space")
-        check(self["passphrase"], names=(self["person"], self["name"]))
+        check_chosen_secret(self["passphrase"], names=(self["person"], self["name"]))
         return self["passphrase"]
 
     @contextmanager

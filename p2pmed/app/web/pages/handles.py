@@ -17,7 +17,7 @@ from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESSIV
 
 from p2pmed.errors import NotFound
-from p2pmed.identity.sealing import derive
+from p2pmed.identity.sealing import derive_hkdf
 from p2pmed.node.node import Node
 
 LETTERS: Final = "bcdfghjklqrsvwxz"
@@ -37,7 +37,9 @@ class Handles:
 
     def __init__(self, node: Node) -> None:
         self._sessions = node.sessions
-        self._cipher = AESSIV(derive(node.keys.signing_seed, salt=b"", info=b"p2pmed handles")[:32])
+        self._cipher = AESSIV(
+            derive_hkdf(node.keys.signing_seed, salt=b"", info=b"p2pmed handles")[:32]
+        )
 
     def handle(self, patient: bytes) -> str:
         """The handle of ``patient``, the same until this person signs out."""

@@ -39,7 +39,7 @@ from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, carry_out
 from p2pmed.node.roles import require_role
 from p2pmed.sentences import join_sentences, say
-from p2pmed.wire.saved_text import saved_text
+from p2pmed.wire.saved_text import decode_text_file
 
 CHOSEN: Final = "{} chosen"
 """The field of the patient who was picked, beside the one for typing."""
@@ -225,7 +225,7 @@ async def _done(site: Site[Node], request: web.Request, form: Sent) -> web.Strea
 def _document(parameter: Parameter, file: Any) -> tuple[str, str]:
     """A file's text, and how a table was decoded: this form has no preview that shows it."""
     if parameter.says.form != "table" and not parameter.says.sheet:
-        return saved_text(file.read_bytes(), file.name), ""
+        return decode_text_file(file.read_bytes(), file.name), ""
     table = table_file(file.read_bytes(), file.name)
     return table.text, loaded_as(table)
 

@@ -14,7 +14,7 @@ from p2pmed.app.web.pages.answer_terms import with_terms
 from p2pmed.app.web.pages.patient_digits import with_patient_names
 from p2pmed.app.web.pages.references import References
 from p2pmed.app.web.pages.site import Site
-from p2pmed.app.web.pages.square_codes import drawn
+from p2pmed.app.web.pages.square_codes import draw_square_code
 from p2pmed.app.web.pages.task_search import is_technical
 from p2pmed.functions.columns import EMPTY, field_lines, verdict_lines
 from p2pmed.functions.function import DeclaredOperation
@@ -139,4 +139,4 @@ def _codes(answer: Any, printed: tuple[str, ...]) -> Iterator[Markup]:
     """What somebody scans: drawn, to be printed."""
     for _, _, each in _each(answer):
         if isinstance(each, str) and each.startswith(printed):
-            yield drawn(each)
+            yield draw_square_code(each)

@@ -13,11 +13,11 @@ from p2pmed.sentences import Sentence, say
 TYPED_DIGITS_MAX: Final = 10
 """Papers and lists show no longer number."""
 _BY_DIGITS: Final = "have a number that begins with {1}"
-"""How the templates of ``find_one`` end."""
+"""How the templates of ``find_by_id_prefix`` end."""
 
 
 def without_hidden_id(text: str) -> str:
-    """Reword an error of ``find_one`` about a hidden id, at any depth; leave all others."""
+    """Reword an error of ``find_by_id_prefix`` about a hidden id, at any depth; leave the rest."""
     if not isinstance(text, Sentence) or "have a number that" not in text:
         return text
     if text.english.endswith(_BY_DIGITS) and len(text.values[1]) > TYPED_DIGITS_MAX:

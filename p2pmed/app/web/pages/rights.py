@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.mesh.colleagues import has_role_for
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.node.node import Node
 
 
@@ -22,14 +22,14 @@ def members_with(node: Node, *roles: str) -> dict[bytes, str]:
     """The names of the other devices that have one of ``roles``, by their keys."""
     return {
         key: row.name
-        for key, row in MEMBERS.scan(node.state())
+        for key, row in MEMBER_TABLE.scan(node.state())
         if key != node.key and not row.revoked and not set(roles).isdisjoint(row.roles)
     }
 
 
 def place_named(node: Node, place: str) -> str:
     """A place by the names of its clinics and pharmacies, or as it is written."""
-    there = {key: row for key, row in MEMBERS.scan(node.state()) if row.place == place}
+    there = {key: row for key, row in MEMBER_TABLE.scan(node.state()) if row.place == place}
     working = [key for key, row in there.items() if not row.revoked]
     # An insurer often has the county's place, and neither treats patients nor keeps goods.
     caring = [key for key in working if {*there[key].roles} != {"insurer"}]

@@ -14,7 +14,7 @@ from p2pmed.app.staff.device_port import staff_of
 from p2pmed.app.staff.security_log import FAILURES, SecurityEvent
 from p2pmed.functions.local import LocalTable
 from p2pmed.replica.maintenance.damage import DROPPED_MS
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.world import Disk
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ EVENTS: Final[Mapping[str, Collection[SecurityEvent]]] = {
 
 def unseen(disk: Disk, *says: object) -> str:
     """The mark by which a notice is ended; empty if it has been."""
-    mark = digest("notice", "\n".join(map(str, says)).encode()).hex()[:MARK_DIGITS]
+    mark = labelled_digest("notice", "\n".join(map(str, says)).encode()).hex()[:MARK_DIGITS]
     return "" if mark.encode() in _marks(disk) else mark
 
 

@@ -11,7 +11,7 @@ MODULE: Final = 2
 """Pixels of a dot of a long code: on paper half a millimetre, which telephones read."""
 
 
-def drawn(code: str) -> Markup:
+def draw_square_code(code: str) -> Markup:
     """A code as a square that scanners read."""
     return Markup(segno.make_qr(code, error="m").svg_inline(omitsize=True))  # noqa: S704
 

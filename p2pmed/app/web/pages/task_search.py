@@ -18,7 +18,7 @@ from p2pmed.app.web.pages.frame import Tab
 from p2pmed.app.web.pages.site import Site
 from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.function import DeclaredOperation, Function, Parameter
-from p2pmed.functions.roles import ADMINISTRATOR
+from p2pmed.functions.roles import ADMIN_ROLES
 from p2pmed.node.node import Node
 from p2pmed.node.roles import own_roles
 
@@ -97,14 +97,14 @@ def _offered(site: Site[Node], handle: str, *, has_words: bool) -> Iterator[Tab]
 
 def _forms(site: Site, function: Function, *, is_searched: bool) -> list[DeclaredOperation]:
     """The operations of a function whose forms the reader's search finds."""
-    hidden = frozenset() if is_searched and site.may(ADMINISTRATOR) else FOR_PROGRAMS
+    hidden = frozenset() if is_searched and site.may(ADMIN_ROLES) else FOR_PROGRAMS
     return [each for each in function.acts() if each.operation not in hidden]
 
 
 def _searched(site: Site) -> frozenset[str]:
     """The names of the functions in which the reader's search looks."""
     shown = site.frame.shown()
-    return shown if site.may(ADMINISTRATOR) else shown.difference(SETTINGS)
+    return shown if site.may(ADMIN_ROLES) else shown.difference(SETTINGS)
 
 
 @cache

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 from p2pmed.identity.roles import Role
 
@@ -22,14 +22,14 @@ if TYPE_CHECKING:  # what other functions may import
 
 __all__ = ["FUNCTION", "Note", "SlotNote", "State", "slots_near"]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="appointment",
     help="appointment slots and beds at a hospital: offer, book, print, check in",
     service="p2pmed.medical.care.appointments.service:Appointments",
     attribute="appointments",
-    places=CLINICS,
+    places=CLINIC_DEVICE_ROLES,
     context="records",
     needs=("closing",),
     kinds=("p2pmed.medical.care.appointments.rules",),

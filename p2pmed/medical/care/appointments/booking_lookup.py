@@ -9,7 +9,7 @@ import msgspec
 
 from p2pmed.errors import DecodeError, Invalid, NotFound
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import find_one
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.appointments.answers import Time, Visit
 from p2pmed.medical.care.appointments.contents import Visitor, open_visitor, unwrapped_key
@@ -75,7 +75,7 @@ def find_booking(desk: Desk, text: str) -> tuple[Slot, bytes]:
             by_name[booking] = (slot, booking)
             if at == 0:
                 by_name[slot.id] = (slot, booking)
-    return by_name[find_one(by_name, text, "appointment", LIST, "booking")]
+    return by_name[find_by_id_prefix(by_name, text, "appointment", LIST, "booking")]
 
 
 def scanned(desk: Desk, text: str) -> Slip:

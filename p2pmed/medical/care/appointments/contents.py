@@ -10,9 +10,9 @@ import msgspec
 from p2pmed.engine import Entropy
 from p2pmed.kinds.fields import Pseudonym
 from p2pmed.medical.record import named_things
-from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of, sealed_type
+from p2pmed.medical.record.decided_entries import DecidedEntry, categorised_contents, sealed_type
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
-from p2pmed.medical.record.named_things import NameUse, key_of_one, next_unlinkable_names
+from p2pmed.medical.record.named_things import UnlinkableNameUse, key_of_one, next_unlinkable_names
 from p2pmed.medical.record.sealed_body import SealBinding, SealedContent, open_body, seal_body
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -39,7 +39,7 @@ class Visitor(Wire):
 
 def names_of(key: CategoryKey, patient: bytes, first: int) -> list[bytes]:
     """The next names (16 bytes) of a patient's bookings."""
-    return next_unlinkable_names(NameUse.APPOINTMENT, key, patient, first)
+    return next_unlinkable_names(UnlinkableNameUse.APPOINTMENT, key, patient, first)
 
 
 def key_of(key: CategoryKey, name: bytes) -> bytes:
@@ -55,7 +55,7 @@ def seal_visitor(
     ``place.patient`` names the booking.
     The key derives from ``usual`` unless the booking is restricted. Raises ``Denied``.
     """
-    raw = codec.encode(contents_of(decided))
+    raw = codec.encode(categorised_contents(decided))
     key = key_of(decided.key_or(usual), place.patient)
     named = key_of_one(key, entropy.token(16), Category.GENERAL)
     return key, seal_body(

@@ -13,11 +13,11 @@ from p2pmed.medical.care.appointments.rules import Slot, SlotBook, State, find_s
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY, category_meta
 from p2pmed.medical.fhir.secrecy import hinted_restriction
-from p2pmed.medical.record.access.ended_access import last_no
+from p2pmed.medical.record.access.ended_access import last_access_decline
 from p2pmed.medical.record.access.medicine_names import (
-    closed_keys,
     entries_under_names,
     open_category_keys,
+    restricted_category_keys,
 )
 from p2pmed.medical.record.access.refiled_categories import opening_key
 from p2pmed.medical.record.decided_entries import sealed_category
@@ -60,8 +60,12 @@ def _note(node: Records, patient: bytes, entry: Entry, key: bytes | None) -> Res
     secret = None
     if opened is None:  # it names a secret: by that key, or as this place was told, until her no
         keys: list[tuple[Category, bytes | None]]
-        keys = [(each.category, key_of(each, name)) for each in closed_keys(node, patient)]
-        if (reported := opening_key(node, patient, entry)) or not last_no(desk, patient):
+        keys = [
+            (each.category, key_of(each, name)) for each in restricted_category_keys(node, patient)
+        ]
+        if (reported := opening_key(node, patient, entry)) or not last_access_decline(
+            desk, patient
+        ):
             keys.append((NARROWEST_CATEGORY, reported))
         for category, own in keys:
             if opened := open_booking(desk, entry.id, own):

@@ -16,7 +16,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED, Concerns, EntryReach
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import OptionalEntryId
 from p2pmed.kinds.fields import DAY_MS, CodeText
@@ -35,7 +35,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import Value, replace
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 # --- the times that a hospital gave away, and what became of each -----------------------------
 # Rule: a time has one row, and a note for each thing that happened to it. A note's `number` is one
@@ -173,7 +173,7 @@ class Slot(Value, kw_only=True):
 
 def slot_id(offer: bytes, place: int) -> bytes:
     """The name (32 bytes) of the time that stands at ``place`` in an offer."""
-    return digest("slot", offer + place.to_bytes(2, "big"))
+    return labelled_digest("slot", offer + place.to_bytes(2, "big"))
 
 
 def add_slot(view: View, slot: bytes, row: SlotRow) -> None:
@@ -406,7 +406,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         body=SlotBook,
         check=_check_book,
         apply=_apply_book,
-        concerns=INVOLVED,
+        concerns=CONCERNS_INVOLVED,
         follows=_follows,
         roles=CARE_ROLES,
         rules="Refused by what its author knew: `slot_not_yours`, `slot_booked`, `slot_withdrawn`, "

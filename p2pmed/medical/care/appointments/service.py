@@ -78,11 +78,11 @@ from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.access.ended_access import has_ended, last_no
-from p2pmed.medical.record.access.manual_restrictions import by_hand
+from p2pmed.medical.record.access.ended_access import has_access_ended, last_access_decline
+from p2pmed.medical.record.access.manual_restrictions import filing_as_chosen
 from p2pmed.medical.record.access.medicine_names import free_name, open_category_keys
 from p2pmed.medical.record.access.parties import are_colleagues
-from p2pmed.medical.record.access.record_category import decide_entry
+from p2pmed.medical.record.access.record_category import decide_entry_category
 from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.record.decided_entries import DecidedEntry
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
@@ -399,9 +399,9 @@ class Appointments:
 
         After her no, the reason shows only if a later grant names its category.
         """
-        if has_ended(self._desk, visit.patient):
+        if has_access_ended(self._desk, visit.patient):
             return replace(visit, patient=b"", name="", birth_date="", phone="", why="")
-        if not last_no(self._desk, visit.patient):
+        if not last_access_decline(self._desk, visit.patient):
             return visit
         keys = open_category_keys(
             self._node, visit.patient, hinted_restriction(visit.why) or Category.GENERAL
@@ -456,7 +456,7 @@ class Appointments:
         FRONT_DESK_ROLES,
         example="3f2a 91c7e0d2 --why 'Sees badly with the left eye'",
         words=formatters.booked,
-        within=by_hand,
+        within=filing_as_chosen,
         partly=True,
         reads_to="show",
     )
@@ -548,7 +548,7 @@ class Appointments:
         service = found.row.service
         with self._node.reader.nameless():
             visitor = await self._visitor(patient, why)
-            decided = await decide_entry(
+            decided = await decide_entry_category(
                 self._node,
                 patient,
                 visitor,

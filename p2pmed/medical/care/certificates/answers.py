@@ -6,7 +6,7 @@ from enum import StrEnum
 from typing import ClassVar
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.desk import Device
 from p2pmed.values import Moment, Redacted
 
@@ -56,5 +56,5 @@ class Read(Redacted, kw_only=True):
     """As of when withdrawn numbers are known here."""
     elsewhere: bool = False
     """The county has not answered this village, which may not know signer or withdrawal."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""

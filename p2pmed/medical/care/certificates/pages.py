@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from p2pmed.app.web.pages.square_codes import drawn
+from p2pmed.app.web.pages.square_codes import draw_square_code
 from p2pmed.errors import Invalid
 from p2pmed.medical.care.certificates.answers import Issued
 from p2pmed.medical.care.certificates.papers import Fitness
@@ -12,7 +12,7 @@ from p2pmed.medical.care.certificates.service import NamesSecret
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.photos import posted
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.pages.today import choice, picked_day
+from p2pmed.medical.pages.today import parse_form_choice, picked_day
 
 
 def add_certificates(site: Site) -> None:
@@ -48,7 +48,7 @@ async def _show_paper(site: Site, request: web.Request, paper: Issued) -> web.St
         "paper.html",
         person=person,
         paper=paper,
-        code=drawn(paper.code),
+        code=draw_square_code(paper.code),
     )
 
 
@@ -56,7 +56,7 @@ async def _issue(site: Site, patient: bytes, form: dict[str, str]) -> Issued:
     """The paper that was asked for. Raises ``ConfigError``."""
     papers, sure = site.node.certificates, bool(form.get("sure"))
     if form.get("purpose"):
-        result = choice(Fitness, form.get("result", ""))
+        result = parse_form_choice(Fitness, form.get("result", ""))
         limits = form.get("limits", "")
         return await papers.fit(patient, form["purpose"], result=result, limits=limits, sure=sure)
     if form.get("born"):

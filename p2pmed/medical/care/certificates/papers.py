@@ -19,7 +19,7 @@ from p2pmed.errors import DecodeError, Invalid, NotFound
 from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.functions.typed_numbers import measured
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import one_line, text_or_empty
 from p2pmed.medical.patient.chart import POUND_GRAMS
@@ -152,7 +152,7 @@ def vaccination(immunization: Mapping[str, Any], day: int, number: int | None = 
 
     ``number``: which dose it is by now, in the place of what the record says; 0 prints none.
     """
-    if status_of(immunization) != "completed" or not day:
+    if resource_status(immunization) != "completed" or not day:
         raise Invalid("that vaccination has no date, or was not given")
     maker, place = (immunization.get(name) for name in ("manufacturer", "location"))
     stated = (immunization.get("protocolApplied") or [{}])[0].get("doseNumberPositiveInt", "")

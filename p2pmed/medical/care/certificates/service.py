@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 from p2pmed.errors import Conflict, DecodeError, Invalid, NotFound
 from p2pmed.functions.argument_types import Day, Patient, Record
-from p2pmed.functions.as_of import OWN
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
@@ -45,7 +45,7 @@ from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.records import record_row
-from p2pmed.medical.record.timeline import rivals_of
+from p2pmed.medical.record.timeline import rival_amendments
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference, record_named
 from p2pmed.medical.record.withdrawn_certificates import WITHDRAWN
 from p2pmed.mesh.membership import member
@@ -124,7 +124,7 @@ class Certificates:
         patient, members = await self._opened(record, "Immunization")
         state = self._node.state()
         row = record_row(state, record)
-        if row is None or row.retracted or rivals_of(state, record):
+        if row is None or row.retracted or rival_amendments(state, record):
             raise Conflict(
                 "that vaccination was withdrawn or corrected",
                 hint="certify the current one: `p2pmed patient timeline`",
@@ -262,7 +262,10 @@ class Certificates:
         except DecodeError:
             empty: Any = {"number": "", "title": "", "lines": (), "ended": False}
             return Read(standing=CertificateStatus.CHANGED, signer=None, news=None, **empty)
-        thing, as_of = certificate_thing(node.desk, found.certificate.number, found.signer), OWN
+        thing, as_of = (
+            certificate_thing(node.desk, found.certificate.number, found.signer),
+            AS_OF_OWN_VIEW,
+        )
         if found.certificate.network == node.network:
             await node.desk.asking.ask(thing, force=True)
             as_of = node.desk.asking.as_of(thing)

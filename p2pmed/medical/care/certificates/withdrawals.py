@@ -12,7 +12,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.withdrawn_certificates import certificate_notices, withdrawn_number
 from p2pmed.mesh.county_requests import signed_thing
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.questions import Lookup
+from p2pmed.mesh.questions import QuestionState
 from p2pmed.values import replace
 
 
@@ -40,7 +40,7 @@ def certificate_thing(desk: Desk, number: bytes, signer: bytes) -> Thing:
     )
 
 
-def look_up_certificate(lookup: Lookup, arguments: Sequence[bytes]) -> None:
+def look_up_certificate(lookup: QuestionState, arguments: Sequence[bytes]) -> None:
     """At a county: a certificate by its number and signer, and whether that place withdrew it."""
     number, signer = arguments
     lookup.concerns(place := lookup.place_of(signer))

@@ -26,14 +26,14 @@ from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.form_page import FormPage, add_form
-from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.person import open_patient_for_page
 from p2pmed.medical.pages.pictures import Picture, pictures
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.attachments import FHIR_TYPE, SHORT_BYTES_MAX, opened_photo
 from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.keys.case_keys import Attachment
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
 
@@ -113,7 +113,7 @@ def _specialists(node: Node) -> dict[str, tuple[str, str]]:
     """Devices elsewhere that treat: name and place, by their keys."""
     return {
         device.hex(): (row.name, row.place)
-        for device, row in MEMBERS.scan(node.state())
+        for device, row in MEMBER_TABLE.scan(node.state())
         if not row.revoked and not CARE_ROLES.isdisjoint(row.roles) and not is_of_here(node, device)
     }
 
@@ -122,7 +122,7 @@ async def _request_consultation(page: FormPage) -> web.StreamResponse:
     node, handle = page.node, page.request.query.get("for", "")
     if not handle:
         return page.show("consults.html", asked=[each async for each in open_questions(page.site)])
-    person = await person_of(node, page.site.handles.patient(handle), handle)
+    person = await open_patient_for_page(node, page.site.handles.patient(handle), handle)
     files = [
         (page.site.handles.handle(record), f"{', '.join(titles)} {occurred_day(members)}", record)
         async for record, members in node.desk.paced(person.opened.records)
@@ -207,7 +207,7 @@ async def _one(page: FormPage) -> web.StreamResponse:
     shown = [] if is_over else await _pictures(files)
     return page.show(
         "consultation.html",
-        person=await person_of(node, found.patient, handle, strip=True),
+        person=await open_patient_for_page(node, found.patient, handle, strip=True),
         consultation=found,
         is_over=is_over,
         question=question.words,

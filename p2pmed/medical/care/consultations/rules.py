@@ -22,13 +22,13 @@ from p2pmed.kinds.concerns import ENDING, Concerns
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId, NamedEntryId, UndoneEntryId
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Act, Kind, Opening
+from p2pmed.kinds.registry import Act, Kind, RecordOpening
 from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keys.case_keys import PARTIES_MAX, Attachment
 from p2pmed.medical.record.keys.keyring import WrappedKeys
-from p2pmed.medical.record.patients import check_about_patient, patient_keys, wraps_fault
+from p2pmed.medical.record.patients import check_about_patient, duplicate_reader_fault, patient_keys
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import ReadersChange, SealedFor
@@ -188,18 +188,18 @@ def teaching_leave(row: ConsultRow, at_ms: int) -> bool:
 
 
 def _check_request(act: Act[ConsultRequest], view: View) -> Rejection | None:
-    if fault := check_about_patient(act, view) or wraps_fault(act.body.wraps):
+    if fault := check_about_patient(act, view) or duplicate_reader_fault(act.body.wraps):
         return fault
     requested = any(wrapped.grantee == act.body.to for wrapped in act.body.wraps)
     return None if requested and act.body.sealed.whole else Rejection.MALFORMED
 
 
-def _consulted_places(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
+def _consulted_places(state: Readable, first: bytes, at_ms: int | None) -> Iterator[RecordOpening]:
     """Whom places asked about patients that begin with ``first``."""
     for rest, row in CONSULTS.scan(state, first):
         whole = first + rest
         for to in asked_of(state, whole[16:], row):
-            yield Opening(whole[:16], row.place, to, not row.closed, may_answer=True)
+            yield RecordOpening(whole[:16], row.place, to, not row.closed, may_answer=True)
 
 
 @_transaction(

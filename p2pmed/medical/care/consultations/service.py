@@ -85,9 +85,9 @@ from p2pmed.medical.record.facilities import current_facility_key
 from p2pmed.medical.record.keys.case_keys import Attachment, CaseKeys, new_case_key, wrap_case
 from p2pmed.medical.record.keys.keyring import CategoryKey
 from p2pmed.medical.record.proofs import signed_message
-from p2pmed.medical.record.records import later_versions, record_row
+from p2pmed.medical.record.records import later_record_versions, record_row
 from p2pmed.medical.record.sealed_body import SealedDraft
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import local_path
@@ -277,13 +277,15 @@ class Consultations:
 
     def _current(self, records: Sequence[bytes]) -> list[bytes]:
         state = self._node.state()
-        rows = {e: record_row(state, e) for each in records for e in later_versions(state, each)}
+        rows = {
+            e: record_row(state, e) for each in records for e in later_record_versions(state, each)
+        }
         return [e for e, row in rows.items() if row and not (row.retracted or row.superseded_by)]
 
     def _readers(self, requested: Consultation) -> list[bytes]:
         """The keys of a question's specialists, as far as they are still in use."""
         state = self._node.state()
-        members = (row for _, row in MEMBERS.scan(state) if not row.revoked)
+        members = (row for _, row in MEMBER_TABLE.scan(state) if not row.revoked)
         keys = (e for row in members for e in (row.box_key, current_facility_key(state, row.place)))
         listed = (key for place in self._node.desk.listed_places().values() for key in place.keys)
         known = {public_key_id(each): each for each in (*keys, *listed) if each}
@@ -602,7 +604,7 @@ class Consultations:
         state = self._node.state()
         authors = {row.author for _, row in REPLIES.scan(state, consultation.id)}
         names, answered = dict[bytes, str](), set[bytes]()
-        for device, row in MEMBERS.scan(state):
+        for device, row in MEMBER_TABLE.scan(state):
             keys = {public_key_id(row.box_key): row.name}
             if shared := current_facility_key(state, row.place):
                 keys[public_key_id(shared)] = row.place

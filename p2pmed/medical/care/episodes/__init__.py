@@ -9,22 +9,22 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.care.episodes.resources import stopped
 
 __all__ = ["FUNCTION", "stopped"]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="episodes",
     help="end an illness, a medicine or a pregnancy",
     service="p2pmed.medical.care.episodes.service:Episodes",
     attribute="episodes",
-    places=CLINICS,
+    places=CLINIC_DEVICE_ROLES,
     context="records",
     needs=("charts", "closing", "linking", "medicines", "prescriptions", "visits"),
     pages=("p2pmed.medical.care.episodes.pages:add_episodes",),

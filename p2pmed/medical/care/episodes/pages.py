@@ -9,16 +9,16 @@ from aiohttp import web
 
 from p2pmed.app.web.pages.languages import Language
 from p2pmed.errors import Invalid
-from p2pmed.functions.roles import PRESCRIBER
+from p2pmed.functions.roles import PRESCRIBER_ROLES
 from p2pmed.medical.care.episodes.answers import EpisodeEnded
 from p2pmed.medical.care.episodes.resources import Loss
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.pages.counts_as import with_choice
-from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
+from p2pmed.medical.pages.form_page import FormPage, TypedFormFields, add_form
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import second_person, staff_of
-from p2pmed.medical.pages.today import choice, picked_day
-from p2pmed.medical.patient.chart import EndReason, could_bear
+from p2pmed.medical.pages.today import parse_form_choice, picked_day
+from p2pmed.medical.patient.chart import EndReason, could_be_pregnant
 from p2pmed.medical.supply.medicines.formulary import without_supplies
 
 
@@ -34,7 +34,7 @@ async def _pressed(page: FormPage) -> None:
         page.results["judged"] = judged
         return
     named = {"name": await _babys_name(page)} if typed["how"] == "birth" else {}
-    answer = await _end(page.site, patient, Fields({**typed, **named}))
+    answer = await _end(page.site, patient, TypedFormFields({**typed, **named}))
     if answer is None or not (answer.still_open or answer.still_read):
         raise web.HTTPSeeOther(page.request.path.removesuffix("/end"))
     page.done(answer=answer)
@@ -73,7 +73,7 @@ async def _end(site: Site, patient: bytes, typed: Mapping[str, str]) -> EpisodeE
     if day is None:
         raise Invalid("that is not a valid date", hint="write it as 2027-03-31")
     if typed["how"] != "birth":
-        return await episodes.loss(patient, day, choice(Loss, typed["how"]))
+        return await episodes.loss(patient, day, parse_form_choice(Loss, typed["how"]))
     child = await site.node.desk.patient(typed["child"]) if typed["child"] else None
     sex = typed["sex"] or "unknown"
     await episodes.birth(
@@ -91,10 +91,10 @@ async def _page(page: FormPage) -> web.StreamResponse:
         person=person,
         problems=list(dict.fromkeys(each.name for each in chart.problems.items)),
         medicines=list(dict.fromkeys(each.name for each in (*barred, *chart.medicines.items))),
-        bears=could_bear(person.gender, chart.age),
+        bears=could_be_pregnant(person.gender, chart.age),
         today=clinic_today(page.node).isoformat(),
         handle_of=page.site.handles.handle,
-        signers=staff_of(page.site, PRESCRIBER),
+        signers=staff_of(page.site, PRESCRIBER_ROLES),
         listed=without_supplies(
             page.node.medicines.find(language=page.site.language(page.request)),
             page.node.medicines.tables,

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from enum import StrEnum
 from typing import Any, Final
 
-from p2pmed.medical.catalogue import Catalogue, Diagnosis
+from p2pmed.medical.catalogue import ConceptCatalogue, Diagnosis
 from p2pmed.medical.catalogue.diagnoses import CAUSE_OF_DEATH
 from p2pmed.medical.catalogue.medicines import PRODUCT
 from p2pmed.medical.fhir.category import Category
@@ -117,7 +117,9 @@ def outcome(mother: bytes, day: str, today: str, loss: Loss | None = None) -> by
     )
 
 
-def cause_of_death(patient: bytes, day: str, cause: Diagnosis, catalogue: Catalogue) -> bytes:
+def cause_of_death(
+    patient: bytes, day: str, cause: Diagnosis, catalogue: ConceptCatalogue
+) -> bytes:
     """A diagnosis on the day of death: it is a case too, if nobody had recorded the illness."""
     return fhir_json(
         resourceType="Condition",

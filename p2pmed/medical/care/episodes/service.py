@@ -22,12 +22,12 @@ from p2pmed.medical.care.episodes import formatters
 from p2pmed.medical.care.episodes import resources as fhir
 from p2pmed.medical.care.episodes.answers import Born, EpisodeEnded
 from p2pmed.medical.care.episodes.resources import Loss
-from p2pmed.medical.care.prescriptions import REQUEST, SYSTEM, facts_of, number_of
+from p2pmed.medical.care.prescriptions import REQUEST, SYSTEM, number_of, prescription_facts
 from p2pmed.medical.care.visits import VisitSubject, find_danger, numbers, read_numbers
 from p2pmed.medical.catalogue import Certainty, diagnosis_in, typed_diagnosis
 from p2pmed.medical.catalogue.diagnoses import is_cause_of_death
 from p2pmed.medical.clinic_time import clinic_today, local_time
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.resources import read_resource
@@ -37,11 +37,11 @@ from p2pmed.medical.patient.chart import (
     ChartItems,
     EndReason,
     OpenedChart,
-    could_bear,
+    chart_origins,
+    could_be_pregnant,
     items_named,
     medicine_of,
     medicines_named,
-    origins_of,
 )
 from p2pmed.medical.patient.importing import restricting_after
 from p2pmed.medical.record.access import lookups
@@ -49,7 +49,7 @@ from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.unlinkable_records import note_drafts
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.typed.resources import Demographics, PatientName
-from p2pmed.medical.supply.medicines import Because, CheckedMedicine, Second, answered
+from p2pmed.medical.supply.medicines import CheckedMedicine, OverrideReason, SecondSigners, answered
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -116,8 +116,8 @@ class Episodes:
         to: Annotated[str, Says(help="what is taken instead, with its dose", limit=200)],
         *,
         why: Why = "",
-        because: Because = "",
-        second: Second = (),
+        because: OverrideReason = "",
+        second: SecondSigners = (),
     ) -> EpisodeEnded:
         """Stop a medicine, and record what is taken instead; nothing is handed out.
 
@@ -353,10 +353,11 @@ class Episodes:
         state, today, order = (
             self._node.state(),
             self._node.desk.days.this_day(),
-            origins_of(opened).order,
+            chart_origins(opened).order,
         )
         facts = (
-            facts_of(state, e) for e in dict.fromkeys(order.get(e.record, e.record) for e in ended)
+            prescription_facts(state, e)
+            for e in dict.fromkeys(order.get(e.record, e.record) for e in ended)
         )
         owed = (each.id for each in facts if each.row and each.is_owed_late(today))
         return [*(each.record for each in ended if _is_open_prescription(each)), *owed]
@@ -376,7 +377,7 @@ class Episodes:
         chart = await self._node.charts._build(opened)
         if opened.registration == b"{}":
             raise lookups.unreadable(self._node, mother)
-        if not could_bear(who["gender"], chart.age):
+        if not could_be_pregnant(who["gender"], chart.age):
             hint = "is it the right patient? Sex and birth date can be corrected"
             raise Invalid(
                 "the recorded sex and age say that this patient cannot be pregnant", hint=hint
@@ -421,7 +422,7 @@ def _check_end(chart: Chart, day: int) -> None:
 
 def _is_open_prescription(item: ChartItem) -> bool:
     ours = {"system": SYSTEM, "value": item.record.hex()}
-    is_active = (item.resource.get("resourceType"), status_of(item.resource)) == (
+    is_active = (item.resource.get("resourceType"), resource_status(item.resource)) == (
         REQUEST,
         "active",
     )

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.care.forms.answer_parser import shown
@@ -46,14 +46,14 @@ __all__ = [
     "too_many_steps",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="forms",
     help="load forms, and fill them in",
     service="p2pmed.medical.care.forms.service:Forms",
     attribute="forms",
-    places=CLINICS,
+    places=CLINIC_DEVICE_ROLES,
     context="records",
     needs=("charts", "closing", "codes", "medicines", "vaccines", "visits"),
     pages=("p2pmed.medical.care.forms.pages:add_forms",),

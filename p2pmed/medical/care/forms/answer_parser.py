@@ -21,7 +21,7 @@ from p2pmed.functions.typed_numbers import measured
 from p2pmed.medical.care.forms.questionnaire import Answer, Item, Quantity, Scored
 from p2pmed.medical.care.terminology import Coding
 from p2pmed.medical.care.visits import is_own_unit
-from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.fhir.json import JsonNumber
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
@@ -65,9 +65,9 @@ class Option(Value):
 def _plain(value: Any) -> Any:
     """A value as JSON, numbers as they were written."""
     if isinstance(value, Decimal):
-        return Number(format(value, "f"))
+        return JsonNumber(format(value, "f"))
     if isinstance(value, int) and not isinstance(value, bool):
-        return Number(value)
+        return JsonNumber(value)
     if isinstance(value, msgspec.Struct):
         return _plain(msgspec.to_builtins(value, builtin_types=(Decimal,)))
     if isinstance(value, dict):
@@ -151,7 +151,7 @@ def read_answer(item: Item, text: str, options: Sequence[Option], clock: Clock) 
             number = _number(item, text)
             _check_limits(item, number)
             name = "valueInteger" if item.type == "integer" else "valueDecimal"
-            return name, Number(format(number, "f"))
+            return name, JsonNumber(format(number, "f"))
         case "quantity":
             return "valueQuantity", _quantity(item, text)
         case "date":

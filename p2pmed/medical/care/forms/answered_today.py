@@ -12,7 +12,7 @@ from typing import Any
 from p2pmed.medical.care.forms.answer_parser import given, shown
 from p2pmed.medical.care.forms.filled_form import CALCULATED, exclusive_answers
 from p2pmed.medical.care.forms.questionnaire import Item, Questionnaire
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.values import Redacted, replace
 
@@ -42,7 +42,7 @@ def answered_today(
     for response in records:
         other = by_name.get(text_or_empty(response.get("questionnaire")))
         is_open = other is not None and not other.meta.security  # or it would lose its label
-        is_done = status_of(response) in ("completed", "amended")
+        is_done = resource_status(response) in ("completed", "amended")
         if not (
             other and is_open and is_done and text_or_empty(response.get("authored"))[:10] == today
         ):

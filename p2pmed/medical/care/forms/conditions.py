@@ -16,7 +16,7 @@ from p2pmed.medical.care.forms.answer_parser import Member
 from p2pmed.medical.care.forms.operations import Amount
 from p2pmed.medical.care.forms.questionnaire import Condition, Item, Quantity
 from p2pmed.medical.care.terminology import Coding
-from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.fhir.json import JsonNumber
 
 COMPARED: Final[Mapping[str, Callable[[Any, Any], bool]]] = {
     "=": eq,
@@ -63,7 +63,7 @@ def _fits(operator: str, value: Any, wanted: Any) -> bool | None:
         case bool():
             return compare(value, wanted) if isinstance(value, bool) else None
         case int() | Decimal():
-            return compare(Decimal(value), wanted) if isinstance(value, Number) else None
+            return compare(Decimal(value), wanted) if isinstance(value, JsonNumber) else None
     if isinstance(value, Mapping):
         value = wanted if wanted == value.get("display") else value.get("code", "")
     size = min(len(str(value)), len(wanted))

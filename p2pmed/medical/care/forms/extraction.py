@@ -19,7 +19,7 @@ from p2pmed.medical.care.forms.answer_parser import Member, given, shown
 from p2pmed.medical.care.forms.filled_form import Filled, FilledItem, exclusive_answers
 from p2pmed.medical.care.forms.questionnaire import Extension, Item, Questionnaire
 from p2pmed.medical.fhir.display.parts import join_parts
-from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.fhir.json import JsonNumber
 from p2pmed.medical.fhir.meals import Meal
 from p2pmed.medical.fhir.schema import is_resource_type, json_element_names
 from p2pmed.sentences import say, say_as
@@ -287,7 +287,7 @@ def _fixed(extension: Extension) -> Member:
     value = extension.value
     if hasattr(value, "coding"):
         return "valueCodeableConcept", _concept(value)
-    return "valueString", value if isinstance(value, bool | str) else Number(value)
+    return "valueString", value if isinstance(value, bool | str) else JsonNumber(value)
 
 
 def _place(made: dict[str, Any], kind: str, path: str, answers: Sequence[Member]) -> None:
@@ -349,5 +349,5 @@ def _as(type_: str, name: str, value: Any) -> Any:
         case "date" | "dateTime":
             return value if name == "valueDateTime" else None
         case "integer" | "positiveInt" | "unsignedInt" | "decimal":
-            return value if isinstance(value, Number) else None
+            return value if isinstance(value, JsonNumber) else None
     return None

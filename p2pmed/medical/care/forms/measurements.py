@@ -16,7 +16,7 @@ from typing import Any, Final
 from p2pmed.errors import INPUT_ERRORS
 from p2pmed.medical.care.forms.operations import Amount
 from p2pmed.medical.care.forms.questionnaire import Item, Quantity, Questionnaire
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.observations import number_in
 from p2pmed.medical.fhir.resources import shown_day
@@ -25,9 +25,9 @@ from p2pmed.medical.patient.chart import (
     WEIGHT,
     Chart,
     SourceRecord,
-    first_day,
+    fhir_date_start,
     measured_codes,
-    moment_of,
+    resource_moment_ms,
 )
 from p2pmed.values import Redacted
 
@@ -62,9 +62,11 @@ def known_values(items: Iterable[Item], chart: Chart) -> dict[str, Known]:
             found += _dosing_weight(chart)
         if not found:
             continue
-        record, members = max(found, key=lambda each: (shown_day(each[1]), moment_of(each[1])))
-        day = first_day(shown_day(members)) or date.min
-        value = _in_unit(members, item) if status_of(members) in SURE else None
+        record, members = max(
+            found, key=lambda each: (shown_day(each[1]), resource_moment_ms(each[1]))
+        )
+        day = fhir_date_start(shown_day(members)) or date.min
+        value = _in_unit(members, item) if resource_status(members) in SURE else None
         if value is not None and (chart.day - day).days <= _days_back(item):
             known[item.link_id] = Known(
                 value=value,

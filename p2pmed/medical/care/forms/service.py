@@ -24,7 +24,7 @@ from p2pmed.functions.argument_types import Patient, When
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.desk import Rows
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, CARE
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.medical.care.forms import formatters
 from p2pmed.medical.care.forms.answer_parser import Clock, options_of
@@ -47,16 +47,16 @@ from p2pmed.medical.care.terminology import (
     FILE_BYTES_MAX,
     Coding,
     Resource,
-    Work,
+    TerminologyRow,
     find_work,
+    loaded_terminologies,
     open_package,
     put,
     remove,
     work_bytes,
-    works,
 )
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.countries import GENERAL, country_of, resources_of
+from p2pmed.medical.countries import GENERAL_COUNTRY, country_of, resources_of
 from p2pmed.medical.fhir.display.parts import with_parts
 from p2pmed.medical.fhir.json import decode_json_as, encode_json
 from p2pmed.medical.fhir.labels import category_meta
@@ -64,7 +64,7 @@ from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.patient.chart import ANTENATAL_FORM
 from p2pmed.medical.patient.importing import restricting_after
 from p2pmed.medical.record.access.dates import check_dates
-from p2pmed.medical.record.access.manual_restrictions import by_hand
+from p2pmed.medical.record.access.manual_restrictions import filing_as_chosen
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.typed.fields import patient_reference
 from p2pmed.medical.supply.medicines import MedicationOrder
@@ -95,7 +95,7 @@ _Listed: TypeAlias = tuple[tuple[Answer, ...], list[Coding], dict[tuple[str, str
 
 
 @cache
-def _own(country: str = GENERAL) -> dict[str, Questionnaire]:
+def _own(country: str = GENERAL_COUNTRY) -> dict[str, Questionnaire]:
     """Forms that come with p2pmed, by their address; a country's own come first."""
     names = sorted(each.name for each in FOLDER.iterdir() if each.name.endswith(".json"))
     common = {name: FOLDER.joinpath(name).read_bytes() for name in names}
@@ -112,7 +112,7 @@ class Forms:
 
     # --- which there are --------------------------------------------------------------------
 
-    @act(ADMINISTRATOR, example="/media/stick/antenatal.json", words=formatters.loaded, does="Save")
+    @act(ADMIN_ROLES, example="/media/stick/antenatal.json", words=formatters.loaded, does="Save")
     async def load(
         self,
         file: Annotated[str, Says(help="a Questionnaire, or a FHIR package", form="path")],
@@ -164,7 +164,7 @@ class Forms:
         return AllForms(tuple([await self._form_answer(form) for form in every.values()]))
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example="http://clinic.example/forms/tea",
         words=formatters.listed,
         deletes=True,
@@ -181,7 +181,7 @@ class Forms:
     async def form(self, name: str) -> Questionnaire:
         """Find a form by its URL or title. Raises ``NotFound`` unless exactly one matches."""
 
-        def find(rows: Rows) -> Work | None:
+        def find(rows: Rows) -> TerminologyRow | None:
             try:
                 return find_work(rows, QUESTIONNAIRE, name)
             except INPUT_ERRORS:
@@ -200,11 +200,11 @@ class Forms:
 
     async def _loaded(self) -> list[Questionnaire]:
         found = await self._node.desk.library.read(
-            lambda rows: tuple(works(rows, "type = 'Questionnaire' AND newest"))
+            lambda rows: tuple(loaded_terminologies(rows, "type = 'Questionnaire' AND newest"))
         )
         return [await self._read(work) for work in found]
 
-    async def _read(self, work: Work) -> Questionnaire:
+    async def _read(self, work: TerminologyRow) -> Questionnaire:
         raw = work.body.encode()
         return await self._node.desk.by_size(len(raw), read_form, raw, work.called)
 
@@ -273,7 +273,7 @@ class Forms:
         CARE,
         example="3f2a 'Antenatal contact' answers.json",
         words=formatters.filled,
-        within=by_hand,
+        within=filing_as_chosen,
         reads_to="show",
     )
     async def fill(

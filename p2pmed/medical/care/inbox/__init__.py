@@ -11,11 +11,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.care.inbox.answers import Gravity, Headline, InboxItem
+    from p2pmed.medical.care.inbox.answers import Headline, InboxItem, InboxUrgency
     from p2pmed.medical.care.inbox.formatters import item
     from p2pmed.medical.care.inbox.gravity import ranked
     from p2pmed.medical.care.inbox.ordered_results import is_pending, keys_of_test
@@ -36,9 +36,9 @@ __all__ = [
     "FUNCTION",
     "INBOX",
     "TASKS",
-    "Gravity",
     "Headline",
     "InboxItem",
+    "InboxUrgency",
     "Unseen",
     "as_colleagues",
     "is_pending",
@@ -51,14 +51,14 @@ __all__ = [
     "seen_record",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="visits",
     help="record visits, and see who is waiting, is overdue or has a new result",
     service="p2pmed.medical.care.inbox.service:Inbox",
     attribute="inbox",
-    places=CLINICS,
+    places=CLINIC_DEVICE_ROLES,
     context="records",
     needs=("codes", "erasure", "medicines", "timelines"),
     views=(

@@ -9,13 +9,13 @@ from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.values import Moment, Redacted
 
-__all__ = ["Change", "Gravity", "Headline", "InboxItem", "PatientInbox"]
+__all__ = ["Change", "Headline", "InboxItem", "InboxUrgency", "PatientInbox"]
 
 _LETTERHEAD: Final = frozenset({"date", "kind", "status", "type", "when"})
 """A letter's elements that its line and its day stand for."""
 
 
-class Gravity(StrEnum):
+class InboxUrgency(StrEnum):
     """How soon an item should be read; the members are in that order."""
 
     CRITICAL = "critical"
@@ -30,12 +30,12 @@ class Gravity(StrEnum):
     @property
     def rank(self) -> int:
         """0 for the gravest."""
-        return list(Gravity).index(self)
+        return list(InboxUrgency).index(self)
 
     @property
     def level(self) -> str:
         """``first`` for what the day's list marks as *Read first*; else empty."""
-        return "first" if self in (Gravity.CRITICAL, Gravity.ABNORMAL) else ""
+        return "first" if self in (InboxUrgency.CRITICAL, InboxUrgency.ABNORMAL) else ""
 
 
 class Change(StrEnum):
@@ -59,7 +59,7 @@ class InboxItem(Redacted, kw_only=True):
     """The record whose words these are."""
     change: Change
     """What the other facility did."""
-    gravity: Gravity
+    gravity: InboxUrgency
     """How grave it is."""
     seen: bool
     """Whether somebody has marked it as seen."""
@@ -126,7 +126,7 @@ class Headline(Redacted, kw_only=True):
     """What ``visits.seen`` takes."""
     text: str
     """The line."""
-    gravity: Gravity
+    gravity: InboxUrgency
     """How grave it is."""
     is_complete: bool
     """Whether ``text`` says all of it. If not, it is read in the patient's inbox."""

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.medical.care.inbox.answers import Change, Gravity
+from p2pmed.medical.care.inbox.answers import Change, InboxUrgency
 from p2pmed.medical.care.inbox.gravity import gravest, gravity_of
 from p2pmed.medical.care.inbox.resources import is_own_item, seen_record
-from p2pmed.medical.catalogue import is_test
-from p2pmed.medical.fhir.common_elements import is_void, status_of
+from p2pmed.medical.catalogue import is_lab_test
+from p2pmed.medical.fhir.common_elements import is_void, resource_status
 from p2pmed.medical.fhir.whole_reports import differ_only_in_being_repeated
 from p2pmed.medical.record.access.addenda import Fate
 from p2pmed.medical.record.timeline import TimelineMark
@@ -34,7 +34,7 @@ class Found(Redacted, kw_only=True):
 
     id: bytes
     change: Change
-    gravity: Gravity
+    gravity: InboxUrgency
     record: bytes
     """The version whose words are shown."""
     before: bytes = b""
@@ -78,7 +78,7 @@ def is_news(members: Members, written_ms: int, *, since_ms: int) -> bool:
 
     Earlier records are the history that a newcomer brings, except for the results of tests.
     """
-    is_result = members.get("resourceType") == "DiagnosticReport" or is_test(members)
+    is_result = members.get("resourceType") == "DiagnosticReport" or is_lab_test(members)
     return written_ms >= since_ms or is_result
 
 
@@ -126,14 +126,14 @@ def _found(versions: Versions, item: TimelineItem, seen: Container[str]) -> Foun
     if item.withdrawal is not None:
         name, change, reason = item.withdrawal.id, Change.WITHDRAWN, item.withdrawal.reason
     elif earlier and _is_taken_back(members):
-        record, change, reason = earlier[0], Change.WITHDRAWN, status_of(members)
+        record, change, reason = earlier[0], Change.WITHDRAWN, resource_status(members)
     elif len(chain) > same or is_person:
         change = Change.CORRECTED
     gravity = gravity_of(versions.members[record])
     if change is not Change.NEW:
         # Somebody may have acted on the old value, which is no longer an emergency itself.
         old = gravity_of(versions.members[earlier[0]]) if earlier else gravity
-        undone = Gravity.ABNORMAL if old.level or gravity.level else Gravity.TREATMENT
+        undone = InboxUrgency.ABNORMAL if old.level or gravity.level else InboxUrgency.TREATMENT
         gravity = undone if change is Change.WITHDRAWN else gravest(gravity, undone)
     names = [name] if item.withdrawal else chain[:same]
     return Found(
@@ -169,7 +169,9 @@ def _chain(versions: Versions, record: bytes) -> list[bytes]:
 
 
 def _is_taken_back(members: Members) -> bool:
-    is_cancelled = members.get("resourceType") in RESULTS and status_of(members) == "cancelled"
+    is_cancelled = (
+        members.get("resourceType") in RESULTS and resource_status(members) == "cancelled"
+    )
     return is_void(members) or is_cancelled
 
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.inbox.answers import Change, Gravity, Headline, InboxItem
+from p2pmed.medical.care.inbox.answers import Change, Headline, InboxItem, InboxUrgency
 from p2pmed.medical.care.inbox.changes import Found, Versions, changes_in, warning_marks
 from p2pmed.medical.care.inbox.gravity import depends_on_age, gravest, is_grave
 from p2pmed.medical.care.inbox.referral_changes import SentChanges, notice_in_full, notice_line
@@ -37,8 +37,8 @@ from p2pmed.medical.record.access.opener import REFILED
 from p2pmed.medical.record.access.returned_records import following
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.origins import warned_medicine
-from p2pmed.medical.record.records import first_version
-from p2pmed.medical.record.referrals import REFERRALS, ResultReturn
+from p2pmed.medical.record.records import first_record_version
+from p2pmed.medical.record.referrals import REFERRAL_TABLE, ResultReturn
 from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say, say_as
@@ -143,7 +143,7 @@ class Received:
                 Found(
                     id=name,
                     change=Change.CLOSED,
-                    gravity=Gravity.RESULT,
+                    gravity=InboxUrgency.RESULT,
                     record=name,
                     written_ms=each.recorded_ms,
                     seen=name.hex() in seen,
@@ -159,9 +159,9 @@ class Received:
     def _with_limits(self, found: Found) -> Found:
         """Raise an item's gravity if its value, or the one it replaces, is at a grave limit."""
         if found.record in self._grave and found.change is not Change.WITHDRAWN:
-            return replace(found, gravity=Gravity.CRITICAL)
+            return replace(found, gravity=InboxUrgency.CRITICAL)
         if found.record in self._grave or found.before in self._grave:
-            return replace(found, gravity=gravest(found.gravity, Gravity.ABNORMAL))
+            return replace(found, gravity=gravest(found.gravity, InboxUrgency.ABNORMAL))
         return found
 
     def _written_ms(self, name: bytes) -> int:
@@ -201,7 +201,7 @@ class Received:
             return True
         if self.is_after_no or not isinstance(body, ResultReturn):
             return False
-        row = REFERRALS.get(node.state(), item.patient, body.referral)
+        row = REFERRAL_TABLE.get(node.state(), item.patient, body.referral)
         return row is not None and is_of_this_place(node.desk, row.author)
 
     async def unrecorded_death(self, records: Iterable[bytes]) -> str:
@@ -293,9 +293,9 @@ class Received:
         """Whether a record says that a warning's medicine is over, or it was withdrawn."""
         if not (medicine := self._medicine_of(warning.id)):
             return False
-        node, first = self._node, first_version(self._node.state(), medicine)
+        node, first = self._node, first_record_version(self._node.state(), medicine)
         names = node.desk.paced(node.timelines.names(warning.patient))
-        only = {each async for each in names if first_version(node.state(), each) == first}
+        only = {each async for each in names if first_record_version(node.state(), each) == first}
         versions = await node.timelines.held_items(
             warning.patient, only=only, purpose=self._purpose
         )

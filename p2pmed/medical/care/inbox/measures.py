@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from p2pmed.medical.care.inbox.answers import Gravity
+from p2pmed.medical.care.inbox.answers import InboxUrgency
 from p2pmed.medical.catalogue import shipped_catalogue
 from p2pmed.medical.catalogue.results import answers_in
 from p2pmed.medical.fhir.display.codes import concept_text
@@ -20,25 +20,25 @@ Members = Mapping[str, Any]
 NORMAL: Final = frozenset({"N", "NEG", "ND", "NR", "S", "-", "NORMAL", "正常", "阴性"})
 
 
-def judged(part: Members) -> Gravity | None:
+def judged(part: Members) -> InboxUrgency | None:
     """The gravest that the flags and the value of an Observation, or of a component, say."""
     found = [*_flags(part)]
     found += (
-        Gravity.ABNORMAL if is_out else Gravity.RESULT
+        InboxUrgency.ABNORMAL if is_out else InboxUrgency.RESULT
         for is_out in (is_out_of_range(part), _is_positive(part))
         if is_out is not None
     )
     return min(found, key=lambda each: each.rank, default=None)
 
 
-def _flags(part: Members) -> Iterator[Gravity]:
+def _flags(part: Members) -> Iterator[InboxUrgency]:
     """A flag that is not known to mean normal was raised for a reason."""
     for flag in json_objects(part.get("interpretation")):
         words = words_of(flag)
         if any(map(CRITICAL.search, words)):
-            yield Gravity.CRITICAL
+            yield InboxUrgency.CRITICAL
         elif words:
-            yield Gravity.ABNORMAL if NORMAL.isdisjoint(words) else Gravity.RESULT
+            yield InboxUrgency.ABNORMAL if NORMAL.isdisjoint(words) else InboxUrgency.RESULT
 
 
 def _is_positive(part: Members) -> bool | None:

@@ -11,8 +11,8 @@ from typing import Any, Final, NamedTuple
 
 from p2pmed.functions.views import OpenedRecord, Row
 from p2pmed.medical.care.inbox.unshown import is_result
-from p2pmed.medical.catalogue import is_test, result_in, shipped_catalogue
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.catalogue import is_lab_test, lab_result_in, shipped_catalogue
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.observations import observations_in
 from p2pmed.medical.fhir.resources import occurred_day
@@ -43,13 +43,13 @@ class OwnTest(NamedTuple):
 
 def is_pending(members: Mapping[str, Any]) -> bool:
     """Whether a resource is a test that was ordered here, and has no result yet."""
-    is_ordered = is_test(members) and status_of(members) == "registered"
+    is_ordered = is_lab_test(members) and resource_status(members) == "registered"
     return is_ordered and names_own_patient(members)
 
 
 def keys_of_test(members: Mapping[str, Any]) -> set[str]:
     """The codes and names of a resource's tests: two of the same test share one."""
-    tests = [result_in(shipped_catalogue(), each) for each in observations_in(members)]
+    tests = [lab_result_in(shipped_catalogue(), each) for each in observations_in(members)]
     rows = (f"#{each.row.id}" for each in tests if each.row)
     names = (" ".join(each.words.casefold().split()) for each in tests)
     return {*rows, *names, *(code for each in tests for code in each.codes)} - {""}

@@ -9,7 +9,7 @@ from p2pmed.medical.care.visits import Then
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.pages.today import choice, mark_seen, picked_day
+from p2pmed.medical.pages.today import mark_seen, parse_form_choice, picked_day
 from p2pmed.medical.record.person import Correction
 
 
@@ -63,6 +63,8 @@ async def _press(page: FormPage) -> web.StreamResponse | None:
         raise Invalid("nothing was chosen", hint="choose one of the answers")
     if typed["act"] == "died":
         await _record_death(page)
-    await mark_seen(node, patient, typed["seen"], choice(Then, typed["then"] or "nothing"))
+    await mark_seen(
+        node, patient, typed["seen"], parse_form_choice(Then, typed["then"] or "nothing")
+    )
     is_done = not (await node.inbox.of(patient, limit=0)).of
     raise web.HTTPSeeOther("/today" if is_done else page.request.path)

@@ -13,16 +13,16 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError, Denied, NotFound
 from p2pmed.functions.purposes import reads_to
-from p2pmed.medical.care.inbox.answers import Change, Gravity, InboxItem
+from p2pmed.medical.care.inbox.answers import Change, InboxItem, InboxUrgency
 from p2pmed.medical.care.inbox.changes import Found, Versions, changes_in
 from p2pmed.medical.care.inbox.views import CHANGES
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
-from p2pmed.medical.record.access.addenda import EntryOutcome, Fate, line_digest, seen_subject
+from p2pmed.medical.record.access.addenda import EntryOutcome, Fate, letter_line_id, seen_subject
 from p2pmed.medical.record.access.ended_access import is_stopped
-from p2pmed.medical.record.records import later_versions
+from p2pmed.medical.record.records import later_record_versions
 from p2pmed.sentences import join_sentences, say
 from p2pmed.values import Moment, replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
@@ -76,7 +76,7 @@ class SentChanges:
         return bool(self.versions or self.notices)
 
     def _precedes(self, version: bytes, record: bytes) -> bool:
-        return record in later_versions(self._node.state(), version)[1:]
+        return record in later_record_versions(self._node.state(), version)[1:]
 
     def _add(self, fate: Fate, versions: list[bytes]) -> None:
         if fate.outcome in _UNSHOWN:
@@ -111,12 +111,12 @@ class SentChanges:
 
     def _notice(self, fate: Fate, seen: Container[str]) -> Found:
         # Its cause may be an item too, before or later, and that is seen by itself.
-        mark = digest("inbox notice", fate.record + fate.cause + fate.outcome.encode())
+        mark = labelled_digest("inbox notice", fate.record + fate.cause + fate.outcome.encode())
         is_awaited, cause = fate.outcome is EntryOutcome.AWAITED, self._node.find(fate.cause)
         return Found(
             id=cause.id if cause and not is_awaited else self._referral,
             change=_CHANGES.get(fate.outcome, Change.CORRECTED),
-            gravity=Gravity.TREATMENT,
+            gravity=InboxUrgency.TREATMENT,
             record=self._referral,
             before=fate.record if is_awaited and not fate.line else b"",
             written_ms=cause.envelope.hlc >> 16 if cause else self._node.desk.now_ms(),
@@ -181,7 +181,9 @@ async def notice_in_full(node: InboxContext, found: Found, before: str) -> Inbox
     if fate.line and fate.outcome is not EntryOutcome.WITHHELD:
         with suppress(Denied, NotFound):  # the new line is as closed as the letter
             lines = (await node.hooks.referral_text(letter.id)).split("\n")
-            before = _letter_lines([each for each in lines if line_digest(each) == fate.line][:1])
+            before = _letter_lines(
+                [each for each in lines if letter_line_id(each) == fate.line][:1]
+            )
             text = text or _letter_lines(fate.text.splitlines())
     if found.change is Change.WITHDRAWN:
         text, before = before, ""

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any
 
-from p2pmed.medical.care.inbox.answers import Change, Gravity
+from p2pmed.medical.care.inbox.answers import Change, InboxUrgency
 from p2pmed.medical.care.inbox.changes import Found
 from p2pmed.medical.care.inbox.gravity import gravest
 from p2pmed.medical.care.inbox.resources import reported_first, shortened
@@ -64,7 +64,7 @@ def _joined(head: Found, parts: Sequence[Found], report: Members) -> Found:
     elif change is Change.CORRECTED and report.get("status") != "corrected":
         change = Change.NEW
     if report.get("resourceType") == "Encounter":
-        own = gravest(own, Gravity.TREATMENT)
+        own = gravest(own, InboxUrgency.TREATMENT)
     return replace(
         head,
         change=change,

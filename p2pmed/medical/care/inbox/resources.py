@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.medical.catalogue import is_test
-from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
+from p2pmed.medical.catalogue import is_lab_test
+from p2pmed.medical.fhir.display.codes import codings_of, concept_codes, concept_text
 from p2pmed.medical.fhir.display.findings import TASKS, WARNED
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import is_of_another, stands_in_summary
+from p2pmed.medical.fhir.display.record_status import belongs_in_summary, is_about_other_person
 from p2pmed.medical.fhir.display.stored_summary import death_of
 from p2pmed.medical.fhir.json import encode_json, json_members_of
 from p2pmed.medical.fhir.labels import category_meta
-from p2pmed.medical.fhir.secrecy import secret_of
+from p2pmed.medical.fhir.secrecy import restricted_category_of
 from p2pmed.medical.record.typed.fields import (
     DIED,
     HL7_CODE_SYSTEMS,
@@ -45,7 +45,9 @@ def paper_answer(patient: bytes, *, hospital: str, words: str, day: str, referra
 
     A hospital's name can tell a secret too, and then restricts the entry as its words would.
     """
-    secret = secret_of(f"{hospital}; {words}") if secret_of(hospital) else None
+    secret = (
+        restricted_category_of(f"{hospital}; {words}") if restricted_category_of(hospital) else None
+    )
     return fhir_json(
         resourceType="DiagnosticReport",
         meta={"tag": [ON_PAPER], **(category_meta(secret) or {})},
@@ -79,7 +81,7 @@ def _has_tag(members: Members, tag: Members) -> bool:
 def as_colleagues(raw: bytes) -> bytes:
     """Tag a test's result as news for whoever saved its visit; any other resource stays."""
     members = json_members_of(raw)
-    if not is_test(members) or members.get("status") != "final":
+    if not is_lab_test(members) or members.get("status") != "final":
         return raw
     meta = members.get("meta", {})
     return encode_json({**members, "meta": {**meta, "tag": [*meta.get("tag", ()), BY_COLLEAGUE]}})
@@ -111,13 +113,17 @@ def mentions_death(members: Members) -> bool:
     ]
     if members.get("resourceType") in ("Condition", "Observation"):
         ends += (members.get("code"), members.get("valueCodeableConcept"))
-    said = {word.lower() for each in ends for word in (*codes_in(each), concept_text(each))}
+    said = {word.lower() for each in ends for word in (*concept_codes(each), concept_text(each))}
     return bool(death_of(members)) or not said.isdisjoint(DEATHS)
 
 
 def reported_death(members: Members) -> str:
     """The day of the death that a resource reports, ``DIED`` without one, or else nothing."""
-    if not mentions_death(members) or is_of_another(members) or not stands_in_summary(members):
+    if (
+        not mentions_death(members)
+        or is_about_other_person(members)
+        or not belongs_in_summary(members)
+    ):
         return ""
     # A stay's first day, or the day of writing, is not that of the death.
     ends = [each.get("end") for each in json_objects([members.get("period")])]

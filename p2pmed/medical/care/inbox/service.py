@@ -17,27 +17,33 @@ from p2pmed.identity.roles import Role
 from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.inbox import formatters, ordered_results, unshown
-from p2pmed.medical.care.inbox.answers import Change, Gravity, Headline, InboxItem, PatientInbox
+from p2pmed.medical.care.inbox.answers import (
+    Change,
+    Headline,
+    InboxItem,
+    InboxUrgency,
+    PatientInbox,
+)
 from p2pmed.medical.care.inbox.changes import NEVER, Found
 from p2pmed.medical.care.inbox.gravity import is_grave
 from p2pmed.medical.care.inbox.item_reader import Received
 from p2pmed.medical.care.inbox.referral_changes import SentChanges, changing_entries
 from p2pmed.medical.care.inbox.views import CHANGES, INBOX, NOTICES
-from p2pmed.medical.fhir.common_elements import own_codes
+from p2pmed.medical.fhir.common_elements import resource_codes
 from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.observations import OBSERVATION
 from p2pmed.medical.offices import has_recovered
 from p2pmed.medical.record.access.addenda import valid_versions
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, is_taken_over
-from p2pmed.medical.record.access.ended_access import last_no
+from p2pmed.medical.record.access.ended_access import last_access_decline
 from p2pmed.medical.record.access.first_start import first_start_ms
 from p2pmed.medical.record.access.late_answers import is_late_answer, late_answers
-from p2pmed.medical.record.access.returned_records import SENT_BACK
+from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.records import all_versions, first_version
-from p2pmed.medical.record.referrals import REFERRALS, ResultReturn
+from p2pmed.medical.record.records import all_record_versions, first_record_version
+from p2pmed.medical.record.referrals import REFERRAL_TABLE, ResultReturn
 from p2pmed.mesh.membership import member
 from p2pmed.values import Redacted, replace
 
@@ -144,7 +150,7 @@ class Inbox:
         is_own = cache(lambda key: self._is_own(key) or is_at(node.state(), key, left_by))
         listed = {bytes.fromhex(name) for (name,) in self._rows(patient, "name", "inbox_record")}
         listed |= (own_news := self._unshown(patient))
-        listed |= {first_version(node.state(), name) for name in listed}
+        listed |= {first_record_version(node.state(), name) for name in listed}
         sent = [SentChanges(node, *each) for each in node.opener.lent_records.of_person(patient)]
         listed.update(name for each in sent for name in each.versions)
         received = await Received.open(
@@ -175,7 +181,7 @@ class Inbox:
         sent = (
             node.find(name)
             for each in linked_pseudonyms(state, patient)
-            for name, row in REFERRALS.scan(state, each)
+            for name, row in REFERRAL_TABLE.scan(state, each)
             if self._is_own(row.author)
         )
         late = (
@@ -234,18 +240,20 @@ class Inbox:
         is_answer, papers = self._answering(patient, referral), self._papers(patient, referral)
 
         def wanted(entry: Entry) -> bool:
-            body = node.body(entry) if entry.kind == SENT_BACK else None
+            body = node.body(entry) if entry.kind == RESULT_RETURN_TYPE else None
             if isinstance(body, ResultReturn):
                 return body.referral == referral
-            first = node.find(first_version(node.state(), entry.id)) or entry
+            first = node.find(first_record_version(node.state(), entry.id)) or entry
             return entry.id in papers or is_answer(entry.author, first.envelope.hlc >> 16)
 
         received = await Received.open(node, patient, wanted, Purpose.TREATMENT)
         found = received.found(is_own=lambda _: False, seen=self._seen(patient), since_ms=0)
 
         def order(each: Found) -> tuple[bool, bool]:
-            codes = (e for name in each.records for e in own_codes(received.members.get(name, {})))
-            return each.gravity is not Gravity.CRITICAL, set(orders).isdisjoint(codes)
+            codes = (
+                e for name in each.records for e in resource_codes(received.members.get(name, {}))
+            )
+            return each.gravity is not InboxUrgency.CRITICAL, set(orders).isdisjoint(codes)
 
         def resources(found: Found) -> list[bytes]:
             current = (e for e in (*found.parts, found) if e.change is not Change.WITHDRAWN)
@@ -271,7 +279,7 @@ class Inbox:
         with skipping_unreachable():
             added = [e for e in node.desk.about(patient) if e.kind == "record.add"]
         own = (e.id for e in added if is_answer(e.author, e.envelope.hlc >> 16))
-        versions = (all_versions(node.state(), each) for each in own if each not in marks)
+        versions = (all_record_versions(node.state(), each) for each in own if each not in marks)
         return sum(bool(valid_versions(node, each)) for each in versions)
 
     def has_paper_answer(self, patient: bytes, since_ms: int) -> bool:
@@ -287,7 +295,7 @@ class Inbox:
         wrote it after that referral, and before the sender's next one to the same facility.
         """
         node, state = self._node, self._node.state()
-        rows = dict(REFERRALS.scan(state, patient))
+        rows = dict(REFERRAL_TABLE.scan(state, patient))
         sent = {name: e.envelope.hlc >> 16 for name in rows if (e := node.find(name))}
         row, start = rows[referral], sent.get(referral, NEVER)
         same = (at for e, at in sent.items() if (rows[e].place, rows[e].to) == (row.place, row.to))
@@ -416,13 +424,13 @@ class Inbox:
         """Whether a notice is about this clinic's patient, or is a late answer to it."""
         if is_ours(patient):
             return True
-        entry = self._node.find(name) if last_no(self._node.desk, patient) else None
+        entry = self._node.find(name) if last_access_decline(self._node.desk, patient) else None
         return entry is not None and is_late_answer(self._node, entry)
 
     def _since_no(self, patient: bytes) -> object:
         """What her row depends on after a no, and no view tells: new grants, and what was seen."""
         opener = self._node.opener
-        if last_no(self._node.desk, patient) is None:
+        if last_access_decline(self._node.desk, patient) is None:
             return None
         return [each.id for each in opener.grants(patient)], [*opener.lent_records.seen(patient)]
 

@@ -11,12 +11,12 @@ from typing import Any, Final, NamedTuple
 
 from p2pmed.functions.views import OpenedRecord, Row
 from p2pmed.medical.care.inbox.gravity import gravity_of
-from p2pmed.medical.catalogue import is_test
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.catalogue import is_lab_test
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.record.attendance import attendance_in, writer_name
-from p2pmed.medical.record.origins import origin_in
+from p2pmed.medical.record.origins import resource_origin
 
 TABLES: Final = {
     "inbox_result": "name TEXT, original TEXT, day TEXT, writer TEXT, written_ms INT, rank INT",
@@ -48,7 +48,7 @@ class OwnVisit(NamedTuple):
 
 def is_result(members: Mapping[str, Any]) -> bool:
     """Whether a resource is a test that has its result."""
-    return is_test(members) and status_of(members) in (
+    return is_lab_test(members) and resource_status(members) in (
         "final",
         "amended",
         "corrected",
@@ -61,7 +61,7 @@ def view_rows(record: OpenedRecord) -> Iterator[Row]:
     if not record.ours or (record.type != "Encounter" and b'"laboratory"' not in record.raw):
         return
     members, writer = json_members_of(record.raw), writer_name(record.writer)
-    day, status = occurred_day(members), status_of(members)
+    day, status = occurred_day(members), resource_status(members)
     if record.type != "Encounter":
         if is_result(members):
             names = record.id.hex(), record.original.hex()
@@ -69,7 +69,7 @@ def view_rows(record: OpenedRecord) -> Iterator[Row]:
         return
     begun = record.finished_ms or record.written_ms
     if attendance := attendance_in(members):
-        finished = "later" if origin_in(members).follows else "consultation"
+        finished = "later" if resource_origin(members).follows else "consultation"
         kind = {"finished": finished, "cancelled": "left"}.get(status, "waiting")
         yield "inbox_visit", day, kind, attendance.writer, " ".join(attendance.results), begun
     elif status == "finished":

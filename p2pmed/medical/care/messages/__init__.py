@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 
 FUNCTION: Final = Function(
@@ -18,7 +18,7 @@ FUNCTION: Final = Function(
     help="remind patients by text message or by phone call, and read their replies",
     service="p2pmed.medical.care.messages.service:Messages",
     attribute="messages",
-    places=CLINICS,
+    places=CLINIC_DEVICE_ROLES,
     context="records",
     needs=(
         "appointments",

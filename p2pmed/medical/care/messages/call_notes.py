@@ -15,7 +15,7 @@ from p2pmed.kinds.fields import CodeText
 from p2pmed.medical.care.messages.rows import NOTED_CALL, POSITIONS, Fate
 from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
 from p2pmed.medical.record.erasure_rules import is_erased
-from p2pmed.medical.record.facility_notes import NOTE
+from p2pmed.medical.record.facility_notes import FACILITY_NOTE_TYPE
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Wire
 
@@ -39,7 +39,9 @@ class _CallNote(Wire):
 async def announce_call(node: Records, patient: bytes, name: str, outcome: str) -> None:
     """Write the note of a call, if the ledger's rules have notes."""
     text = codec.encode(_CallNote(patient, name, outcome))
-    if node.desk.knows(NOTE, 1) and (drafts := note_drafts(node.desk, TOPIC, [text], NOTE_BYTES)):
+    if node.desk.knows(FACILITY_NOTE_TYPE, 1) and (
+        drafts := note_drafts(node.desk, TOPIC, [text], NOTE_BYTES)
+    ):
         await node.submit_drafts(drafts)
 
 

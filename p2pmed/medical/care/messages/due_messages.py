@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.typed_lookups import day_text
-from p2pmed.identity.sealing import derive
+from p2pmed.identity.sealing import derive_hkdf
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages.call_notes import noted_fate, noted_outcome, read_calls
 from p2pmed.medical.care.messages.lots_apart import LotsApart
@@ -21,12 +21,20 @@ from p2pmed.medical.care.messages.recipients import LotRecipient, recipients
 from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import CALL, KEY_BYTES, OUT, Fate, modem_of
 from p2pmed.medical.care.messages.texts import Occasion, Tongue
-from p2pmed.medical.care.visits import DayList, Fact, FactKind, Row, last_plan, rows_about, rows_of
+from p2pmed.medical.care.visits import (
+    DayFact,
+    DayFactKind,
+    DayList,
+    DayListRow,
+    last_plan,
+    rows_about,
+    rows_of,
+)
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.supply.drugs import REACHED, holders_of_lot, shelf_of
+from p2pmed.medical.supply.drugs import REACHED, devices_sharing_shelf, holders_of_lot
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.values import Redacted, replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.messages.context import MessagesContext
@@ -86,17 +94,17 @@ class Occasions:
     def key(self, *parts: object) -> bytes:
         """A keyed hash, which is the same on this device after a restore."""
         seed, said = self._node.keys.signing_seed, repr(parts).encode()
-        return derive(seed, salt=said, info=b"p2pmed messages")[:KEY_BYTES]
+        return derive_hkdf(seed, salt=said, info=b"p2pmed messages")[:KEY_BYTES]
 
     def names(self, patient: bytes) -> list[bytes]:
         """All registrations of a person."""
         return sorted({patient, *self._node.linking.person(patient)})
 
-    def facts(self, patient: bytes) -> list[Fact]:
+    def facts(self, patient: bytes) -> list[DayFact]:
         """The visits, plans and calls of a person."""
         return self._facts_of([patient])[patient]
 
-    def _facts_of(self, patients: Iterable[bytes]) -> dict[bytes, list[Fact]]:
+    def _facts_of(self, patients: Iterable[bytes]) -> dict[bytes, list[DayFact]]:
         names = {each: self.names(each) for each in patients}
         found = self._node.visits._agenda.facts(e for some in names.values() for e in some)
         return {
@@ -154,8 +162,12 @@ class Occasions:
         if agreed is None or not agreed.number:
             return None
         facts = self.facts(patient)
-        calls = (e.code for e in facts if e.what is FactKind.CALLED and e.told > agreed.written_ms)
-        if any(e.what is FactKind.DIED for e in facts) or not {"wrong", "died"}.isdisjoint(calls):
+        calls = (
+            e.code for e in facts if e.what is DayFactKind.CALLED and e.told > agreed.written_ms
+        )
+        if any(e.what is DayFactKind.DIED for e in facts) or not {"wrong", "died"}.isdisjoint(
+            calls
+        ):
             return None
         sql = "SELECT number FROM text_phone WHERE patient = ? AND lacked > ?"
         regained = self._node.views.query(TEXTED, sql, [agreed.patient, agreed.written_ms])
@@ -168,7 +180,7 @@ class Occasions:
         names, agreed = self.names(patient), self.agreed(patient)
         facts = self.facts(patient)
         checked = agreed.written_ms if agreed and agreed.number else 0
-        calls = (e.code for e in facts if e.what is FactKind.CALLED and e.told > checked)
+        calls = (e.code for e in facts if e.what is DayFactKind.CALLED and e.told > checked)
         if "wrong" in calls or self.is_wrong(patient):
             return True
         sql, number = "SELECT number, since FROM text_phone WHERE patient = ?", dialled(sender)
@@ -228,7 +240,7 @@ class Occasions:
     async def _of_packs(self) -> AsyncIterator[Due]:
         node, reached = self._node, {each.value for each in REACHED}
         for gtin, name in Recalls(node.desk).pack_lots():
-            shelf = shelf_of(state := node.state(), node.key)
+            shelf = devices_sharing_shelf(state := node.state(), node.key)
             ours = [each for each in holders_of_lot(state, gtin, name) if each.holder in shelf]
             if 0 < sum(len(each.dispensed) for each in ours) <= sum(each.reached for each in ours):
                 continue  # each look at its patients is audited
@@ -264,14 +276,14 @@ class Occasions:
         return self._dues(Occasion.VACCINE, ((child, rounds[child], "") for child in late))
 
     def _of_missed(
-        self, listed: Mapping[bytes, Sequence[Row]], here: set[bytes], today: int
+        self, listed: Mapping[bytes, Sequence[DayListRow]], here: set[bytes], today: int
     ) -> list[Due]:
         away = ((patient, rows) for patient, rows in listed.items() if patient not in here)
         missed = (each for patient, rows in away for each in self._missed(patient, rows, today))
         return self._dues(Occasion.MISSED, missed)
 
     def _missed(
-        self, patient: bytes, rows: Sequence[Row], today: int
+        self, patient: bytes, rows: Sequence[DayListRow], today: int
     ) -> Iterator[tuple[bytes, int, str]]:
         """``rows`` are those of one registration, so a linked person's are worked out again."""
         if any(row.on is DayList.MISSED for row in rows) and len(self.names(patient)) > 1:
@@ -377,7 +389,7 @@ class Occasions:
             return False
         evening = f"{day_text(today - 1)}T{modem.until_hour:02}"
         morning = f"{day_text(today)}T{modem.from_hour:02}"
-        has_come = any(e.what is FactKind.VISIT and e.mine and e.day == today for e in facts)
+        has_come = any(e.what is DayFactKind.VISIT and e.mine and e.day == today for e in facts)
         is_here = any(row.on is DayList.WAITING for row in rows_of(facts, today))
         return evening <= local_time(plan.told) < morning and not (has_come or is_here)
 
@@ -410,24 +422,28 @@ class Occasions:
         }
 
 
-def _is_wanted(due: Due, facts: list[Fact]) -> bool:
-    if any(each.what is FactKind.DIED for each in facts):
+def _is_wanted(due: Due, facts: list[DayFact]) -> bool:
+    if any(each.what is DayFactKind.DIED for each in facts):
         return False
-    seen = (e for e in facts if e.what in (FactKind.VISIT, FactKind.PLANNED) and e.mine)
+    seen = (e for e in facts if e.what in (DayFactKind.VISIT, DayFactKind.PLANNED) and e.mine)
     last = max(
-        (*seen, *(e for e in facts if e.what is FactKind.CALLED)), key=_notified_day, default=None
+        (*seen, *(e for e in facts if e.what is DayFactKind.CALLED)),
+        key=_notified_day,
+        default=None,
     )
-    said = last.code if last and last.what is FactKind.CALLED else ""
+    said = last.code if last and last.what is DayFactKind.CALLED else ""
     if said == "died":
         return due.occasion in MUST_SPEAK
     return not (said == "moved" and due.occasion in _ASKS_TO_COME)
 
 
 def _name(patient: bytes, occasion: Occasion, which: object) -> str:
-    return digest("reminder", repr((patient, occasion.value, which)).encode())[:KEY_BYTES].hex()
+    return labelled_digest("reminder", repr((patient, occasion.value, which)).encode())[
+        :KEY_BYTES
+    ].hex()
 
 
-def _notified_day(fact: Fact) -> int:
+def _notified_day(fact: DayFact) -> int:
     return fact.told
 
 
@@ -435,5 +451,7 @@ def _was_notified(due: Due) -> bool:
     return due.fate in (Fate.SENT, Fate.CALLED)
 
 
-def _has_come(facts: list[Fact], since_ms: int) -> bool:
-    return any(each.what is FactKind.VISIT and each.mine and each.told > since_ms for each in facts)
+def _has_come(facts: list[DayFact], since_ms: int) -> bool:
+    return any(
+        each.what is DayFactKind.VISIT and each.mine and each.told > since_ms for each in facts
+    )

@@ -25,7 +25,7 @@ from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import BARE, COPY, ERASED, HEEDED, IN, NUMBER, SHARED, TOLD
 from p2pmed.medical.care.messages.spool import Arrived, Spool
 from p2pmed.medical.care.monitoring import Line
-from p2pmed.medical.care.visits import DAYS, KEPT, DayList, FactKind, VisitSubject, rows_of
+from p2pmed.medical.care.visits import DAYS, KEPT, DayFactKind, DayList, VisitSubject, rows_of
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.shared_rows import read_rows
@@ -267,10 +267,10 @@ class Inbox:
     async def _must_be_listed(self, patient: bytes) -> None:
         """*Today* keeps a patient's last few questions: one more must not push out an open one."""
         facts = await self._node.visits._agenda.of(patient)
-        requested = [each.record for each in facts if each.what is FactKind.ASKED and each.mine]
+        requested = [each.record for each in facts if each.what is DayFactKind.ASKED and each.mine]
         rows = rows_of(facts, self._node.desk.days.this_day())
         is_open = (row.record == requested[-1] for row in rows if row.on is DayList.ASKED)
-        if len(requested) >= KEPT[FactKind.ASKED] and any(is_open):
+        if len(requested) >= KEPT[DayFactKind.ASKED] and any(is_open):
             raise Conflict("answer this patient’s earlier questions first")
 
     async def _confirms(self, patient: bytes, at_ms: int) -> bool:

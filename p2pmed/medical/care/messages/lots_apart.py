@@ -17,7 +17,7 @@ from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import entries_under_names, medicine_keys
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.implants import DEVICE_TYPES, implants_in
-from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
+from p2pmed.medical.record.named_things import UnlinkableNameUse, next_unlinkable_names
 from p2pmed.medical.supply.medicines import lots_in
 
 if TYPE_CHECKING:
@@ -64,7 +64,7 @@ LOTS_APART: Final = View(
 
 def _names(node: MessagesContext, patient: bytes) -> Iterator[bytes]:
     for key in medicine_keys(node, patient):
-        for use in (NameUse.PRESCRIPTION, NameUse.PACK):
+        for use in (UnlinkableNameUse.PRESCRIPTION, UnlinkableNameUse.PACK):
             found = [*entries_under_names(node, key, patient, partial(next_unlinkable_names, use))]
             used = max((at for at, (_, entries) in enumerate(found, 1) if entries), default=0)
             yield from (name for name, _ in found[: used + NAMES_AHEAD])

@@ -12,7 +12,7 @@ from p2pmed.medical.care.messages.formatters import OCCASIONS, WHY
 from p2pmed.medical.care.messages.texts import Occasion, Tongue, text_for
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.pages.today import choice
+from p2pmed.medical.pages.today import parse_form_choice
 from p2pmed.node.roles import require
 
 
@@ -43,7 +43,7 @@ def add_messages(site: Site) -> None:
                 patient = await site.node.desk.patient(typed.get("who", ""))
             await messages.sort(typed["message"], patient=patient, drop="drop" in typed)
         elif patient is not None:
-            await messages.called(patient, choice(Occasion, typed.get("occasion", "")))
+            await messages.called(patient, parse_form_choice(Occasion, typed.get("occasion", "")))
         else:
             await messages.exchange()
         raise web.HTTPSeeOther("/messages")
@@ -77,7 +77,7 @@ def add_messages(site: Site) -> None:
             typed, clashes = _merged(typed, _fields(await messages.show(patient)))
             if clashes:
                 return await shown(request, 409, clashes)
-            language = choice(Tongue, typed.get("tongue", ""))
+            language = parse_form_choice(Tongue, typed.get("tongue", ""))
             await messages.agree(patient, language, number=typed.get("number", ""))
         raise web.HTTPSeeOther(request.path)
 

@@ -16,12 +16,12 @@ from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.prescriptions import fill_of, owners_of, written_here
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.secrecy import hinted_restriction
-from p2pmed.medical.record.access.ended_access import has_ended
+from p2pmed.medical.record.access.ended_access import has_access_ended
 from p2pmed.medical.record.access.recall_contacts import kept_lots
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.implants import DEVICE_TYPES, Implant, implants_in
-from p2pmed.medical.supply.drugs import is_pack_of, shelf_of
-from p2pmed.medical.supply.medicines import lots_in, order_in
+from p2pmed.medical.supply.drugs import devices_sharing_shelf, is_pack_of
+from p2pmed.medical.supply.medicines import lots_in, medicine_order_in
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.stockbook import lot_number
 from p2pmed.values import Redacted, replace
@@ -57,7 +57,7 @@ def recipients(
         return []
     is_meant, whose = _test(recalls, requested), "(ours OR given_here)" if requested else "ours"
     apart = f"apart_lot JOIN registration USING (patient) WHERE {whose} AND serial IS"
-    shelf = () if with_own_packs else shelf_of(node.state(), node.key)
+    shelf = () if with_own_packs else devices_sharing_shelf(node.state(), node.key)
     for each in (
         *_medicines(node, TEXTED, "text_lot WHERE true", is_meant),
         *_outside_records(node, recalls),
@@ -132,7 +132,7 @@ def _goods_in(item: TimelineItem) -> list[tuple[str, str, str, str]]:
     if item.kind not in ("MedicationDispense", *DEVICE_TYPES):
         return []
     members = parse_json(item.resource or b"{}", "record")
-    got = [(e.code, e.name, e.lot, order_in(members).product) for e in lots_in(members)]
+    got = [(e.code, e.name, e.lot, medicine_order_in(members).product) for e in lots_in(members)]
     return got + [(e.gtin, e.name, e.lot, e.name) for e in implants_in([members])]
 
 
@@ -180,5 +180,5 @@ def _outside_records(node: MessagesContext, recalls: Recalls) -> Iterator[LotRec
             yield LotRecipient(patient, code, lot)
     booked = node.medicines.loose.recalled_recipients(desk.days.this_day() - LOT_DAYS)
     for patient, code, lot in booked if recalls.has_any else ():
-        if not (is_erased(desk.state(), patient) or has_ended(desk, patient)):
+        if not (is_erased(desk.state(), patient) or has_access_ended(desk, patient)):
             yield LotRecipient(patient, code, lot)

@@ -10,7 +10,7 @@ from p2pmed.medical.care.messages.message_parser import DIGITS_MIN, dialled, is_
 from p2pmed.medical.care.messages.rows import Fate
 from p2pmed.medical.care.messages.texts import Occasion, Tongue
 from p2pmed.medical.care.visits import NEEDS_NO_ANSWER, VisitSubject
-from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.codes import concept_codes
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.sections import MESSAGES
 from p2pmed.medical.fhir.display.stored_summary import death_of
@@ -134,7 +134,9 @@ def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
             if members.get("status") == "inactive":
                 yield "text_wrong", record.id.hex()
     else:
-        media = [code for each in json_objects(members.get("medium")) for code in codes_in(each)]
+        media = [
+            code for each in json_objects(members.get("medium")) for code in concept_codes(each)
+        ]
         fate = Fate.CALLED if BY_PHONE.code in media else Fate.SENT
         fate = Fate.FAILED if members.get("status") == "not-done" else fate
         for occasion in Occasion:

@@ -18,8 +18,8 @@ from p2pmed.functions.local import put_rows
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE, FRONT_DESK_ROLES
-from p2pmed.functions.typed_lookups import day_text, find_one
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, CARE, FRONT_DESK_ROLES
+from p2pmed.functions.typed_lookups import day_text, find_by_id_prefix
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages import colleagues, formatters, rows
 from p2pmed.medical.care.messages import resources as fhir
@@ -106,7 +106,7 @@ class Messages:
 
     # --- the modem --------------------------------------------------------------------------
 
-    @act(ADMINISTRATOR, example="/var/spool/gammu", words=formatters.status, does="Save")
+    @act(ADMIN_ROLES, example="/var/spool/gammu", words=formatters.status, does="Save")
     async def modem(
         self,
         folder: Annotated[
@@ -663,7 +663,7 @@ class Messages:
         await self.receive()
         async with self._working:
             waiting = self._inbox.waiting()
-            key = find_one(waiting, message, "message", "see `p2pmed messages unsorted`")
+            key = find_by_id_prefix(waiting, message, "message", "see `p2pmed messages unsorted`")
             if patient is None:
                 await self._inbox.drop(key)
             else:

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 
 if TYPE_CHECKING:  # what other functions may import
@@ -19,14 +19,14 @@ if TYPE_CHECKING:  # what other functions may import
 
 __all__ = ["FUNCTION", "Advice", "Line"]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="monitoring",
     help="readings from home and from devices: alarms, trends, tasks and advice",
     service="p2pmed.medical.care.monitoring.service:Monitoring",
     attribute="monitoring",
-    places=CLINICS,
+    places=CLINIC_DEVICE_ROLES,
     context="records",
     needs=("charts", "codes", "linking", "timelines", "visits"),
     views=("p2pmed.medical.care.monitoring.alarm_rules:HOME",),

@@ -15,8 +15,8 @@ from p2pmed.medical.care.monitoring.answers import AdviceLine
 from p2pmed.medical.care.monitoring.facts import METER
 from p2pmed.medical.care.monitoring.thresholds import HEART_FAILURE, THRESHOLDS, Illness
 from p2pmed.medical.care.visits import ADULT_MONTHS, DANGER, SIGN, readings_of, usual_clinic_values
-from p2pmed.medical.catalogue import Catalogue, diagnosis_in, reasons_in
-from p2pmed.medical.fhir.common_elements import is_void, own_codes, status_of
+from p2pmed.medical.catalogue import ConceptCatalogue, diagnosis_in, reasons_in
+from p2pmed.medical.fhir.common_elements import is_void, resource_codes, resource_status
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.resources import occurred_day, shown_day
 from p2pmed.medical.patient.chart import ALLERGIES, Chart, SourceRecord
@@ -138,7 +138,7 @@ def needs_asking(chart: Chart, records: Sequence[SourceRecord]) -> bool:
     """Whether something other than a diagnosis speaks against the general advice."""
     kidneys, since = chart.results.latest.get("egfr"), str(chart.day - timedelta(OPERATED_DAYS))
     done = (e for _, e in records if e.get("resourceType") == "Procedure")
-    is_operated = any(status_of(e) == "completed" and occurred_day(e) >= since for e in done)
+    is_operated = any(resource_status(e) == "completed" and occurred_day(e) >= since for e in done)
     has_weak_kidneys = kidneys is not None and min((kidneys.value, *kidneys.undated)) < FILTRATION
     return is_operated or has_weak_kidneys or is_unwell(chart, records, HEART)
 
@@ -269,11 +269,13 @@ def is_unwell(chart: Chart, records: Sequence[SourceRecord], complaints: Illness
     return is_warned or _has_bad_reading(chart, lately) or _has_bad_result(chart)
 
 
-def _is_warning(members: Mapping[str, Any], complaints: Illness, catalogue: Catalogue) -> bool:
+def _is_warning(
+    members: Mapping[str, Any], complaints: Illness, catalogue: ConceptCatalogue
+) -> bool:
     """A danger sign counts after it was dealt with, too: the patient is not well at once."""
     said = reasons_in(catalogue, members)
     is_unread = any(each.waits for each in said)
-    if SIGN in own_codes(members):
+    if SIGN in resource_codes(members):
         said.append(diagnosis_in(catalogue, {"code": {"text": members.get("valueString")}}))
     codings = (
         e for code in json_objects([members.get("code")]) for e in json_objects(code.get("coding"))

@@ -48,7 +48,7 @@ from p2pmed.medical.care.visits import (
     is_heavy_as_before,
     usual_clinic_values,
 )
-from p2pmed.medical.catalogue import Catalogue
+from p2pmed.medical.catalogue import ConceptCatalogue
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.chart import (
     LATELY_DAYS,
@@ -114,7 +114,7 @@ class History:
     Without a ``catalogue``, as in the view, each uncoded diagnosis may be heart failure.
     """
 
-    def __init__(self, facts: Iterable[Fact], catalogue: Catalogue | None = None) -> None:
+    def __init__(self, facts: Iterable[Fact], catalogue: ConceptCatalogue | None = None) -> None:
         every, self._catalogue = list(facts), catalogue
         born = [each for each in every if isinstance(each, Born)]
         self._birth_date = max((each.birth_date for each in born), key=len, default="")

@@ -14,8 +14,8 @@ from zoneinfo import ZoneInfo
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.importing.choices import ImportChoices
-from p2pmed.functions.importing.column_mapping import NO_VALUE, MappedSheet, Row, table_in
-from p2pmed.functions.importing.fields import SKIP, Fields
+from p2pmed.functions.importing.column_mapping import NO_VALUE, MappedSheet, SheetRow, table_in
+from p2pmed.functions.importing.fields import SKIP_COLUMN, ImportFields
 from p2pmed.functions.importing.unread import read_lines
 from p2pmed.functions.table_files import IgnoredContent, left_out_of
 from p2pmed.functions.typed_dates import Stamp, zone_s
@@ -26,7 +26,7 @@ from p2pmed.medical.care.visits import usual_clinic_values
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 
-METER: Final = Fields.beside(__name__, "meter.toml")
+METER: Final = ImportFields.beside(__name__, "meter.toml")
 CHARS_MAX: Final = 8_000_000
 CELL_MAX: Final = 100
 AS_WRITTEN: Final = "as-written"
@@ -139,13 +139,13 @@ class _RowReader:
         self._table, self._units, self._vocabulary = table, units, words
         self._measures = [(e, *each) for e in _MEASURES for each in enumerate(table.places[e])]
         self._places = table.columns(*_MEASURES, "unit", "measure", "note", "warning")
-        unread = table.columns("note", SKIP) if table.grid.separator == "," else []
+        unread = table.columns("note", SKIP_COLUMN) if table.grid.separator == "," else []
         self._may_split = [at for at in table.columns(*_MEASURES) if at + 1 in unread]
         named = (METER.parted(table.head[at])[1] for at in table.columns("time", "date"))
         self._zone = next((each for each in named if METER.finds("zone", each)), "")
         self._known: dict[object, tuple[list[dict[str, str]], str]] = {}
 
-    def lines(self, row: Row) -> list[MeterLine]:
+    def lines(self, row: SheetRow) -> list[MeterLine]:
         """A measure's second column makes a second line."""
         table = self._table
         split = [at for at in self._may_split if _is_split(table, row, at)]
@@ -156,7 +156,7 @@ class _RowReader:
         (found, note), zone = self._known[key], table.cell(row, "zone") or self._zone
         return [MeterLine(row.number, _zoned(table, row, zone), typed, note) for typed in found]
 
-    def _typed(self, row: Row, note: str, split: list[int]) -> list[dict[str, str]]:
+    def _typed(self, row: SheetRow, note: str, split: list[int]) -> list[dict[str, str]]:
         table, words, found = self._table, self._vocabulary, dict[int, dict[str, str]]()
         own = table.cell(row, "unit")
         own = own if words.get(own, AS_WRITTEN) == AS_WRITTEN else words[own]
@@ -187,15 +187,15 @@ class _RowReader:
         return [*found.values()]
 
 
-def _is_split(table: MappedSheet, row: Row, at: int) -> bool:
+def _is_split(table: MappedSheet, row: SheetRow, at: int) -> bool:
     """``3,9`` between commas is 3, and its 9 would vanish in a column that is not read."""
     lines, pair = table.grid.lines, table.grid.separator.join(row.cells[at : at + 2])
     is_longer = lines[row.number - 1].count(",") > lines[table.start - 1].count(",")
-    is_odd = at + 1 in table.places["note"] or (is_longer and at + 1 in table.places[SKIP])
+    is_odd = at + 1 in table.places["note"] or (is_longer and at + 1 in table.places[SKIP_COLUMN])
     return is_odd and bool(re.fullmatch(r"\d+,\d\d?", pair))
 
 
-def _note(table: MappedSheet, row: Row) -> str:
+def _note(table: MappedSheet, row: SheetRow) -> str:
     """The line's words, and the names of the meter's warnings that are set."""
     warnings = table.places["warning"]
     return "; ".join(
@@ -205,7 +205,7 @@ def _note(table: MappedSheet, row: Row) -> str:
     )
 
 
-def _zoned(table: MappedSheet, row: Row, zone: str) -> Stamp:
+def _zoned(table: MappedSheet, row: SheetRow, zone: str) -> Stamp:
     """With the ``zone`` that the line or the name of a column gives."""
     if not zone or row.stamp.zone_s is not None:
         return row.stamp

@@ -26,18 +26,25 @@ from p2pmed.medical.care.monitoring.thresholds import HEART_FAILURE
 from p2pmed.medical.care.visits import METER_WORDS, PRESSURES, shown, usual_clinic_values
 from p2pmed.medical.catalogue import diagnosis_in, shipped_catalogue
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.fhir.common_elements import own_codes, status_of, time_of
+from p2pmed.medical.fhir.common_elements import resource_codes, resource_status, resource_time
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.findings import typed_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import is_of_another, stands_in_summary
+from p2pmed.medical.fhir.display.record_status import belongs_in_summary, is_about_other_person
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.stored_summary import death_of
 from p2pmed.medical.fhir.display.values import choice_text
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.fhir.observations import number_in, observations_in
 from p2pmed.medical.fhir.resources import occurred_ms, shown_day
-from p2pmed.medical.patient.chart import SAME, WEIGHT, Clue, clues_in, is_impossible, measured_codes
+from p2pmed.medical.patient.chart import (
+    SAME,
+    WEIGHT,
+    Clue,
+    is_impossible,
+    measured_codes,
+    pregnancy_clues_in,
+)
 from p2pmed.values import Redacted, replace
 
 Members: TypeAlias = Mapping[str, Any]
@@ -157,8 +164,8 @@ def facts_of(record: bytes, members: Members, *, written_ms: int, mine: bool) ->
         yield from (Dealt(tuple(text_or_empty(each.get("value")).split())) for each in named)
     elif kind == "CarePlan":
         yield from _plan(record, members, mine)
-    elif stands_in_summary(members) and not is_of_another(members):
-        yield from map(Bearing, clues_in(record, members))
+    elif belongs_in_summary(members) and not is_about_other_person(members):
+        yield from map(Bearing, pregnancy_clues_in(record, members))
         if kind == "Condition" and _may_be_heart_failure(members):
             yield Diagnosed(record, encode_json(dict(members)))
         elif kind == "Observation" and is_from_home(members):
@@ -170,8 +177,8 @@ def facts_of(record: bytes, members: Members, *, written_ms: int, mine: bool) ->
 def _weights(members: Members) -> Iterator[Weighed]:
     """A clinic's confirmed weights, also those in a panel or a report."""
     for each in observations_in(members):
-        is_sure = stands_in_summary(each) and status_of(each) != "preliminary"
-        is_own = WEIGHT in measured_codes(each) and not is_of_another(each)
+        is_sure = belongs_in_summary(each) and resource_status(each) != "preliminary"
+        is_own = WEIGHT in measured_codes(each) and not is_about_other_person(each)
         if is_sure and is_own and (value := _value("weight", each)[0]):
             yield Weighed(day_of(shown_day(each)), value)
 
@@ -196,7 +203,7 @@ def _plan(record: bytes, members: Members, mine: bool) -> Iterator[Plan]:
     coding = next(iter(json_objects(_inner(members, "category", "coding"))), {})
     every = str(_inner(members, "activity", "detail", "scheduledTiming", "repeat", "period"))
     is_ours = coding.get("system") == SYSTEM and coding.get("code") in tuple(Measure)
-    if is_ours and status_of(members) == "active" and every.isdecimal() and len(every) < 5:
+    if is_ours and resource_status(members) == "active" and every.isdecimal() and len(every) < 5:
         since, until = (day_of(_inner(members, "period", each)) for each in ("start", "end"))
         measure = Measure(coding["code"])
         yield Plan(
@@ -221,12 +228,12 @@ def _names() -> dict[str, str]:
 def _taken(record: bytes, members: Members, written_ms: int, mine: bool) -> Iterator[Taken]:
     found: dict[Measure, dict[str, tuple[Decimal | None, str]]] = {}
     for part in observations_in(members):
-        for name in filter(None, map(_names().get, own_codes(part))):
+        for name in filter(None, map(_names().get, resource_codes(part))):
             found.setdefault(Measure.of(name), {})[name] = _value(name, part)
-    if not _PANELS.isdisjoint(own_codes(members)):  # its parts may not be understood
+    if not _PANELS.isdisjoint(resource_codes(members)):  # its parts may not be understood
         found.setdefault(Measure.PRESSURE, {"upper": (None, choice_text(members, "value") or "?")})
     is_read, written = _inner(members, "method", "text") == AT_HOME, written_ms // DAY_MS
-    time = time_of(members)
+    time = resource_time(members)
     day, at = day_of(shown_day(members)), _moment(time)
     is_dated = 0 < day <= written + 1
     is_dated &= is_read or (at <= written_ms + AHEAD_MS and day >= written - OLDEST_DAYS)
@@ -245,7 +252,7 @@ def _taken(record: bytes, members: Members, written_ms: int, mine: bool) -> Iter
             at=at,
             values=values,
             text=_text(measure, texts, has_unit=is_whole and texts[0] not in METER),
-            doubted=status_of(members) == "preliminary" or is_misdated or not is_whole,
+            doubted=resource_status(members) == "preliminary" or is_misdated or not is_whole,
             origin=origin,
             mine=mine,
             when=_moment(origin.time_given) or day_of(origin.time_given) or at or day,

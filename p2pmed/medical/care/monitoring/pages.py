@@ -19,7 +19,7 @@ from p2pmed.medical.care.visits import usual_clinic_values
 from p2pmed.medical.pages.charts import Chart, chart
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.pages.today import choice, picked_day, picked_moment
+from p2pmed.medical.pages.today import parse_form_choice, picked_day, picked_moment
 
 DRAWN: Final = 60
 """The last so many readings of each measurement are in its chart."""
@@ -50,7 +50,9 @@ def add_monitoring(site: Site) -> None:
 async def _decide(site: Site, typed: Mapping[str, str]) -> None:
     reading, monitoring = site.handles.patient(typed.get("reading", "")), site.node.monitoring
     if "done" in typed:
-        await monitoring.close(reading, choice(Done, typed["done"]), note=typed.get("note", ""))
+        await monitoring.close(
+            reading, parse_form_choice(Done, typed["done"]), note=typed.get("note", "")
+        )
     elif "withdraw" in typed:
         await monitoring.withdraw(reading, reason="wrong-file")
     else:
@@ -66,7 +68,10 @@ async def _change(page: FormPage) -> None:
         every = whole_number(page.typed["every"], "every")
         if every is None or every > 366:
             raise Invalid("the quantity is missing", hint="enter a whole number, 1 or more")
-        measure, until = choice(Measure, page.typed["measure"]), picked_day(page.typed["until"])
+        measure, until = (
+            parse_form_choice(Measure, page.typed["measure"]),
+            picked_day(page.typed["until"]),
+        )
         await monitoring.plan(patient, measure, every, until=until)
     else:
         numbers: dict[str, Any] = {each.value: page.typed.get(each, "")[:40] for each in Measure}

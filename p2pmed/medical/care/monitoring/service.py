@@ -28,7 +28,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ALL_STAFF, CARE
 from p2pmed.functions.typed_dates import read_stamp
-from p2pmed.functions.typed_lookups import calendar_day, day_text, moment_ms
+from p2pmed.functions.typed_lookups import day_text, parse_clinic_date, parse_clinic_time
 from p2pmed.functions.wide_parameters import IntOrDate, OneOrMore
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.monitoring import formatters
@@ -66,19 +66,25 @@ from p2pmed.medical.care.monitoring.resources import (
     value_of,
 )
 from p2pmed.medical.care.monitoring.thresholds import Urgency
-from p2pmed.medical.care.visits import IN_THE_RECORD, FactKind, Person, VisitSubject, is_private
+from p2pmed.medical.care.visits import (
+    IN_THE_RECORD,
+    DayFactKind,
+    Person,
+    VisitSubject,
+    is_private,
+)
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.chart import OpenedChart
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.access.manual_restrictions import by_hand
+from p2pmed.medical.record.access.manual_restrictions import filing_as_chosen
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import record_row
-from p2pmed.medical.record.timeline import rivals_of
+from p2pmed.medical.record.timeline import rival_amendments
 from p2pmed.medical.record.typed.quantity_arguments import TextOrQuantity
 from p2pmed.sentences import join_sentences, say, say_amount
 from p2pmed.values import Moment, replace
@@ -120,7 +126,7 @@ Device: TypeAlias = Annotated[
 
 
 def _taken_ms(desk: Desk, text: str) -> int:
-    at_ms, days = moment_ms(desk.days, text, "at"), desk.days
+    at_ms, days = parse_clinic_time(desk.days, text, "at"), desk.days
     has_hour = ":" in text or read_stamp(text.strip()) is not None
     return at_ms if has_hour or at_ms != days.begins_ms(days.begun(at_ms)) else WholeDay(at_ms)
 
@@ -269,7 +275,7 @@ class Monitoring:
         """``known`` has the day and the ``_steady_midnight`` of each date that was read already."""
         days, stamp = self._node.desk.days, line.stamp
         if stamp.date not in known:
-            day = calendar_day(days, stamp.date, line_named(line.number))
+            day = parse_clinic_date(days, stamp.date, line_named(line.number))
             known[stamp.date] = day, self._steady_midnight(day)
         day, midnight = known[stamp.date]
         if stamp.second == NO_HOUR:
@@ -366,7 +372,9 @@ class Monitoring:
         """Readings that were corrected or retracted: a meter keeps them, and sends them again."""
         node, state = self._node, self._node.state()
         rows = ((each, record_row(state, each)) for each in node.timelines.names(patient))
-        ids = {each for each, row in rows if row and (row.retracted or rivals_of(state, each))}
+        ids = {
+            each for each, row in rows if row and (row.retracted or rival_amendments(state, each))
+        }
         items = await node.timelines.held_items(patient, person=True, only=ids) if ids else []
         read = [
             (e, await parse_record(e.resource))
@@ -486,7 +494,7 @@ class Monitoring:
         )
         return AlarmedPatients(alarms=tuple(reported))
 
-    @act(CARE, example="77c0 called", within=by_hand, reads_to="decide")
+    @act(CARE, example="77c0 called", within=filing_as_chosen, reads_to="decide")
     async def close(
         self,
         reading: Record,
@@ -550,7 +558,7 @@ class Monitoring:
         plans = [e for e in history.plans if e.mine and (e.until or today) >= today]
         at_clinics = node.visits._agenda.facts(self._names(person.patient) if plans else ())
         measured = [
-            e for facts in at_clinics.values() for e in facts if e.what is FactKind.MEASURED
+            e for facts in at_clinics.values() for e in facts if e.what is DayFactKind.MEASURED
         ]
         for plan in () if history.died else plans:
             days = (e.day for e in measured if e.code == plan.measure.first and e.day <= today)

@@ -10,7 +10,7 @@ from decimal import Decimal
 from enum import StrEnum
 from typing import Any, Final, Literal
 
-from p2pmed.medical.catalogue import Catalogue, Certainty, diagnosis_in, shipped_catalogue
+from p2pmed.medical.catalogue import Certainty, ConceptCatalogue, diagnosis_in, shipped_catalogue
 from p2pmed.sentences import say
 from p2pmed.values import Value, field
 
@@ -39,7 +39,9 @@ class Illness(Value):
         """Whether one of some codes is among them."""
         return any(each.startswith(self.icd) for each in codes)
 
-    def is_in(self, condition: Mapping[str, Any], catalogue: Catalogue | None = None) -> bool:
+    def is_in(
+        self, condition: Mapping[str, Any], catalogue: ConceptCatalogue | None = None
+    ) -> bool:
         """Whether a FHIR Condition is one of them."""
         meant = diagnosis_in(catalogue or shipped_catalogue(), condition)
         return meant.certainty is not Certainty.RULED_OUT and self.has(meant.codes)

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 
 FUNCTION: Final = Function(
@@ -18,7 +18,7 @@ FUNCTION: Final = Function(
     help="care pathways: load them, start them, and see which steps are due or were missed",
     service="p2pmed.medical.care.pathways.service:Pathways",
     attribute="pathways",
-    places=CLINICS,
+    places=CLINIC_DEVICE_ROLES,
     context="records",
     needs=("charts", "codes", "resources", "timelines", "visits"),
     views=(

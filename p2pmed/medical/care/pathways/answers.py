@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.care.pathways.pathway_comparison import Compared
 from p2pmed.values import Redacted, Value
@@ -164,7 +164,7 @@ class Progress(NotedAnswer, Redacted):
     """Every pathway that a patient is on."""
 
     pathways: tuple[Followed, ...]
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word the patient's record is, and of which date."""
     due: tuple[Due, ...] = ()
     """The forms of programmes that the patient needs."""

@@ -17,7 +17,7 @@ from p2pmed.medical.catalogue import (
     shipped_catalogue,
 )
 from p2pmed.medical.catalogue.proposals import proposed_problems
-from p2pmed.medical.fhir.display.record_status import is_over
+from p2pmed.medical.fhir.display.record_status import is_no_longer_current
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
@@ -44,7 +44,12 @@ def _mentions(members: Mapping[str, Any]) -> list[tuple[Diagnosis, bool]]:
         return [(each, False) for each in reasons_in(shipped_catalogue(), members)]
     meant = diagnosis_in(shipped_catalogue(), members)
     is_open = meant.waits or meant.certainty is Certainty.SUSPECTED
-    return [(meant, not is_open or meant.certainty is Certainty.RULED_OUT or is_over(members))]
+    return [
+        (
+            meant,
+            not is_open or meant.certainty is Certainty.RULED_OUT or is_no_longer_current(members),
+        )
+    ]
 
 
 def _codes(meant: Diagnosis) -> tuple[str, ...]:

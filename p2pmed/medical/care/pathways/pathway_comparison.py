@@ -12,7 +12,7 @@ from enum import StrEnum
 from typing import Any, Final
 
 from p2pmed.medical.care.pathways.plan import Plan, Step, codings_of
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.values import Value, replace
 
 
@@ -201,7 +201,7 @@ _LINKS: Final = ("basedOn", "result", "partOf", "report", "authorizingPrescripti
 
 def done_of(resource: Mapping[str, Any], record: bytes, day: date) -> Done | None:
     """What a record says was done or not done on ``day``; ``None`` if it says neither."""
-    kind, status = str(resource.get("resourceType")), status_of(resource)
+    kind, status = str(resource.get("resourceType")), resource_status(resource)
     if kind not in HAPPENED:
         return None
     is_order = resource.get("intent") in _ORDERS and not resource.get("doNotPerform")

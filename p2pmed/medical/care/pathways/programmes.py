@@ -16,14 +16,20 @@ from typing import Any, Final
 
 from p2pmed.medical.care.pathways.answers import Due, ProgrammeCounts
 from p2pmed.medical.care.pathways.plan import Programme
-from p2pmed.medical.catalogue import Catalogue, Certainty, diagnosis_in
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.catalogue import Certainty, ConceptCatalogue, diagnosis_in
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import is_of_another, stands_in_summary
+from p2pmed.medical.fhir.display.record_status import belongs_in_summary, is_about_other_person
 from p2pmed.medical.fhir.json import decimal_of
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import SourceRecord, age_of, days_of, moment_of, problems_of
+from p2pmed.medical.patient.chart import (
+    SourceRecord,
+    age_of,
+    fhir_date_range,
+    problems_of,
+    resource_moment_ms,
+)
 from p2pmed.values import Redacted, replace
 
 AGAIN_MAX: Final = 366
@@ -61,8 +67,8 @@ def contact_in(members: Mapping[str, Any], *, here: bool) -> Contact | None:
     """What a QuestionnaireResponse says; ``None`` for any other resource, or an unfinished one."""
     if members.get("resourceType") != "QuestionnaireResponse":
         return None
-    days = days_of(text_or_empty(members.get("authored"))[:10])
-    if not days or status_of(members) not in ("completed", "amended"):
+    days = fhir_date_range(text_or_empty(members.get("authored"))[:10])
+    if not days or resource_status(members) not in ("completed", "amended"):
         return None
     said = {
         text_or_empty(item.get("linkId")): answer
@@ -74,7 +80,7 @@ def contact_in(members: Mapping[str, Any], *, here: bool) -> Contact | None:
     return Contact(
         form=text_or_empty(members.get("questionnaire")).partition("|")[0],
         day=days[0],
-        at=moment_of({"authoredOn": members["authored"]}),
+        at=resource_moment_ms({"authoredOn": members["authored"]}),
         counts=said.get("counts", {}).get("valueBoolean") is not False,
         at_goal=at_goal if isinstance(at_goal, bool) else None,
         again=int(again) if 0 < again <= AGAIN_MAX else 0,
@@ -84,15 +90,15 @@ def contact_in(members: Mapping[str, Any], *, here: bool) -> Contact | None:
 
 def move_in(members: Mapping[str, Any]) -> tuple[date, int] | None:
     """When a call, or a vaccine that was not given, says that the person lives elsewhere."""
-    match members.get("resourceType"), status_of(members):
+    match members.get("resourceType"), resource_status(members):
         case "Task", "completed":
             said = [each.get("valueCode") for each in json_objects(members.get("output"))]
         case "Immunization", "not-done":
             said = [concept_text(members.get("statusReason"))]
         case _:
             return None
-    days = days_of(occurred_day(members))
-    return (days[0], moment_of(members)) if days and "moved" in said else None
+    days = fhir_date_range(occurred_day(members))
+    return (days[0], resource_moment_ms(members)) if days and "moved" in said else None
 
 
 def lives_here(who: Resident, every: Iterable[Programme], day: date) -> bool:
@@ -107,10 +113,10 @@ def lives_here(who: Resident, every: Iterable[Programme], day: date) -> bool:
 
 
 def illness_codes(
-    records: Iterable[SourceRecord], day: date, catalogue: Catalogue
+    records: Iterable[SourceRecord], day: date, catalogue: ConceptCatalogue
 ) -> tuple[str, ...]:
     """The codes of what is diagnosed by ``day`` and has not ended, as the chart reads it."""
-    own = [e for e in records if stands_in_summary(e[1]) and not is_of_another(e[1])]
+    own = [e for e in records if belongs_in_summary(e[1]) and not is_about_other_person(e[1])]
     problems = problems_of(own, day, closed=False, catalogue=catalogue).items
     meant = (diagnosis_in(catalogue, each.resource) for each in problems if each.day <= str(day))
     return tuple(
@@ -126,7 +132,7 @@ def belongs(programme: Programme, who: Resident, day: date) -> bool | None:
 
     Who may be old enough counts as such, and so does whoever has the illness at an unknown age.
     """
-    died, born = days_of(who.died), days_of(who.birth_date)
+    died, born = fhir_date_range(who.died), fhir_date_range(who.birth_date)
     if (who.died and (not died or died[0] <= day)) or (born and born[0] > day):
         return False
     if programme.codes and not any(each.startswith(programme.codes) for each in who.codes):
@@ -184,7 +190,7 @@ def _left_on(programme: Programme, who: Resident, day: date) -> date | None:
     own = [each.day for each in _contacts(programme, who, day) if each.day.year == day.year]
     if not own:
         return None
-    ends = [on for on, _ in who.moved if on >= own[-1]] + [*(days_of(who.died) or ())[:1]]
+    ends = [on for on, _ in who.moved if on >= own[-1]] + [*(fhir_date_range(who.died) or ())[:1]]
     left = max(own[-1], min([day, *ends]))
     return left if belongs(programme, replace(who, died=""), left) else None
 

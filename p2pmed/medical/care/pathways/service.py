@@ -19,7 +19,7 @@ from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.desk import Rows
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, CARE
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.pathways import formatters
@@ -53,14 +53,14 @@ from p2pmed.medical.care.terminology import (
     FILE_BYTES_MAX,
     Resource,
     find_work,
+    loaded_terminologies,
     open_package,
     put,
     remove,
     work_bytes,
-    works,
 )
 from p2pmed.medical.countries import country_of, resources_of
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.rest.questions import Question
@@ -103,7 +103,7 @@ class Pathways:
 
     # --- which there are ----------------------------------------------------------------------
 
-    @act(ADMINISTRATOR, example="/media/stick/diabetes.json", words=formatters.listed, does="Save")
+    @act(ADMIN_ROLES, example="/media/stick/diabetes.json", words=formatters.listed, does="Save")
     async def load(
         self, file: Annotated[str, Says(help="a PlanDefinition, or a FHIR package", form="path")]
     ) -> AllPathways:
@@ -137,7 +137,7 @@ class Pathways:
         """Care pathways that are loaded, and those of the place's country."""
         return AllPathways(tuple(map(_pathway_answer, await self._loaded())))
 
-    @act(ADMINISTRATOR, example="'Diabetes, first year'", words=formatters.listed, deletes=True)
+    @act(ADMIN_ROLES, example="'Diabetes, first year'", words=formatters.listed, deletes=True)
     async def remove(self, pathway: PathwayName) -> AllPathways:
         """Remove a pathway; patients' records are not changed."""
         await self._node.desk.library.write(
@@ -147,7 +147,7 @@ class Pathways:
 
     async def _loaded(self) -> list[Plan]:
         found = await self._node.desk.library.read(
-            lambda rows: tuple(works(rows, f"type = '{PLAN}' AND newest"))
+            lambda rows: tuple(loaded_terminologies(rows, f"type = '{PLAN}' AND newest"))
         )
         loaded = [read_plan(work.body.encode(), work.called) for work in found]
         shipped = _shipped(country_of(self._node.desk).code)
@@ -500,7 +500,7 @@ def _begun(
     the last period.
     """
     for item, resource in records:
-        if item.kind == "CarePlan" and status_of(resource) == "active":
+        if item.kind == "CarePlan" and resource_status(resource) == "active":
             start = str(resource.get("period", {}).get("start", ""))[:10]
             try:
                 since = date.fromisoformat(start)

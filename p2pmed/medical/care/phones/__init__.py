@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 
 if TYPE_CHECKING:  # what other functions may import
@@ -17,7 +17,7 @@ if TYPE_CHECKING:  # what other functions may import
 
 __all__ = ["FUNCTION", "Phones"]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="phone",
@@ -25,7 +25,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.phones.service:Phones",
     attribute="phones",
     local=("p2pmed.medical.care.phones.lists",),
-    places=CLINICS,
+    places=CLINIC_DEVICE_ROLES,
     context="records",
     needs=("charts", "search", "timelines", "tokens", "vaccines", "visits"),
     erase="p2pmed.medical.care.phones.lists:erase",

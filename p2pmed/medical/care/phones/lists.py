@@ -30,7 +30,7 @@ from p2pmed.medical.record.access.ended_access import revoking
 from p2pmed.values import Redacted, replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.functions.hooks import Erased
@@ -249,7 +249,7 @@ class PhoneRows:
         return REVOKED.get(self._node.desk.disk, name) != self._revoked()
 
     def _revoked(self) -> bytes:
-        return digest("phone revoked", b"".join(sorted(revoking(self._node.desk))))
+        return labelled_digest("phone revoked", b"".join(sorted(revoking(self._node.desk))))
 
     async def note(self, carried: Carried) -> None:
         """Where a visit stands now; of one that is saved only that is kept."""

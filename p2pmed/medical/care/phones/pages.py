@@ -21,10 +21,15 @@ from p2pmed.errors import INPUT_ERRORS, REQUEST_ERRORS, Invalid
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.care.phones.answers import LentList
 from p2pmed.medical.care.phones.lists import State
-from p2pmed.medical.care.visits import Recorded, Typed, texts_of, usual_clinic_values
+from p2pmed.medical.care.visits import (
+    Recorded,
+    TypedFieldTexts,
+    typed_field_lines,
+    usual_clinic_values,
+)
 from p2pmed.medical.care.visits.field_pages import typed_form
 from p2pmed.medical.clinic_time import clinic_today
-from p2pmed.medical.pages.people import Row, rows_of, search
+from p2pmed.medical.pages.people import Row, people_rows, search
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.today import Saved
 from p2pmed.medical.patient.chart import spoken_age
@@ -51,13 +56,15 @@ def add_phones(site: Site) -> None:
 
     async def lent(request: web.Request) -> web.StreamResponse:
         typed = await typed_form(request)
-        if "find" in typed and (texts_of(typed, "who") or not texts_of(typed, "pin")):
+        if "find" in typed and (
+            typed_field_lines(typed, "who") or not typed_field_lines(typed, "pin")
+        ):
             return await _page(site, request, typed)
-        chosen = tuple(map(site.handles.patient, texts_of(typed, "patient")))
+        chosen = tuple(map(site.handles.patient, typed_field_lines(typed, "patient")))
         try:
             if not chosen:
                 raise Invalid("nobody is chosen", hint="tick the patients to visit")
-            by, pin = ("".join(texts_of(typed, name)) for name in ("by", "pin"))
+            by, pin = ("".join(typed_field_lines(typed, name)) for name in ("by", "pin"))
             made = await phones.lend(chosen, pin=pin, by=by)
         except INPUT_ERRORS as error:
             return await _page(site, request, typed, fault=error.with_hint)
@@ -100,16 +107,16 @@ def add_phones(site: Site) -> None:
 async def _page(
     site: Site,
     request: web.Request,
-    typed: Typed,
+    typed: TypedFieldTexts,
     *,
     fault: str = "",
     saved: Sequence[tuple[str, str, Recorded, tuple[str, ...]]] = (),
 ) -> web.StreamResponse:
     """The whole page, with what was typed already."""
-    node, chosen = site.node, texts_of(typed, "patient")
+    node, chosen = site.node, typed_field_lines(typed, "patient")
     due = dict(await node.phones.round())
     round_ = {site.handles.handle(who): why for who, why in due.items()}
-    text = texts_of(typed, "who")
+    text = typed_field_lines(typed, "who")
     found = (await search(node, name=text[0])).patients if text else ()
     rows = await _choices(site, due, [*map(site.handles.patient, chosen)], found)
     waiting = (await node.phones.waiting()).waiting
@@ -126,7 +133,7 @@ async def _page(
         waiting=waiting,
         saved=saved,
         lists=[each for each in node.phones.lists().lists if each.state in ("offered", "taken")],
-        by="".join(texts_of(typed, "by")) or node.sessions.name,
+        by="".join(typed_field_lines(typed, "by")) or node.sessions.name,
         **_way(node.pages.show()),
     )
 
@@ -147,7 +154,7 @@ async def _choices(
         details = await listed_details(node, added) if added else {}
     others = [(each, details.get(each)) for each in added]
     others += ((each.patient, each.demographics) for each in found if each.patient not in taken)
-    return [*listed, *await rows_of(site, others)]
+    return [*listed, *await people_rows(site, others)]
 
 
 def _way(shared: SharedPages, made: LentList | None = None) -> dict[str, Any]:

@@ -15,7 +15,7 @@ import msgspec
 
 from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError
-from p2pmed.identity.sealing import derive
+from p2pmed.identity.sealing import derive_hkdf
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, field
 
@@ -121,7 +121,7 @@ def keys_of(pin: str, code: str) -> tuple[bytes, bytes]:
     Takes a good part of a second.
     """
     typed = f"{pin}\n{typed_code(code)}".encode()
-    both = derive(hashlib.pbkdf2_hmac("sha256", typed, SALT, ROUNDS), salt=b"", info=SALT)
+    both = derive_hkdf(hashlib.pbkdf2_hmac("sha256", typed, SALT, ROUNDS), salt=b"", info=SALT)
     return both[:16], both[32:]
 
 

@@ -16,7 +16,7 @@ from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ALL_STAFF, CARE
-from p2pmed.functions.typed_lookups import find_one
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.sealing import pad
 from p2pmed.ledger.drafts import Draft
@@ -59,7 +59,7 @@ from p2pmed.medical.care.visits import (
 )
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.record.access.ended_access import has_ended
+from p2pmed.medical.record.access.ended_access import has_access_ended
 from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.reads import BY_PHONE, CARRIER_DOMAIN
@@ -238,7 +238,7 @@ class Phones:
     async def end(self, which: ListId) -> PhoneLists:
         """Cancel a lost phone's list; it is deleted when that phone next connects."""
         names = (name for name, _ in self.rows.lists())
-        name = find_one(names, which, "list", "see `p2pmed phone lists`")
+        name = find_by_id_prefix(names, which, "list", "see `p2pmed phone lists`")
         await self.rows.move(name, State.ENDED)
         return self.lists()
 
@@ -291,7 +291,7 @@ class Phones:
             )
         async with self._saving:  # whoever answered before has settled it
             every = {each.visit: each for each in self._came()}
-            carried = every[find_one(every, visit, "visit", "see `p2pmed phone waiting`")]
+            carried = every[find_by_id_prefix(every, visit, "visit", "see `p2pmed phone waiting`")]
             if drop:
                 await self._visits.drop(carried)
                 found = None
@@ -327,7 +327,7 @@ class Phones:
                 secrets = self._secrets(name) if self.rows.holds(name) else None
         except Locked:
             return not self.rows.is_in_doubt(name)
-        if secrets and any(has_ended(self._node.desk, each) for each in secrets.people):
+        if secrets and any(has_access_ended(self._node.desk, each) for each in secrets.people):
             await self.rows.move(name, State.ENDED)
         return True
 

@@ -21,7 +21,7 @@ from p2pmed.medical.care.phones.phone_payloads import (
 )
 from p2pmed.medical.care.visits import Recorded, usual_clinic_values
 from p2pmed.medical.clinic_time import clinic_today
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects, text_or_empty
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.patient.search.namesakes import namesakes
@@ -30,7 +30,7 @@ from p2pmed.medical.record.typed.resources import Demographics, PatientName
 from p2pmed.sentences import join_sentences, say, say_as
 from p2pmed.system.local_time import local_datetime, utc_at
 from p2pmed.values import Moment, replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.phones.context import PhonesContext
@@ -228,7 +228,7 @@ class PhoneVisits:
             if item.kind == "Encounter" and item.resource is not None:
                 members = await parse_record(item.resource)
                 times = (members.get("period") or {}).values()
-                if status_of(members) == "finished" and at_ms // 1_000 in map(_second, times):
+                if resource_status(members) == "finished" and at_ms // 1_000 in map(_second, times):
                     return True
         return False
 
@@ -236,7 +236,7 @@ class PhoneVisits:
 def _pseudonym(new: NewPerson, secrets: Secrets) -> bytes:
     """Of somebody whom a phone met first: the same in each of its visits."""
     token, person = bytes.fromhex(secrets.token), bytes.fromhex(new.id)
-    return digest("met by a phone", token + person)[:16]
+    return labelled_digest("met by a phone", token + person)[:16]
 
 
 def _opened(carried: Carried, secrets: Secrets | None) -> tuple[CarriedVisit, Secrets]:

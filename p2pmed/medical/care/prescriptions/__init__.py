@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 from p2pmed.functions.function import MEDICINES, Function
 
 if TYPE_CHECKING:  # what other functions may import
@@ -46,7 +46,7 @@ if TYPE_CHECKING:  # what other functions may import
         PRESCRIPTIONS,
         Facts,
         State,
-        facts_of,
+        prescription_facts,
         was_given,
     )
     from p2pmed.medical.care.prescriptions.sheet import number_of
@@ -74,7 +74,6 @@ __all__ = [
     "Voiding",
     "billed_with",
     "excess",
-    "facts_of",
     "fill_of",
     "fills_under",
     "is_own_request",
@@ -88,13 +87,14 @@ __all__ = [
     "prescribed_for",
     "prescribed_here",
     "prescribed_line",
+    "prescription_facts",
     "prescriptions_of",
     "void_tag",
     "was_given",
     "written_here",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="prescription",

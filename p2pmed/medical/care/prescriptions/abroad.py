@@ -16,9 +16,9 @@ from p2pmed.medical.care.prescriptions.prescription_lookup import (
     FoundPrescription,
     thing_of,
 )
-from p2pmed.medical.care.prescriptions.rows import ENDED, GIVEN, HELD, VOIDED, facts_of
+from p2pmed.medical.care.prescriptions.rows import ENDED, GIVEN, HELD, VOIDED, prescription_facts
 from p2pmed.mesh.qualifications import is_registered, qualifications
-from p2pmed.mesh.questions import Lookup
+from p2pmed.mesh.questions import QuestionState
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -28,10 +28,10 @@ if TYPE_CHECKING:
 POLL_S: Final = 0.2
 
 
-def look_up_prescription(lookup: Lookup, arguments: Sequence[bytes]) -> None:
+def look_up_prescription(lookup: QuestionState, arguments: Sequence[bytes]) -> None:
     """A prescription by its id and signer: all that was done with it, and its prescriber."""
     prescription, signer = arguments
-    facts, issue = facts_of(lookup.state, prescription), lookup.entry(prescription)
+    facts, issue = prescription_facts(lookup.state, prescription), lookup.entry(prescription)
     place = lookup.place_of(signer)
     is_registered(lookup.general)
     qualifications(lookup.general, (issue and issue.envelope.actor) or signer)
@@ -50,7 +50,7 @@ def look_up_prescription(lookup: Lookup, arguments: Sequence[bytes]) -> None:
                 VOIDED.get(lookup.state, key)
 
 
-def look_up_hold(lookup: Lookup, arguments: Sequence[bytes]) -> None:
+def look_up_hold(lookup: QuestionState, arguments: Sequence[bytes]) -> None:
     """A prescription and a hold on it: the verdict of the ledger that decides, once it has one."""
     issue, hold = map(lookup.entry, arguments)
     if issue is None or hold is None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import ClassVar
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.care.prescriptions.rows import State
@@ -107,7 +107,7 @@ class Shown(NotedAnswer, Redacted, kw_only=True):
     """That this place may give now: less than ``left`` where the prescriber's mesh cannot agree."""
     caution: str = ""
     """What to check about its prescriber first."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""
 
 

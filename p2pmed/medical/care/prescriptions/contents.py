@@ -17,9 +17,9 @@ from p2pmed.identity import sealing
 from p2pmed.identity.persons import Countersignature
 from p2pmed.medical.care.prescriptions.short_steps import spelled_out
 from p2pmed.medical.record import named_things
-from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of
+from p2pmed.medical.record.decided_entries import DecidedEntry, categorised_contents
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
-from p2pmed.medical.record.named_things import NameUse, key_of_one, next_unlinkable_names
+from p2pmed.medical.record.named_things import UnlinkableNameUse, key_of_one, next_unlinkable_names
 from p2pmed.medical.record.sealed_body import SealBinding, SealedContent, open_body, seal_body
 from p2pmed.medical.supply.medicines import Unit
 from p2pmed.wire import codec
@@ -89,7 +89,7 @@ class PharmacyDispensing(Wire):
 
 def names_of(key: CategoryKey, patient: bytes, first: int) -> list[bytes]:
     """The next ``NAMES_AT_ONCE`` names (16 bytes) for prescriptions of a patient."""
-    return next_unlinkable_names(NameUse.PRESCRIPTION, key, patient, first)
+    return next_unlinkable_names(UnlinkableNameUse.PRESCRIPTION, key, patient, first)
 
 
 def key_of(key: CategoryKey, name: bytes) -> bytes:
@@ -109,7 +109,7 @@ def seal_prescribed(
     ``place.patient`` is the prescription's name.
     Its key derives from ``usual`` unless it is restricted. Raises ``Denied``.
     """
-    contents = contents_of(decided)
+    contents = categorised_contents(decided)
     return _sealed(contents, key_of(decided.key_or(usual), place.patient), place, entropy)
 
 

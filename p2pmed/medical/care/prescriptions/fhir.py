@@ -33,8 +33,8 @@ from p2pmed.medical.patient.chart import is_own_request as is_own_request
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference, without_empty
 from p2pmed.medical.supply.medicines import (
     GTIN_SYSTEM,
-    LIST,
     LOT,
+    MEDICINE_LIST_SYSTEM,
     CheckedProduct,
     Medicine,
     MedicineOrder,
@@ -247,7 +247,7 @@ def _dispensed_members(
 
 def goods_members(goods: FilledGoods, text: str, bill: bytes) -> dict[str, Any]:
     """The elements of a MedicationDispense that say its product, amount, lots and bill."""
-    codes = (LIST, goods.code), (GTIN_SYSTEM, goods.gtin)
+    codes = (MEDICINE_LIST_SYSTEM, goods.code), (GTIN_SYSTEM, goods.gtin)
     coding = [{"system": system, "code": code} for system, code in codes if code]
     return without_empty(
         identifier=[

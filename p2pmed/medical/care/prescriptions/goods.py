@@ -13,7 +13,7 @@ from typing import Final
 from p2pmed.medical.care.prescriptions.contents import PACKS_MAX, PharmacyDispensing
 from p2pmed.medical.supply.medicines import BILL_BYTES, Unit
 from p2pmed.values import Redacted
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 _LOT: Final = "lot "
 _JOINT: Final = re.compile(", (?=lot |pack )")
@@ -89,4 +89,4 @@ def after_goods(dispensed: PharmacyDispensing) -> tuple[str, ...]:
 
 def bill_of_supply(key: bytes, given: bytes) -> bytes:
     """The secret name of the bill for the transaction ``given``, by the prescription's key."""
-    return digest("bill", key + given)[:BILL_BYTES]
+    return labelled_digest("bill", key + given)[:BILL_BYTES]

@@ -22,9 +22,9 @@ from p2pmed.medical.care.prescriptions.rows import GIVEN
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import entries_under_names, medicine_keys
-from p2pmed.medical.record.access.returned_records import SENT_BACK
+from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
 from p2pmed.medical.record.keys.keyring import WrappedKeys
-from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.patients import PATIENT_TABLE
 from p2pmed.medical.record.typed.fields import fhir_json
 from p2pmed.medical.supply.drugs import (
     HANDED,
@@ -32,7 +32,7 @@ from p2pmed.medical.supply.drugs import (
     PartOver,
     is_customer,
     is_for_customer,
-    patient_of,
+    pack_recipient,
     taking_back,
 )
 from p2pmed.medical.supply.medicines import Unit
@@ -57,7 +57,7 @@ HAND_OVERS: Final = View(
     name="hand-overs",
     tables={"hand_over": "kind TEXT, subject BLOB, author BLOB, written INT"},
     indexes=("hand_over (author, written)", "hand_over (subject)"),
-    kinds=(GAVE, "prescription.undo", *HANDED, SENT_BACK),
+    kinds=(GAVE, "prescription.undo", *HANDED, RESULT_RETURN_TYPE),
     transaction=_row,
     kept_only=True,
 )
@@ -181,7 +181,7 @@ def _customers_pack(desk: NodeDesk, entry: Entry, body: HandOver | PartOver) -> 
         ),
         bill=name,
         is_undone=taking_back(desk, entry) is not None,
-        patient=patient_of(desk, entry) or name,
+        patient=pack_recipient(desk, entry) or name,
         is_in_record=body.note is not None,
     )
 
@@ -248,7 +248,9 @@ async def _owners(node: _WithSearch, names: set[str], wanted: set[bytes]) -> dic
             found |= _prescription_names(node, patient)
     if wanted - found.keys():
         # The sheet has the name of its day, which may have been corrected since.
-        async for patient in node.desk.paced([key for key, _ in PATIENTS.scan(node.state())], 50):
+        async for patient in node.desk.paced(
+            [key for key, _ in PATIENT_TABLE.scan(node.state())], 50
+        ):
             if len(node.people.versions(patient)) > 1:
                 found |= _prescription_names(node, patient)
     return found

@@ -40,11 +40,11 @@ from p2pmed.medical.care.prescriptions.rows import GIVEN, PRESCRIPTIONS, VOIDED
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.record.access.case_texts import is_of_this_place
-from p2pmed.medical.record.access.ended_access import last_no, revoking, under_no
+from p2pmed.medical.record.access.ended_access import last_access_decline, revoking, under_no
 from p2pmed.medical.record.access.medicine_names import (
-    closed_keys,
     entries_under_names,
     medicine_keys,
+    restricted_category_keys,
 )
 from p2pmed.medical.record.access.recall_contacts import closed_sheets
 from p2pmed.medical.record.access.refiled_categories import is_shut, opening_key
@@ -53,8 +53,8 @@ from p2pmed.medical.record.keys.category_keys import CategoryKey
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.links import links_of
 from p2pmed.medical.record.origins import with_origin
-from p2pmed.medical.record.patients import PATIENTS
-from p2pmed.medical.record.unlinkable_notes import NOTE
+from p2pmed.medical.record.patients import PATIENT_TABLE
+from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.medical.supply.medicines import marks_in
 from p2pmed.values import replace
 
@@ -69,7 +69,7 @@ if TYPE_CHECKING:
 
 PRESCRIBED: Final = "prescription.issue"
 GAVE: Final = "prescription.give"
-SHOWN: Final = frozenset({PRESCRIBED, GAVE, NOTE})
+SHOWN: Final = frozenset({PRESCRIBED, GAVE, RECORD_NOTE_TYPE})
 
 
 def _entries(node: Records, patient: bytes) -> Iterator[tuple[bytes, Entry]]:
@@ -166,7 +166,9 @@ async def audit_lines(
     wanted, anybodys = {e.id for e in corrected if is_ours(node.desk, e)}, set(unopened)
     if wanted or anybodys:
         # The sheet has the name of its day; the view of names has today's.
-        async for patient in node.desk.paced([key for key, _ in PATIENTS.scan(node.state())], 50):
+        async for patient in node.desk.paced(
+            [key for key, _ in PATIENT_TABLE.scan(node.state())], 50
+        ):
             sought = wanted | anybodys if len(node.people.versions(patient)) > 1 else anybodys
             if sought and _has(node, patient, sought):
                 owners.append(patient)
@@ -227,7 +229,7 @@ async def _candidates(node: PrescriptionsContext, found: FoundPrescription) -> A
         for person in named_so.patients:
             yield person.patient
     if is_own:
-        for patient in [key for key, _ in PATIENTS.scan(node.state())]:
+        for patient in [key for key, _ in PATIENT_TABLE.scan(node.state())]:
             yield patient
             await yield_to_loop()
 
@@ -242,10 +244,10 @@ def _opened(
         found = opened(node.desk, prescription, key)
         if found.prescribed is not None:
             return found
-        keys = (key_of(each, found.name) for each in closed_keys(node, patient))
+        keys = (key_of(each, found.name) for each in restricted_category_keys(node, patient))
         entry = node.find(prescription)
         reported = opening_key(node, patient, entry) if entry else None
-        first = () if reported is None and last_no(node.desk, patient) else (reported,)
+        first = () if reported is None and last_access_decline(node.desk, patient) else (reported,)
         tried = (opened(node.desk, prescription, each) for each in (*first, *keys))
         return next((each for each in tried if each.prescribed is not None), found)
     except INPUT_ERRORS:
@@ -272,7 +274,7 @@ async def prescribed_notes(node: Records, patient: bytes, entries: Sequence[Entr
     keys, beside = dict[bytes, bytes](), dict[bytes, list[Entry]]()
     for key, entry in _entries(node, patient):
         keys[entry.id] = key
-        for about in entry.envelope.refs if entry.kind == NOTE else ():
+        for about in entry.envelope.refs if entry.kind == RECORD_NOTE_TYPE else ():
             beside.setdefault(about, []).append(entry)
     notes = (_note(node, patient, e, keys.get(e.id, b""), beside.get(e.id, ())) for e in entries)
     return [note async for note in node.desk.paced(notes, 25) if note is not None]
@@ -282,7 +284,7 @@ def _note(
     node: Records, patient: bytes, entry: Entry, key: bytes, beside: Sequence[Entry]
 ) -> Result | None:
     """``beside`` are the notes about ``entry``."""
-    if entry.kind == NOTE:
+    if entry.kind == RECORD_NOTE_TYPE:
         note = read_note(node, patient, entry)
         if note is None or note.kind == MARKS_NOTE or _is_undone(node, patient, entry, note, key):
             return None
@@ -354,12 +356,14 @@ def _is_undone(node: Records, patient: bytes, entry: Entry, note: Result, key: b
 def _sealed_as(node: Records, patient: bytes, found: FoundPrescription) -> Category:
     """Of one that the key for medicines does not open: its words need not say why."""
     assert found.prescribed is not None
-    keys = (e for e in closed_keys(node, patient) if key_of(e, found.name) == found.key)
+    keys = (
+        e for e in restricted_category_keys(node, patient) if key_of(e, found.name) == found.key
+    )
     return next((each.category for each in keys), secret_in(found.prescribed) or NARROWEST_CATEGORY)
 
 
 def _own_key(node: Records, entry: Entry, key: CategoryKey) -> bytes:
-    if entry.kind == NOTE:
+    if entry.kind == RECORD_NOTE_TYPE:
         return own_key_of_note(node, entry, key)
     with suppress(*INPUT_ERRORS):
         return opened(node.desk, entry.id, key_of(key, entry.envelope.subject)).key or b""
@@ -368,7 +372,7 @@ def _own_key(node: Records, entry: Entry, key: CategoryKey) -> bytes:
 
 def _changed_by(node: Records, entry: Entry) -> list[bytes]:
     """Each step of a prescription names it. A note aside is written right after it."""
-    if entry.kind == NOTE:
+    if entry.kind == RECORD_NOTE_TYPE:
         before = islice(node.desk.logs.before(entry), 1)
         return [each.id for each in before if each.kind == PRESCRIBED]
     body = node.body(entry) if entry.kind.startswith("prescription.") else None

@@ -17,7 +17,7 @@ from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescript
 from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.supply.medicines import (
     OTHER_STOCK_UNIT,
-    SWALLOWED,
+    SWALLOWED_UNITS,
     Dose,
     DoseUnit,
     Medicine,
@@ -39,16 +39,16 @@ from p2pmed.medical.supply.medicines.lots.stock_deductions import (
 from p2pmed.medical.supply.stockbook import (
     MoreThanBooked,
     ask_about_amount,
-    balances_at,
-    item_at,
+    stock_balances_at,
+    stock_item_at,
     supplied_row,
-    unfit,
+    why_lot_unfit,
 )
 from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import say, say_as, say_check
 from p2pmed.values import Redacted, replace
 from p2pmed.wire import cbor
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.prescriptions.context import PrescriptionsContext
@@ -132,7 +132,7 @@ def other_form_note(medicine: str, row: Medicine | None) -> str:
 
 def _ask_if_too_many(node: PrescriptionsContext, row: Medicine, count: int, lots: Lots) -> None:
     there = at_hand(node.medicines.loose, row.code, lots)
-    ask_about_amount(item_at(node.desk, row.code) or as_item(row), count, there, GIVE_LESS)
+    ask_about_amount(stock_item_at(node.desk, row.code) or as_item(row), count, there, GIVE_LESS)
 
 
 def _not_deducted(
@@ -147,7 +147,8 @@ def is_out_of_stock(desk: Desk, loose: LooseGoods, code: str) -> bool:
     if code in loose.lying(loose.store, item=code):
         return False
     return bool(
-        any(balances_at(desk.state(), loose.store.place, item=code)) or loose.lying(loose.store)
+        any(stock_balances_at(desk.state(), loose.store.place, item=code))
+        or loose.lying(loose.store)
     )
 
 
@@ -174,7 +175,7 @@ def _unbooked(
 ) -> FromShelf:
     """Of goods that the stock book lacks, a typed lot is still checked and recorded."""
     loose = node.medicines.loose
-    if lot and (why := unfit(node.desk, goods.code or goods.name, lot)):
+    if lot and (why := why_lot_unfit(node.desk, goods.code or goods.name, lot)):
         raise barred(say("Lot {0}. {1}", lot, why))
     if asked_about and is_out_of_stock(node.desk, loose, asked_about.code):
         raise MoreThanBooked(
@@ -192,14 +193,14 @@ def booking_of(node: Records, found: FoundPrescription, before: int = 2**64) -> 
     here = own_place(node.desk)
     own = (written_at(node.desk, e) for e, row in found.facts.written if row.place == here)
     earlier = sum(each < before for each in own)
-    return digest("booking", cbor.encode([found.key or b"", here, earlier]))[:NUMBER_BYTES]
+    return labelled_digest("booking", cbor.encode([found.key or b"", here, earlier]))[:NUMBER_BYTES]
 
 
 def _as_listed(goods: FilledGoods, row: Medicine | None) -> FilledGoods:
     """The goods as stock and prices count them, such as puffs as inhalers, if the list says how."""
     if row is None:
         return goods
-    if goods.unit is row.unit or {goods.unit, row.unit} <= {*SWALLOWED}:
+    if goods.unit is row.unit or {goods.unit, row.unit} <= {*SWALLOWED_UNITS}:
         return replace(goods, code=row.code)
     units = product_of(row, row.name).units(Dose(Fraction(goods.count), DoseUnit(goods.unit.value)))
     return replace(goods, code=row.code, count=ceil(units), unit=row.unit) if units else goods

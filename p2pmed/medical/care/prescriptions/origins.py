@@ -11,7 +11,7 @@ from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.patient.chart.day_visit import last_event_of
 from p2pmed.medical.patient.timelines import order_history
 from p2pmed.medical.record.access.unlinkable_records import notes_aside
-from p2pmed.medical.record.origins import NO_ORIGIN, EntryOrigin, origin_in, with_origin
+from p2pmed.medical.record.origins import NO_ORIGIN, EntryOrigin, resource_origin, with_origin
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference
 from p2pmed.medical.supply.medicines import open_for_checks
 from p2pmed.values import replace
@@ -35,7 +35,7 @@ def outside_a_visit(node: Records, opened: OpenedChart) -> EntryOrigin:
 def origin_of(node: Records, patient: bytes, prescription: bytes) -> EntryOrigin:
     """Read a prescription's origin; it is empty if none was stored."""
     found = (
-        origin_in(parse_json(e.resource, "record"))
+        resource_origin(parse_json(e.resource, "record"))
         for e in notes_aside(node, patient, prescription)
     )
     return next((each for each in found if each != NO_ORIGIN), NO_ORIGIN)

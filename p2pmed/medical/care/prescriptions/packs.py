@@ -16,11 +16,11 @@ from p2pmed.medical.care.prescriptions.goods import FilledGoods, after_goods
 from p2pmed.medical.care.prescriptions.prescription_answer import dispensed_of
 from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescription, written_at
 from p2pmed.medical.care.prescriptions.questions import is_same
-from p2pmed.medical.earlier.stored_english import value_in
+from p2pmed.medical.earlier.stored_english import value_in_stored_text
 from p2pmed.medical.supply.drugs import (
-    OPENED,
-    PARTS,
-    UNITS,
+    OPENED_PACK_TABLE,
+    PACK_PART_TABLE,
+    PACK_TABLE,
     Pack,
     PackCode,
     PackState,
@@ -28,11 +28,11 @@ from p2pmed.medical.supply.drugs import (
     UnitStatus,
     ask_which_lot,
     ask_which_pack,
+    devices_sharing_shelf,
     left_in,
     pack_key,
     packs_numbered,
-    read_code,
-    shelf_of,
+    parse_scanned_pack,
     unit_status,
 )
 from p2pmed.medical.supply.medicines import strength_of
@@ -52,7 +52,7 @@ async def hand_out(
     """Packs leave the shelf for a prescription: of the last one only what is wanted, if it is known
     how much is in it. ``quantity`` 0: whole packs. Raises ``Invalid`` or ``Conflict``.
     """
-    codes = [read_code(node.desk, scan, needed=("serial",)) for scan in scans]
+    codes = [parse_scanned_pack(node.desk, scan, needed=("serial",)) for scan in scans]
     if len({(code.gtin, code.serial) for code in codes}) < len(codes):
         raise Invalid.of("packs", "one was scanned twice", hint="scan each pack once")
     since = max((written_at(node.desk, each) for each, _ in found.facts.written), default=0)
@@ -77,8 +77,8 @@ async def hand_out(
 
 def in_packs(desk: Desk, goods: FilledGoods, scans: Sequence[str]) -> FilledGoods:
     """The goods with the GTIN and the lots of scanned packs. A recall goes by their substances."""
-    codes = [read_code(desk, scan, needed=("serial",)) for scan in scans]
-    rows = filter(None, (UNITS.get(desk.state(), pack_key(e.gtin, e.serial)) for e in codes))
+    codes = [parse_scanned_pack(desk, scan, needed=("serial",)) for scan in scans]
+    rows = filter(None, (PACK_TABLE.get(desk.state(), pack_key(e.gtin, e.serial)) for e in codes))
     return replace(goods, gtin=codes[0].gtin, lots=tuple(dict.fromkeys(e.lot for e in rows)))
 
 
@@ -89,7 +89,7 @@ def _check(node: Ledger, found: FoundPrescription, code: PackCode) -> None:
     state = Recalls(node.desk).marked()
     row = ask_which_pack(state, code)
     status = unit_status(state, code.gtin, code.serial, node.desk.now_ms())
-    here = row is not None and row.holder in shelf_of(state, node.key)
+    here = row is not None and row.holder in devices_sharing_shelf(state, node.key)
     if row is None or not here or status is not UnitStatus.HELD:
         raise Conflict(
             say("pack {0}: {1}, so it is not given", code.serial, status.value.replace("_", " ")),
@@ -117,8 +117,8 @@ def _dispensing_entries(
 ) -> list[bytes]:
     """By which transactions a pack, or parts of it, left for this prescription in that time."""
     state, key = node.state(), pack_key(gtin, serial)
-    row = UNITS.get(state, key)
-    parts = [part for part, _ in PARTS.scan(state, key, b"\x00")]
+    row = PACK_TABLE.get(state, key)
+    parts = [part for part, _ in PACK_PART_TABLE.scan(state, key, b"\x00")]
     return [
         entry_id
         for entry_id in parts or ([row.last] if row else [])
@@ -129,14 +129,14 @@ def _dispensing_entries(
 
 def _quantity(node: Ledger, code: PackCode, dispensed: bytes) -> int:
     """How much that was; 0 if nobody has said what a pack holds."""
-    part = PARTS.get(node.state(), pack_key(code.gtin, code.serial), b"\x00", dispensed)
+    part = PACK_PART_TABLE.get(node.state(), pack_key(code.gtin, code.serial), b"\x00", dispensed)
     pack = Pack(gtin=code.gtin, serial=code.serial)
     return part.quantity if part else left_in(node.state(), pack)
 
 
 def _is_here(node: Ledger, code: PackCode) -> bool:
     """Whether something of a pack is on a shelf still."""
-    row = UNITS.get(node.state(), pack_key(code.gtin, code.serial))
+    row = PACK_TABLE.get(node.state(), pack_key(code.gtin, code.serial))
     return row is not None and row.state is PackState.HELD
 
 
@@ -149,7 +149,7 @@ def _shares(
     rest = quantity - sum(had.values())
     for code in codes:
         left = left_in(node.state(), Pack(gtin=code.gtin, serial=code.serial))
-        opened = OPENED.get(node.state(), pack_key(code.gtin, code.serial)) is not None
+        opened = OPENED_PACK_TABLE.get(node.state(), pack_key(code.gtin, code.serial)) is not None
         if code in had and (not _is_here(node, code) or (quantity and rest <= 0)):
             yield None
             continue
@@ -168,15 +168,17 @@ async def take_back(node: PrescriptionsContext, found: FoundPrescription, given:
     others = [written_at(node.desk, each) for each, _ in found.facts.written]
     since = max((each for each in others if each < until), default=0)
     serials = (
-        {value_in(e, "packed", "pack") or e for e in after_goods(dispensed)} if dispensed else set()
+        {value_in_stored_text(e, "packed", "pack") or e for e in after_goods(dispensed)}
+        if dispensed
+        else set()
     )
-    state, shelf = node.state(), shelf_of(node.state(), node.key)
+    state, shelf = node.state(), devices_sharing_shelf(node.state(), node.key)
     back = []
     for pack, _ in [
         each for one in sorted(serials) for each in packs_numbered(node.desk, shelf, one)
     ]:
         gtin, serial, key = pack.gtin, pack.serial, pack_key(pack.gtin, pack.serial)
-        has_parts = next(PARTS.scan(state, key, b"\x00"), None) is not None
+        has_parts = next(PACK_PART_TABLE.scan(state, key, b"\x00"), None) is not None
         left = _dispensing_entries(node, found, gtin, serial, since, until)
         back += [(gtin, serial, entry_id if has_parts else b"") for entry_id in left]
     for gtin, serial, part in back:

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.medical.care.prescriptions.answers import Line, OnPaper
 from p2pmed.medical.care.prescriptions.prescription_answer import CLOSED, OVER
-from p2pmed.medical.catalogue.medicines import OTHER
+from p2pmed.medical.catalogue.medicines import OTHER_MEDICINE_CODE
 from p2pmed.medical.countries import country_of
-from p2pmed.medical.earlier.stored_english import value_in
+from p2pmed.medical.earlier.stored_english import value_in_stored_text
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.supply.medicines import (
@@ -141,7 +141,7 @@ def _route(node: OrderingContext, medicine: str, order: MedicineOrder) -> str | 
 
 def _known_in(row: Medicine | None) -> set[str]:
     """The name of a combination, such as 异福片, does not tell its substances."""
-    return {*row.ingredients} - {OTHER} if row else set()
+    return {*row.ingredients} - {OTHER_MEDICINE_CODE} if row else set()
 
 
 def _may_be_other_form(product: MedicineProduct) -> bool:
@@ -211,7 +211,7 @@ async def prescribed_line(node: PrescriptionsContext, patient: bytes, record: by
 def _prescribed(node: PrescriptionsContext, issued: OnPaper, order: MedicineOrder) -> PaperLine:
     rx = issued.shown
     assert rx.unit is not None  # it opened
-    reasons = (value_in(str(each), "warned", "reason") for each in rx.accepted)
+    reasons = (value_in_stored_text(str(each), "warned", "reason") for each in rx.accepted)
     return PaperLine(
         medicine=rx.medicine,
         amount=rx.unit.many(rx.quantity),

@@ -36,7 +36,7 @@ from p2pmed.medical.care.prescriptions.rows import (
     Facts,
     GivenRow,
     State,
-    facts_of,
+    prescription_facts,
 )
 from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_not
 from p2pmed.medical.care.prescriptions.sheet import number_of
@@ -192,7 +192,7 @@ def unfinished(desk: Desk, closed: Container[bytes] = ()) -> Waiting:
     given = _given_in_all(state)
     for each, row in PRESCRIPTIONS.scan(state):
         if day <= row.terms.until or given[each] % row.terms.quantity:
-            facts = facts_of(state, each)
+            facts = prescription_facts(state, each)
             if _waits(facts, places, day):
                 waiting.append((_owes(facts, places), row.terms.written, each))
     chosen = sorted((e[1:] for e in sorted(waiting, reverse=True)[:LISTED_MAX]), reverse=True)

@@ -25,12 +25,12 @@ from p2pmed.medical.supply.medicines import (
     MedicineOrder,
     MedicineProduct,
     Unit,
-    exact,
     generic,
     number_text,
+    parse_exact_number,
     says_form,
     unit_for,
-    unit_in,
+    unit_in_medicine_name,
     unit_of_unlisted,
 )
 from p2pmed.sentences import say
@@ -79,7 +79,9 @@ def counting_unit(entered: MedicationOrder, chosen: Unit | None, row: Medicine |
 
 
 def _names_no_form(entered: MedicationOrder, chosen: Unit | None) -> bool:
-    return not (chosen or says_form(generic(entered.medicine)) or unit_in(str(entered.dose)))
+    return not (
+        chosen or says_form(generic(entered.medicine)) or unit_in_medicine_name(str(entered.dose))
+    )
 
 
 def unit_doubts(order: MedicineOrder, chosen: Unit | None) -> list[str]:
@@ -114,7 +116,7 @@ def must_be_read(order: MedicineOrder) -> None:
         hint = "calculate the dose from the weight, and enter how much the patient takes"
         raise Invalid.of("dose", "enter the patient's dose, not the dose per kilogram", hint=hint)
     if order.unread_dose or order.unread:
-        if not exact(_as_typed(order) or order.unread[0], "dose"):
+        if not parse_exact_number(_as_typed(order) or order.unread[0], "dose"):
             raise Invalid.of("dose", "it must be more than 0")
         raise Invalid.of("dose", "the unit is missing", hint="write 5 ml or 8 IU")
     if not (order.dose or order.instruction):

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import INPUT_ERRORS, DecodeError, Invalid, NotFound
 from p2pmed.functions.as_of import AsOf
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import find_one, own_place
+from p2pmed.functions.typed_lookups import find_by_id_prefix, own_place
 from p2pmed.kinds.roles import Role, role_texts
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.transaction import Entry
@@ -34,7 +34,7 @@ from p2pmed.medical.care.prescriptions.rows import (
     GivenRow,
     Terms,
     TermsRow,
-    facts_of,
+    prescription_facts,
 )
 from p2pmed.medical.care.prescriptions.sheet import PREFIX, Scanned, parse_sheet, typed_number
 from p2pmed.medical.record.sealed_body import SealBinding
@@ -45,7 +45,7 @@ from p2pmed.mesh.places import signer_id
 from p2pmed.mesh.qualifications import is_registered
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -119,7 +119,7 @@ def find_prescription(desk: Desk, text: str) -> FoundPrescription:
             return _scanned(desk, scanned, thing)
     known = (key for key, _ in PRESCRIPTIONS.scan(desk.state()))
     try:
-        name = find_one(known, typed_number(text), "prescription", SCAN_IT)
+        name = find_by_id_prefix(known, typed_number(text), "prescription", SCAN_IT)
     except NotFound:
         if desk.asking.holds_all():
             raise
@@ -141,7 +141,7 @@ def _parsed(desk: Desk, text: str) -> Scanned:
 
 def _scanned(desk: Desk, scanned: Scanned, thing: Thing) -> FoundPrescription:
     sheet, signer = scanned.sheet, member(desk.state(), scanned.signer)
-    facts = facts_of(desk.state(), sheet.prescription)
+    facts = prescription_facts(desk.state(), sheet.prescription)
     may = signer is not None and not PRESCRIBERS.isdisjoint(signer.roles)
     is_here = facts.row is not None and desk.find(sheet.prescription) is not None
     is_revoked = may and signer.revoked if signer else revocation_of(desk.state(), scanned.signer)
@@ -198,7 +198,7 @@ def opened(desk: Desk, prescription: bytes, key: bytes | None = None) -> FoundPr
 
     Raises ``NotFound`` if its transaction is not here.
     """
-    facts, entry = facts_of(desk.state(), prescription), desk.find(prescription)
+    facts, entry = prescription_facts(desk.state(), prescription), desk.find(prescription)
     body = desk.body(entry) if entry is not None else None
     if facts.row is None or entry is None or not isinstance(body, PrescriptionIssue):
         raise NotFound.of("prescription", "it has not reached this computer yet", hint=SCAN_IT)
@@ -229,14 +229,14 @@ def opened(desk: Desk, prescription: bytes, key: bytes | None = None) -> FoundPr
 def renewed(desk: Desk, found: FoundPrescription) -> FoundPrescription:
     """With what has become known since."""
     with desk.asking.reading(thing_of(desk, found)):
-        facts = facts_of(desk.state(), found.id)
+        facts = prescription_facts(desk.state(), found.id)
         facts = replace(facts, row=facts.row or found.facts.row)
         return replace(found, facts=_completed(desk, facts, found.name, found.key))
 
 
 def void_tag(key: bytes) -> bytes:
     """What stands for the prescription with this key in a ``prescription.void``."""
-    return digest("voided sheet", key)[:TAG_BYTES]
+    return labelled_digest("voided sheet", key)[:TAG_BYTES]
 
 
 def is_voided(desk: Desk, facts: Facts) -> bool:
@@ -291,7 +291,7 @@ def is_taken_back(node: Records, entry: Entry) -> bool:
     """Whether this is a prescription that was cancelled, or a supply of one that was undone."""
     if entry.kind not in ("prescription.issue", "prescription.give"):
         return False
-    facts = facts_of(node.state(), getattr(node.body(entry), "prescription", entry.id))
+    facts = prescription_facts(node.state(), getattr(node.body(entry), "prescription", entry.id))
     if entry.id == facts.id:
         return any(row.cancelled for _, row in facts.ended)
     return any(name == entry.id and row.undone for name, row in facts.written)

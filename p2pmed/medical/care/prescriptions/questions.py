@@ -28,10 +28,10 @@ from p2pmed.medical.supply.medicines import (
     CheckedMedicine,
     FindingLevel,
     SafetyFinding,
-    named_in,
     quoted,
-    rules_at,
+    safety_rules_at,
     sentences,
+    substances_named_in,
 )
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
@@ -174,8 +174,10 @@ def ask_about_findings(new: Sequence[SafetyFinding], because: str) -> bool:
 
 def is_same(desk: Desk, prescribed: str, given: str) -> bool | None:
     """Whether two names are of one substance; ``None`` if no published table knows them both."""
-    tables = rules_at(desk.state(), own_place(desk))
-    one, other = ({each.code for each in named_in(name, tables)} for name in (prescribed, given))
+    tables = safety_rules_at(desk.state(), own_place(desk))
+    one, other = (
+        {each.code for each in substances_named_in(name, tables)} for name in (prescribed, given)
+    )
     return one == other if one and other else None
 
 

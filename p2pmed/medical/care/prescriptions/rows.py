@@ -165,7 +165,7 @@ class Facts(Value, kw_only=True):
         return State.PART if left.given else State.ISSUED
 
 
-def facts_of(view: Readable, prescription: bytes) -> Facts:
+def prescription_facts(view: Readable, prescription: bytes) -> Facts:
     """What the state has of a prescription."""
     return Facts(
         id=prescription,

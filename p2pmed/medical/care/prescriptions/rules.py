@@ -48,7 +48,7 @@ from p2pmed.medical.care.prescriptions.rows import (
     HoldRow,
     State,
     TermsRow,
-    facts_of,
+    prescription_facts,
 )
 from p2pmed.medical.care.prescriptions.supplies import excess
 from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
@@ -70,7 +70,7 @@ _transaction: Final = Family(
 def _follows(body: Any, state: Readable) -> Iterator[bytes]:
     """All that its author knows of the prescription."""
     yield body.prescription
-    facts = facts_of(state, body.prescription)
+    facts = prescription_facts(state, body.prescription)
     if facts.held:
         yield facts.held.id
     for entry_id, _ in (*facts.ended, *facts.given):
@@ -131,7 +131,7 @@ def refused(facts: Facts, place: str, day: int, quantity: int = 0) -> Prescripti
 
 def _compare(act: Act[Any], view: View, prescription: bytes) -> None:
     """Open a discrepancy if more was given than prescribed: by whom, and who gave it before."""
-    facts = facts_of(view, prescription)
+    facts = prescription_facts(view, prescription)
     if facts.row is None:
         return
     at = excess(facts.row.terms.supply, facts.gifts)
@@ -192,7 +192,7 @@ def _issue(act: Act[PrescriptionIssue], view: View) -> None:
 
 
 def _check_hold(act: Act[PrescriptionHold], view: View) -> Checked:
-    facts, place = facts_of(view, act.body.prescription), act.member.place
+    facts, place = prescription_facts(view, act.body.prescription), act.member.place
     if facts.row is None:
         return PrescriptionRefusal.UNKNOWN
     if facts.row.terms.pharmacy not in ("", place):
@@ -221,7 +221,7 @@ def _apply_release(act: Act[PrescriptionRelease], view: View) -> None:
 def _check_give(act: Act[PrescriptionGive], view: View) -> Checked:
     if sum(1 for _ in GIVEN.scan(view, act.body.prescription)) >= GIFTS_MAX:
         return PrescriptionRefusal.FILLED
-    facts = facts_of(view, act.body.prescription)
+    facts = prescription_facts(view, act.body.prescription)
     if facts.row is None:
         return None  # a pharmacy worked from the sheet: the prescription is on its way
     return refused(_known(act, facts), act.member.place, act.body.day, act.body.quantity)
@@ -264,7 +264,7 @@ def _apply_undo(act: Act[PrescriptionUndo], view: View) -> None:
 
 
 def _check_end(act: Act[PrescriptionEnd], view: View) -> Checked:
-    facts, place = facts_of(view, act.body.prescription), act.member.place
+    facts, place = prescription_facts(view, act.body.prescription), act.member.place
     if facts.row is None:
         return PrescriptionRefusal.UNKNOWN
     known = _known(act, facts)
@@ -278,7 +278,7 @@ def _check_end(act: Act[PrescriptionEnd], view: View) -> Checked:
 
 
 def _apply_end(act: Act[PrescriptionEnd], view: View) -> None:
-    body, facts = act.body, facts_of(view, act.body.prescription)
+    body, facts = act.body, prescription_facts(view, act.body.prescription)
     known = _known(act, facts)
     row = EndRow(
         by=act.entry.author,

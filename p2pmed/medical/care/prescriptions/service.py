@@ -22,7 +22,7 @@ from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.partly_saved import note_saved_so_far, undone
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.references import references
-from p2pmed.functions.roles import COUNTER, PRESCRIBER
+from p2pmed.functions.roles import DISPENSING_ROLES, PRESCRIBER_ROLES
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.functions.typed_lookups import day_text, own_place
 from p2pmed.functions.wide_parameters import OneOrMore
@@ -132,19 +132,18 @@ from p2pmed.medical.care.prescriptions.sheet_contents import sheet_contents
 from p2pmed.medical.care.prescriptions.substitutes import Substitute
 from p2pmed.medical.care.prescriptions.visit_cancellation import Voiding, report_given, voiding
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
-from p2pmed.medical.fhir.secrecy import hinted_restriction, secret_of
+from p2pmed.medical.fhir.secrecy import hinted_restriction, restricted_category_of
 from p2pmed.medical.record.access.closed_places import closed_places, taken_over
 from p2pmed.medical.record.access.colleague_notes import submit_noted
-from p2pmed.medical.record.access.manual_restrictions import by_hand
+from p2pmed.medical.record.access.manual_restrictions import filing_as_chosen
 from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, with_card
-from p2pmed.medical.record.access.record_category import decide_entry
+from p2pmed.medical.record.access.record_category import decide_entry_category
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed_body import SealBinding
 from p2pmed.medical.supply.medicines import (
     ALLERGY_QUESTION,
     SHEET,
-    Because,
     ByRoute,
     CheckedMedicine,
     CheckedProduct,
@@ -156,8 +155,9 @@ from p2pmed.medical.supply.medicines import (
     MedicationOrder,
     Medicine,
     MedicineOrder,
+    OverrideReason,
     SafetyFinding,
-    Second,
+    SecondSigners,
     SkinTested,
     Unit,
     asked_for,
@@ -171,7 +171,7 @@ from p2pmed.medical.supply.medicines import (
     substances,
     timing_conflict,
     undefined,
-    unit_in,
+    unit_in_medicine_name,
     with_options,
 )
 from p2pmed.medical.supply.medicines.skin_tests import as_tested_alone, stop_if_newly_positive
@@ -200,7 +200,7 @@ class Prescriptions:
         self._desk = node.desk
         self._node = node
 
-    @act(COUNTER, name="show", example="3f2a91c7", words=formatters.shown, reads_to="show")
+    @act(DISPENSING_ROLES, name="show", example="3f2a91c7", words=formatters.shown, reads_to="show")
     async def look_up(self, prescription: Prescription) -> Shown:
         """Show a prescription, and how much is left to dispense."""
         await find_shown(self._desk, prescription)
@@ -230,7 +230,7 @@ class Prescriptions:
             return found
         return replace(found, key=None, prescribed=None)
 
-    @act(COUNTER, example="3f2a91c7", words=formatters.held, partly=True, reads_to="show")
+    @act(DISPENSING_ROLES, example="3f2a91c7", words=formatters.held, partly=True, reads_to="show")
     async def hold(self, prescription: Prescription) -> Holding:
         """Reserve a prescription for this pharmacy, until it is dispensed or released."""
         found = await find_shown(self._desk, prescription)
@@ -242,13 +242,15 @@ class Prescriptions:
             left=counted(found.prescribed, left),
         )
 
-    @act(COUNTER, example="3f2a91c7", partly=True, reads_to="decide")
+    @act(DISPENSING_ROLES, example="3f2a91c7", partly=True, reads_to="decide")
     async def release(self, prescription: Prescription) -> Receipt:
         """End this pharmacy's reservation of a prescription, so that another may fill it."""
         found = find_prescription(self._desk, prescription)
         return await self._step(found, PrescriptionRelease(prescription=found.id))
 
-    @act(COUNTER, example="3f2a91c7 14", words=formatters.gave, partly=True, reads_to="show")
+    @act(
+        DISPENSING_ROLES, example="3f2a91c7 14", words=formatters.gave, partly=True, reads_to="show"
+    )
     async def give(
         self,
         prescription: Prescription,
@@ -278,7 +280,7 @@ class Prescriptions:
             OneOrMore[str],
             Says(help="the scanned code of a pack that you hand over", items=PACKS_MAX),
         ] = (),
-        because: Because = "",
+        because: OverrideReason = "",
         lot: LooseLot = "",
         short: Annotated[
             bool, Says(help="give the medicine even if the stock book shows too little")
@@ -374,7 +376,7 @@ class Prescriptions:
             raise
         return alone
 
-    @act(COUNTER, example="3f2a91c7", reads_to="decide")
+    @act(DISPENSING_ROLES, example="3f2a91c7", reads_to="decide")
     async def undo(self, prescription: Prescription) -> Receipt:
         """Reverse this facility's last dispensing, while the medicine is still on the counter.
 
@@ -392,7 +394,7 @@ class Prescriptions:
         await self._node.medicines.loose.take_back(booking_of(self._node, found, before=earlier))
         return await self._write(found.name, PrescriptionUndo(prescription=found.id, given=last))
 
-    @act(COUNTER, example="3f2a91c7 not-wanted", words=formatters.ended, reads_to="show")
+    @act(DISPENSING_ROLES, example="3f2a91c7 not-wanted", words=formatters.ended, reads_to="show")
     async def close(self, prescription: Prescription, reason: CareReason) -> Ended:
         """Close a prescription when the patient does not want the remaining medicine."""
         return await self._end(find_prescription(self._desk, prescription), reason, cancelled=False)
@@ -532,10 +534,10 @@ class Prescriptions:
             undone()
 
     @act(
-        PRESCRIBER,
+        PRESCRIBER_ROLES,
         example='3f2a "Amoxicillin 250 mg" 2 --times 2 --days 5',
         words=formatters.issued,
-        within=by_hand,
+        within=filing_as_chosen,
         partly=True,
         reads_to="show",
     )
@@ -583,8 +585,8 @@ class Prescriptions:
             bool, Says(help="this prescription continues a medicine that the patient already takes")
         ] = False,
         stops: Annotated[Sequence[bytes], Says(hidden=True)] = (),
-        because: Because = "",
-        second: Second = (),
+        because: OverrideReason = "",
+        second: SecondSigners = (),
         card: Card | None = None,
         close: OneOrMore[str] = (),
         leave_open: OneOrMore[str] = (),
@@ -650,7 +652,9 @@ class Prescriptions:
         if entered.frequency == Frequency.AS_NEEDED and entered.times == 1:
             entered = replace(entered, times=0)  # the default is no ceiling
         must_agree(timing_conflict(entered))
-        row = self._node.medicines.row_of(entered.medicine, unit or unit_in(entered.medicine))
+        row = self._node.medicines.row_of(
+            entered.medicine, unit or unit_in_medicine_name(entered.medicine)
+        )
         return counted_in(entered, counting_unit(entered, unit, row), row), row
 
     def _read(
@@ -709,11 +713,11 @@ class Prescriptions:
         *,
         in_visit: bool,
     ) -> Issued:
-        decided = await decide_entry(
+        decided = await decide_entry_category(
             self._node,
             patient,
             prescribed,
-            typed=lambda each: secret_of(own_words(each)),
+            typed=lambda each: restricted_category_of(own_words(each)),
             given=secret_in,
             inherited=lambda: restriction_of(self._node, patient, prescribed.medicine, note.origin),
         )
@@ -769,7 +773,13 @@ class Prescriptions:
     def _code(self, sheet: Sheet) -> str:
         return print_sheet(fitted(sheet), seed=self._node.keys.signing_seed, signer=self._desk.key)
 
-    @act(COUNTER, name="sheet", example="3f2a91c7", words=formatters.printed, reads_to="show")
+    @act(
+        DISPENSING_ROLES,
+        name="sheet",
+        example="3f2a91c7",
+        words=formatters.printed,
+        reads_to="show",
+    )
     async def print_out(self, prescription: Prescription) -> OnPaper:
         """Make a printable prescription, with its text and a signed code to scan."""
         await find_shown(self._desk, prescription)
@@ -812,7 +822,7 @@ class Prescriptions:
         return OnPaper(number=number_of(found.id), code=self._code(sheet), shown=read_there)
 
     @act(
-        PRESCRIBER,
+        PRESCRIBER_ROLES,
         example="3f2a91c7 typing-error",
         words=formatters.ended,
         does="Cancel the prescription",
@@ -864,7 +874,7 @@ class Prescriptions:
                 return True
         return False
 
-    @act(COUNTER, name="list", words=formatters.listed, reads_to="list")
+    @act(DISPENSING_ROLES, name="list", words=formatters.listed, reads_to="list")
     async def listed(
         self,
         *,
@@ -907,7 +917,7 @@ class Prescriptions:
             self._audit_soon((opened(self._desk, each) for each in names), [*names])
         return [*names.values()]
 
-    @act(COUNTER, name="facts", example="medicines.json", words=formatters.published)
+    @act(DISPENSING_ROLES, name="facts", example="medicines.json", words=formatters.published)
     async def publish(
         self,
         table: Annotated[

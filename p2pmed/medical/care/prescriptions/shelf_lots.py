@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING
 
 from p2pmed.medical.care.prescriptions.answers import Shown
 from p2pmed.medical.care.prescriptions.loose import is_out_of_stock, other_form_note
-from p2pmed.medical.supply.medicines import Against, is_counted_in, unit_in
+from p2pmed.medical.supply.medicines import Against, is_counted_in, unit_in_medicine_name
 from p2pmed.medical.supply.medicines.lots.counter_lots import at_hand, checked_lots
 from p2pmed.medical.supply.medicines.lots.stock_deductions import lowers_stock
-from p2pmed.medical.supply.stockbook import item_at, item_meant, lots_to_give, read_quantity
+from p2pmed.medical.supply.stockbook import item_meant, lots_to_give, read_quantity, stock_item_at
 
 if TYPE_CHECKING:
     from p2pmed.functions.desk import Desk
@@ -60,9 +60,9 @@ def in_units(
     desk: Desk, medicines: Medicines, shown: Shown, quantity: str, *, substitute: str, lot: str
 ) -> str:
     """Turn ``1 box`` into a number, if the stock book knows the box. Raises ``Invalid``."""
-    unit = unit_in(substitute) or shown.unit
+    unit = unit_in_medicine_name(substitute) or shown.unit
     row = medicines.row_of(substitute or shown.medicine, unit)
-    item = item_at(desk, row.code) if row else None
+    item = stock_item_at(desk, row.code) if row else None
     if not (item and unit and is_counted_in(item, unit)):
         return quantity
     item = item_meant(desk, item, quantity, lots_to_give(desk, item.item, lot))

@@ -23,11 +23,11 @@ from p2pmed.medical.supply.medicines import (
     MedicineOrder,
     MedicineProduct,
     Unit,
-    exact,
     number_text,
+    parse_exact_number,
     product_named,
     strength_of,
-    unit_in,
+    unit_in_medicine_name,
 )
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
@@ -96,8 +96,8 @@ def substitute(
     )
     if bool(_SLOW.search(medicine)) != bool(_SLOW.search(said.medicine)):
         raise cannot
-    named = unit_in(medicine)
-    same_form = named in (None, said.unit, unit_in(said.medicine))
+    named = unit_in_medicine_name(medicine)
+    same_form = named in (None, said.unit, unit_in_medicine_name(said.medicine))
     if same_form and _figures(medicine) == _figures(said.medicine):
         return Substitute(prescribed=msgspec.structs.replace(said, medicine=medicine), order=order)
     unit = named or (Unit.TABLET if said.unit is Unit.ML else said.unit)
@@ -149,7 +149,7 @@ def _converted(
         directions = ", ".join(filter(None, (_schedule(other), words)))
         label = msgspec.structs.replace(said, unit=unit, directions=directions)
         return Substitute(prescribed=label, worth=worth, order=other)
-    dose = exact(said.dose, "dose") / worth if said.dose else Fraction()
+    dose = parse_exact_number(said.dose, "dose") / worth if said.dose else Fraction()
     if (worth != 1 or said.unit is not unit) and not _can_take(dose, unit):
         return None
     label = msgspec.structs.replace(said, unit=unit, dose=number_text(dose) if dose else "")

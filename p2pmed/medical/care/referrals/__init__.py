@@ -4,35 +4,35 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.identity.roles import Role
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.care.referrals.rules import ORDERS_MAX, Letter
     from p2pmed.medical.care.referrals.service import Referral, Referrals
     from p2pmed.medical.care.referrals.service_request import request_members
-    from p2pmed.medical.care.referrals.views import ANSWERS, SENT
+    from p2pmed.medical.care.referrals.views import ANSWERS, REFERRALS_VIEW
 
 __all__ = [
     "ANSWERS",
     "FUNCTION",
     "ORDERS_MAX",
-    "SENT",
+    "REFERRALS_VIEW",
     "Letter",
     "Referral",
     "Referrals",
     "request_members",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="refer",
     help="refer patients to another facility, and get the answers",
     service="p2pmed.medical.care.referrals.service:Referrals",
     attribute="referrals",
-    places=(*CLINICS, Role.COUNTY),
+    places=(*CLINIC_DEVICE_ROLES, Role.COUNTY),
     context="records",
     needs=("charts", "codes", "inbox", "linking", "timelines"),
     hooks=(
@@ -51,7 +51,7 @@ FUNCTION: Final = Function(
     ),
     pages=("p2pmed.medical.care.referrals.pages:add_referrals",),
     views=(
-        "p2pmed.medical.care.referrals.views:SENT",
+        "p2pmed.medical.care.referrals.views:REFERRALS_VIEW",
         "p2pmed.medical.care.referrals.views:RETURNED",
         "p2pmed.medical.care.referrals.views:ANSWERS",
     ),

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Annotated, TypeAlias
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says
-from p2pmed.functions.typed_lookups import find_one
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.medical.care.referrals.contents import ChartPart
 from p2pmed.medical.care.referrals.exam_windows import DAYS_MAX
-from p2pmed.medical.care.referrals.views import SENT
-from p2pmed.medical.record.referrals import REFERRALS, Urgency
+from p2pmed.medical.care.referrals.views import REFERRALS_VIEW
+from p2pmed.medical.record.referrals import REFERRAL_TABLE, Urgency
 from p2pmed.wire.typed_codes import read_hex
 
 if TYPE_CHECKING:
@@ -29,9 +29,11 @@ HowSoon: TypeAlias = Annotated[
 def _referral(desk: Desk, text: str) -> bytes:
     start = bytes.fromhex(re.findall("^(?:[0-9a-f]{2})*", read_hex(text))[0])
     sql = "SELECT id FROM referral WHERE id BETWEEN ? AND ?"
-    known = [name for (name,) in desk.views.query(SENT, sql, (start, start + b"\xff" * 32))]
-    known = known or [key[16:] for key, _ in REFERRALS.scan(desk.state())]  # a visitor's
-    return find_one(known, text, "referral", "see `p2pmed refer list`")
+    known = [
+        name for (name,) in desk.views.query(REFERRALS_VIEW, sql, (start, start + b"\xff" * 32))
+    ]
+    known = known or [key[16:] for key, _ in REFERRAL_TABLE.scan(desk.state())]  # a visitor's
+    return find_by_id_prefix(known, text, "referral", "see `p2pmed refer list`")
 
 
 def _window(desk: Desk, text: str) -> tuple[str, int]:

@@ -11,7 +11,7 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.sections import section_of
 from p2pmed.medical.fhir.resources import has_media
 from p2pmed.medical.fhir.types import CATEGORY_OF
-from p2pmed.medical.patient.chart import Chart, OpenedChart, origins_of
+from p2pmed.medical.patient.chart import Chart, OpenedChart, chart_origins
 from p2pmed.values import Redacted
 
 KEYS_MAX: Final = 100
@@ -121,7 +121,7 @@ def _of_visits(opened: OpenedChart, named: Collection[bytes]) -> Iterator[bytes]
     encounters = [each for each in named if each in items and items[each].kind == "Encounter"]
     if not encounters:
         return
-    origins = origins_of(opened)
+    origins = chart_origins(opened)
     visits = {origins.event.get(each, each) for each in encounters}
     for record, _ in opened.records:
         item = items[record]

@@ -19,8 +19,8 @@ from p2pmed.medical.care.referrals.later_stops import LaterStops, may_be_stop
 from p2pmed.medical.care.referrals.lent_keys import copy_of, quoted
 from p2pmed.medical.care.referrals.onward_quotes import received_quotes
 from p2pmed.medical.clinic_time import clinic_today
-from p2pmed.medical.fhir.common_elements import is_void, status_of
-from p2pmed.medical.patient.chart import GONE
+from p2pmed.medical.fhir.common_elements import is_void, resource_status
+from p2pmed.medical.patient.chart import WITHDRAWN_MARKS
 from p2pmed.medical.patient.timelines import Said, said_of
 from p2pmed.medical.record.access.addenda import (
     LINES_CHARS_MAX,
@@ -33,7 +33,7 @@ from p2pmed.medical.record.access.addenda import (
     SentRecords,
     addendum_draft,
     last_update,
-    line_digest,
+    letter_line_id,
     quotes_in,
     valid_versions,
 )
@@ -46,9 +46,9 @@ from p2pmed.medical.record.access.refiled_categories import current_category
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keys.case_keys import RECORDS_MAX, RecordKey
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
-from p2pmed.medical.record.origins import first_record, origin_in
+from p2pmed.medical.record.origins import original_order_id, resource_origin
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
-from p2pmed.medical.record.records import all_versions, amendments
+from p2pmed.medical.record.records import all_record_versions, amendments
 from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.values import replace
 
@@ -72,7 +72,9 @@ async def due_addenda(
     if key is None or sent is None or (letter := node.find(referral)) is None:
         return []
     quotes, records = quotes_in(sent.first), [*filter(node.find, sent.first)]
-    withdrawn = [e for e in records if not valid_versions(node, all_versions(node.state(), e))]
+    withdrawn = [
+        e for e in records if not valid_versions(node, all_record_versions(node.state(), e))
+    ]
     pairs, updates = [(each, each) for each in records], list[Draft]()
     if quotes or withdrawn or _may_have_stops(node, letter):
         record = await _Record.read(node, letter)
@@ -120,7 +122,7 @@ def _due(
     """
     if node.people.is_about(sent):
         return [e.id for e, _ in node.people.versions(sent.envelope.subject) if not e.retracted]
-    versions = all_versions(state := node.state(), record)
+    versions = all_record_versions(state := node.state(), record)
     if any(is_erased(node.desk, each) for each in filter(None, map(node.find, versions))):
         return []
     # The receiver takes a newest version that it cannot open for a restriction.
@@ -188,7 +190,7 @@ class _Record:
         for old in sent:
             again = self.rewritings(old) if old in withdrawn else []
             yield from ((old, each) for each in again)
-            for version in valid_versions(node, all_versions(node.state(), old)) or again:
+            for version in valid_versions(node, all_record_versions(node.state(), old)) or again:
                 stops, taken = self._stops.instead_of(version)
                 # A prescription has no key to send, and a stop alone would hide that it is taken.
                 if all(map(self._has_key, taken)):
@@ -208,12 +210,12 @@ class _Record:
         members = self._said.members
         if old not in members:
             return []
-        first = first_record(old, members[old])
+        first = original_order_id(old, members[old])
         return [
             name
             for name, each in members.items()
             if name != old and self._holds(name)
-            if origin_in(each).corrects == first or self._is_prescribed_again(old, name)
+            if resource_origin(each).corrects == first or self._is_prescribed_again(old, name)
         ]
 
     def _is_prescribed_again(self, old: bytes, new: bytes) -> bool:
@@ -226,16 +228,16 @@ class _Record:
 
     def _order(self, record: bytes) -> tuple[str, Any]:
         members = self._said.members[record]
-        return origin_in(members).event, members.get("medicationCodeableConcept")
+        return resource_origin(members).event, members.get("medicationCodeableConcept")
 
     def _holds(self, record: bytes) -> bool:
         members = self._said.members[record]
-        is_taken_back = is_void(members) or status_of(members) == "cancelled"
-        return GONE.isdisjoint(self._items[record].marks) and not is_taken_back
+        is_taken_back = is_void(members) or resource_status(members) == "cancelled"
+        return WITHDRAWN_MARKS.isdisjoint(self._items[record].marks) and not is_taken_back
 
     def update_of(self, quote: QuotedEntry) -> QuoteUpdate | None:
         """What is to be said of a quoted entry now; ``None`` if this device cannot tell."""
-        versions = all_versions(self._node.state(), quote.record)
+        versions = all_record_versions(self._node.state(), quote.record)
         if any(TimelineMark.ERASED in self._items[e].marks for e in versions if e in self._items):
             return _WITHHELD
         if not all(each in self._said for each in versions):
@@ -248,12 +250,12 @@ class _Record:
     def _compared(self, quote: QuotedEntry, now: Sequence[bytes]) -> QuoteUpdate | None:
         """How the entries that stand for a quoted one ``now`` differ from its line."""
         lines = [quoted(*self._said[each]) for each in now or [quote.record]]
-        is_same = [*map(line_digest, lines)] == [quote.line]
+        is_same = [*map(letter_line_id, lines)] == [quote.line]
         if not now:
-            was_so = is_same and GONE.isdisjoint(self._items[quote.record].marks)
+            was_so = is_same and WITHDRAWN_MARKS.isdisjoint(self._items[quote.record].marks)
             return None if was_so else QuoteUpdate(EntryOutcome.WITHDRAWN, (), "")
         # That a prescription was filled changes its line, and corrects nothing.
-        is_stopped = status_of(self._said.members[quote.record]) == "stopped"
+        is_stopped = resource_status(self._said.members[quote.record]) == "stopped"
         if is_same or ([*now] == [quote.record] and not is_stopped):
             return QuoteUpdate(EntryOutcome.UNCHANGED, tuple(now), "")
         text = "\n".join(lines)[:LINES_CHARS_MAX]

@@ -10,9 +10,9 @@ from p2pmed.medical.fhir.display import resource_description
 from p2pmed.medical.fhir.display.sections import SECTIONS
 from p2pmed.medical.patient.chart import (
     RESTRICTED,
-    BarReason,
     Chart,
     ChartItem,
+    ContraindicationReason,
     OpenedChart,
     reaction_texts,
 )
@@ -71,5 +71,5 @@ def _of_linked(
 
 
 def _text_of(item: ChartItem) -> str:
-    is_reaction = item.ground is BarReason.REACTION
+    is_reaction = item.ground is ContraindicationReason.REACTION
     return reaction_texts(item) if is_reaction else resource_description(item.resource).line()

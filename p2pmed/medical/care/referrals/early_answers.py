@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
 from p2pmed.medical.record.access.visitor_records import patient_thing
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ async def keep_answers_ahead(desk: NodeDesk) -> None:
 async def request_answers(desk: NodeDesk) -> None:
     """Ask the county for the record of each patient with an open referral from here."""
     own, now = desk.scope.own_place, desk.now_ms()
-    rows = ((row, key[:16]) for key, row in REFERRALS.scan(desk.state()) if row.place == own)
+    rows = ((row, key[:16]) for key, row in REFERRAL_TABLE.scan(desk.state()) if row.place == own)
     sent = [(row, patient) for row, patient in rows if not row.has_ended(now)]
     for row, patient in sorted(sent, key=lambda each: -each[0].until)[:REQUESTED_MAX]:
         await desk.asking.ask(replace(patient_thing(desk, patient), kept_at=row.to), force=True)

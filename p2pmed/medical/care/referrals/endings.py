@@ -9,11 +9,11 @@ from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.referrals.rules import ReferralClose
-from p2pmed.medical.care.referrals.views import SENT
+from p2pmed.medical.care.referrals.views import REFERRALS_VIEW
 from p2pmed.medical.record.access.addenda import Addendum, addenda_of, addendum_draft, seen_subject
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.keys.category_keys import CategoryKey
-from p2pmed.medical.record.unlinkable_notes import NOTE
+from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
 
@@ -63,7 +63,9 @@ def ending_of(node: ReferralsContext, referral: Referral) -> ReferralEnding | No
 def closed_keys(node: ReferralsContext) -> Iterator[bytes]:
     """The keys of the closed referrals of the last year."""
     sql = "SELECT key FROM referral WHERE closed = 1 AND sent_ms > ?"
-    return (key for (key,) in node.views.query(SENT, sql, (node.desk.now_ms() - WATCHED_MS,)))
+    return (
+        key for (key,) in node.views.query(REFERRALS_VIEW, sql, (node.desk.now_ms() - WATCHED_MS,))
+    )
 
 
 class SendersEndings:
@@ -83,7 +85,9 @@ class SendersEndings:
         node, found = self._node, []
         sql = "SELECT key FROM referral WHERE closed = 1 AND sent_ms > ? AND sender != ?"
         since = node.desk.now_ms() - WATCHED_MS
-        keys = {key for (key,) in node.views.query(SENT, sql, (since, own_place(node.desk)))}
+        keys = {
+            key for (key,) in node.views.query(REFERRALS_VIEW, sql, (since, own_place(node.desk)))
+        }
         self._settled &= keys
         for each in node.referrals._keyed(keys - self._settled):
             if (end := self._ending(each)) is None:
@@ -121,6 +125,6 @@ class SendersEndings:
         return any(referral.row.closed in each.seen for _, each in notes)
 
     def _key(self, referral: Referral) -> CategoryKey | None:
-        if not self._node.desk.knows(NOTE, 1):
+        if not self._node.desk.knows(RECORD_NOTE_TYPE, 1):
             return None
         return self._node.opener.lent_records.case_key(referral.patient, referral.id)

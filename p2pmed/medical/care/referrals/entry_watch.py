@@ -20,9 +20,9 @@ from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.addenda import EntryOutcome
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.referrals import REFERRALS, ReferralRow, as_it_stands
+from p2pmed.medical.record.referrals import REFERRAL_TABLE, ReferralRow, as_it_stands
 from p2pmed.medical.record.traits import MedicalTrait
-from p2pmed.medical.record.unlinkable_notes import NOTE
+from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.mesh.colleagues import is_at_facility
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ class CorrectionWatch:
         self._node = node
         self._lock = asyncio.Lock()
         self._watched: dict[bytes, set[bytes]] | None = None
-        """By subject, or by ``VOID`` and ``ISSUED``: the keys in ``REFERRALS`` that it concerns."""
+        """By subject, or by ``VOID`` and ``ISSUED``: the ``REFERRAL_TABLE`` keys it concerns."""
         self._received: set[bytes] = set()
         """The watched names under which other places tell of the entries that they have quoted."""
         self._guests: set[bytes] = set()
@@ -111,7 +111,7 @@ class CorrectionWatch:
     def _is_watched(self, entry: Entry) -> bool:
         """A new record of a referred patient may end a medicine or illness that went along."""
         subject, desk = entry.envelope.subject, self._node.desk
-        if subject in self._guests and entry.kind in ("record.add", NOTE):
+        if subject in self._guests and entry.kind in ("record.add", RECORD_NOTE_TYPE):
             return True  # a stop opens here once both it and the note with its key have come
         if entry.kind != "record.add" or subject not in (self._watched or ()):
             return subject in self._received
@@ -133,7 +133,7 @@ class CorrectionWatch:
         """Begin to watch the open referrals of this facility; return their keys."""
         node, desk, watched = self._node, self._node.desk, dict[bytes, set[bytes]]()
         await desk.catch_up()
-        rows = [*REFERRALS.scan(node.state())] if desk.reads_records() else []
+        rows = [*REFERRAL_TABLE.scan(node.state())] if desk.reads_records() else []
         keys = [key async for key, row in desk.paced(rows) if self._is_open(row)]
         async for key in desk.paced(keys, 8):
             self._watch(key, watched)
@@ -174,10 +174,10 @@ class CorrectionWatch:
     async def _send(self, key: bytes) -> None:
         node = self._node
         await node.desk.catch_up()
-        row = REFERRALS.get(node.state(), key)
+        row = REFERRAL_TABLE.get(node.state(), key)
         if row is None or not self._is_open(as_it_stands(node.state(), key, row)):
             return
-        if not (node.desk.reads_records() and node.desk.knows(NOTE, 1)):
+        if not (node.desk.reads_records() and node.desk.knows(RECORD_NOTE_TYPE, 1)):
             return
         from p2pmed.medical.care.referrals.corrections import due_addenda
 

@@ -21,7 +21,7 @@ from p2pmed.kinds.roles import CARE_ROLES, SUPERVISOR_ROLES
 from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 DAYS_MAX: Final = 36_500
 """For life."""
@@ -66,7 +66,7 @@ def windows_at(view: Readable, place: str) -> tuple[Mapping[str, int], int]:
 
 
 def _name(place: str) -> bytes:
-    return digest("exam-windows", place.encode())
+    return labelled_digest("exam-windows", place.encode())
 
 
 def _check(act: Act[ExamWindows], view: View) -> Rejection | None:

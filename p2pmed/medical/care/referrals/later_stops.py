@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.display.record_status import is_over
+from p2pmed.medical.fhir.display.record_status import is_no_longer_current
 from p2pmed.medical.patient.chart import (
-    GONE,
-    MEDICINES,
+    MEDICATION_TYPES,
+    WITHDRAWN_MARKS,
     ChartItem,
     illness_identity,
     is_cure,
-    is_stop,
+    is_medicine_stop,
     item_of,
     medicine_item,
     medicine_of,
@@ -69,8 +69,14 @@ class LaterStops:
     async def find(self, letter: Entry) -> None:
         """Look for them. The chart is built only if there is one."""
         node, items = self._node, self._items
-        said = (e for e, members in self._members.items() if is_stop(members) or is_cure(members))
-        entries = filter(None, (node.find(e) for e in said if GONE.isdisjoint(items[e].marks)))
+        said = (
+            e
+            for e, members in self._members.items()
+            if is_medicine_stop(members) or is_cure(members)
+        )
+        entries = filter(
+            None, (node.find(e) for e in said if WITHDRAWN_MARKS.isdisjoint(items[e].marks))
+        )
         later = (self._item(each.id) for each in entries if may_be_stop(node, each, letter))
         self._stops = [each for each in later if named_by(each)]  # an import tells of the past
         if self._stops:
@@ -92,11 +98,14 @@ class LaterStops:
     def _of_same(self, record: bytes) -> tuple[list[ChartItem], list[ChartItem]]:
         """The stops and the current items of the same medicine or illness."""
         members = self._members[record]
-        if members.get("resourceType") in MEDICINES:
-            item, stops = self._item(record), (e for e in self._stops if is_stop(e.resource))
+        if members.get("resourceType") in MEDICATION_TYPES:
+            item, stops = (
+                self._item(record),
+                (e for e in self._stops if is_medicine_stop(e.resource)),
+            )
             taken = [e for e in self._taken if e.product.base == item.product.base]
             return [e for e in stops if medicine_of(e) == medicine_of(item)], taken
-        if members.get("resourceType") != "Condition" or is_over(members):
+        if members.get("resourceType") != "Condition" or is_no_longer_current(members):
             return [], []
         return self._of_illness(self._item(record))
 

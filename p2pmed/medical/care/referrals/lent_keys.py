@@ -19,9 +19,9 @@ from p2pmed.medical.fhir.display import ResourceDescription
 from p2pmed.medical.fhir.display.sections import SECTIONS, section_of
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import BarReason, OpenedChart, grounds_in
+from p2pmed.medical.patient.chart import ContraindicationReason, OpenedChart, grounds_in
 from p2pmed.medical.patient.timelines import TimelineItem, describe_items, describe_together
-from p2pmed.medical.record.access.addenda import QuotedEntry, line_digest
+from p2pmed.medical.record.access.addenda import QuotedEntry, letter_line_id
 from p2pmed.medical.record.access.lent_records import record_keys
 from p2pmed.medical.record.access.quoted_copies import EntryCopy, fits_a_note
 from p2pmed.medical.record.keys.case_keys import RecordKey
@@ -125,7 +125,9 @@ def _fitting(lines: Mapping[bytes, str], space: int) -> dict[bytes, str]:
 
 def _quotes(lines: Mapping[bytes, str], items: Iterable[TimelineItem]) -> tuple[QuotedEntry, ...]:
     return tuple(
-        QuotedEntry(e.id, line_digest(lines[e.id]), e.is_restricted) for e in items if e.id in lines
+        QuotedEntry(e.id, letter_line_id(lines[e.id]), e.is_restricted)
+        for e in items
+        if e.id in lines
     )
 
 
@@ -138,7 +140,11 @@ def _key_of(node: ReferralsContext, record: bytes) -> tuple[RecordKey, ...]:
 
 def quoted(reported: ResourceDescription, members: dict[str, Any]) -> str:
     """A record as a line of a letter, behind the heading that it has in a summary."""
-    section = "not_to_be_given" if grounds_in(members) - {BarReason.ENTRY} else section_of(members)
+    section = (
+        "not_to_be_given"
+        if grounds_in(members) - {ContraindicationReason.ENTRY}
+        else section_of(members)
+    )
     title = TITLES.get(section) or str(members.get("resourceType"))
     return f"{title}: {reported.line(LINE_CHARS_MAX, before=occurred_day(members))}"
 

@@ -10,7 +10,7 @@ from collections.abc import Container, Sequence
 from typing import TYPE_CHECKING
 
 from p2pmed.medical.care.referrals.lent_keys import quoted
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.patient.timelines import describe_together
 from p2pmed.medical.record.access.addenda import (
     LINES_CHARS_MAX,
@@ -18,10 +18,10 @@ from p2pmed.medical.record.access.addenda import (
     QuotedEntry,
     QuoteUpdate,
     fate_of_quote,
-    line_digest,
+    letter_line_id,
 )
 from p2pmed.medical.record.access.quoted_copies import EntryCopy, copies_under, current_copies
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
@@ -46,8 +46,8 @@ class ReceivedQuote(Redacted):
             return QuoteUpdate(self.outcome if is_told else EntryOutcome.WITHHELD, (), "")
         said = describe_together([each.resource for each in self.standing])
         now, text = tuple(e.record for e in self.standing), "\n".join(quoted(*e) for e in said)
-        is_stopped = any(status_of(members) == "stopped" for _, members in said)
-        if line_digest(text) == quote.line or (now == (quote.record,) and not is_stopped):
+        is_stopped = any(resource_status(members) == "stopped" for _, members in said)
+        if letter_line_id(text) == quote.line or (now == (quote.record,) and not is_stopped):
             return QuoteUpdate(EntryOutcome.UNCHANGED, now, "")
         return QuoteUpdate(EntryOutcome.CORRECTED, now, text[:LINES_CHARS_MAX])
 
@@ -57,7 +57,7 @@ def received_quotes(node: Records, patient: bytes) -> dict[bytes, ReceivedQuote]
     lent, found = node.opener.lent_records, dict[bytes, ReceivedQuote]()
     for registration, referral in lent.of_person(patient):
         key = lent.case_key(registration, referral)
-        row = REFERRALS.get(node.state(), registration, referral)
+        row = REFERRAL_TABLE.get(node.state(), registration, referral)
         if key is None or row is None:
             continue
         for record, now in current_copies(node, registration, key, row.place, ()):

@@ -46,25 +46,32 @@ from p2pmed.medical.care.visits import (
 from p2pmed.medical.catalogue import reasons_in
 from p2pmed.medical.clinic_time import clinic_today, if_timed
 from p2pmed.medical.earlier.stored_english import letter_parts
-from p2pmed.medical.fhir.common_elements import own_codes
+from p2pmed.medical.fhir.common_elements import resource_codes
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.fhir.display.sections import SECTIONS, is_certificate, section_of
 from p2pmed.medical.fhir.resources import has_media, occurred_day
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.allergies import allergies
 from p2pmed.medical.pages.current_facts import Held, now
-from p2pmed.medical.pages.people import Row, rows_of
-from p2pmed.medical.pages.person import OpenedPatient, Said, person_of
+from p2pmed.medical.pages.people import Row, people_rows
+from p2pmed.medical.pages.person import OpenedPatient, Said, open_patient_for_page
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.story import Happening, moment_of, story, story_entries
-from p2pmed.medical.patient.chart import COMPLAINT, GONE, BarReason, chart_of, repeat_times, sources
+from p2pmed.medical.patient.chart import (
+    COMPLAINT,
+    WITHDRAWN_MARKS,
+    ContraindicationReason,
+    chart_of,
+    repeat_times,
+    sources,
+)
 from p2pmed.medical.patient.timelines import TimelineItem, describe_together
 from p2pmed.medical.record.access.addenda import with_fates
 from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.medical.record.typed.fields import fhir_json
-from p2pmed.medical.supply.medicines import order_in
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.medical.supply.medicines import medicine_order_in
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Redacted, replace
 
@@ -107,7 +114,7 @@ def add_referrals(site: Site) -> None:
     async def shown(request: web.Request) -> web.StreamResponse:
         handle = request.query.get("for", "")
         if handle:
-            person = await person_of(site.node, site.handles.patient(handle), handle)
+            person = await open_patient_for_page(site.node, site.handles.patient(handle), handle)
             return await _letter(site, request, person, _urgent(site, request, person), None)
         return await _lists(site, request)
 
@@ -133,7 +140,7 @@ async def _lists(site: Site, request: web.Request) -> web.StreamResponse:
     if known:
         await node.views.refresh(INBOX, patients=known)
     on_paper = [
-        (*await rows_of(site, [(e, known[e])]), day, _is_answered(node, e, day))
+        (*await people_rows(site, [(e, known[e])]), day, _is_answered(node, e, day))
         for e, day in letters[:LISTED_MAX]
     ]
     ended = [each for each, end in node.referrals._ended() if end.is_recent]
@@ -168,7 +175,7 @@ async def _listed(site: Site, some: Iterable[Referral], *, came: bool) -> list[L
     found, answers = [], await node.referrals._answer_counts(some)
     changed = await node.inbox.with_changes(each.patient for each in some) if came else set()
     for each in some:
-        (who,) = await rows_of(site, [(each.patient, known[each.patient])])
+        (who,) = await people_rows(site, [(each.patient, known[each.patient])])
         place = place_named(node, _place_of(node, each.row.author) if came else each.row.to)
         handle = site.handles.handle(each.id)
         found.append(
@@ -206,7 +213,7 @@ def _is_to_us(node: Node, referral: Referral) -> bool:
 def places_of(node: Node, treating: frozenset[str] = CARE_ROLES) -> dict[str, str]:
     """Other places with one of the roles ``treating``, each with the names of its devices."""
     found: dict[str, list[str]] = {}
-    for _, row in MEMBERS.scan(node.state()):
+    for _, row in MEMBER_TABLE.scan(node.state()):
         treats = not row.revoked and not treating.isdisjoint(row.roles)
         if treats and row.place and row.place != _own_place(node):
             found.setdefault(row.place, []).append(row.name)
@@ -253,7 +260,7 @@ def _special(node: Node, person: OpenedPatient) -> list[Happening]:
     found = [
         item
         for item in story_entries(person)
-        if has_media(item.resource) and GONE.isdisjoint(item.marks)
+        if has_media(item.resource) and WITHDRAWN_MARKS.isdisjoint(item.marks)
     ]
     return story(node, person, found[:CHOSEN_MAX]) if found else []
 
@@ -303,13 +310,15 @@ async def _answer_danger(site: Site, patient: bytes, urgency: Urgency) -> None:
 
 
 async def _closed(node: Node, person: OpenedPatient) -> set[bytes]:
-    return await node.timelines.closed_among(e for e in person.items if GONE.isdisjoint(e.marks))
+    return await node.timelines.closed_among(
+        e for e in person.items if WITHDRAWN_MARKS.isdisjoint(e.marks)
+    )
 
 
 async def _send(site: Site, request: web.Request) -> web.StreamResponse:
     node, form = site.node, await request.post()
     handle = request.query.get("for", "")
-    person = await person_of(node, site.handles.patient(handle), handle)
+    person = await open_patient_for_page(node, site.handles.patient(handle), handle)
     typed = {name: str(form.get(name, "")).strip() for name in ("to", "when", "question", "name")}
     chosen = [site.handles.patient(str(each)) for each in form.getall("record", [])]
     ticks = frozenset(map(str, form.getall("with", [])))
@@ -397,7 +406,7 @@ async def _complaints(node: Node, person: OpenedPatient, *, with_closed: bool) -
         for reason in reasons_in(catalogue, members) if moment_of(item) > since else ():
             if with_closed or item.id not in closed:
                 found.append(reason.words)
-            elif COMPLAINT in own_codes(members):
+            elif COMPLAINT in resource_codes(members):
                 found += dangers_named(catalogue, reason)
     return list(dict.fromkeys(found))
 
@@ -412,14 +421,14 @@ def _notes(result: dict[bytes, Said]) -> dict[bytes, str]:
 
 def _dose_line(members: Mapping[str, Any]) -> tuple[str, int, str, str]:
     """The day, the time, the medicine, and the amount and route of one dose."""
-    stored = order_in(members)
+    stored = medicine_order_in(members)
     route = stored.order.route.words() if stored.order.route else ""
     how = dict.fromkeys((route, *stored.order.remarks())) if stored.order.is_single else [route]
     # Of unequal doses, an order does not say which was the first.
     much = "" if stored.order.varies else stored.order.dose_words
     return (
         occurred_day(members),
-        if_timed(sources.moment_of(members)),
+        if_timed(sources.resource_moment_ms(members)),
         stored.product,
         join_parts(", ", (much, *how)),
     )
@@ -437,7 +446,11 @@ def _contents(node: Node, along: Sequence[Said]) -> dict[str, Any]:
     records = ((record, members) for record, (_, members) in result.items())
     codes, catalogue = node.hooks.resolver(), node.codes.catalogue()
     chart = chart_of({}, records, clinic_today(node), codes=codes, catalogue=catalogue)
-    reactions = {e.record: e for e in chart.must_not_have.items if e.ground is BarReason.REACTION}
+    reactions = {
+        e.record: e
+        for e in chart.must_not_have.items
+        if e.ground is ContraindicationReason.REACTION
+    }
     notes = _notes(result)
     doses, sent = dict(doses_given(chart)), _sent_for(result)
     apart = {*reactions, *notes, *doses, *sent}
@@ -493,7 +506,7 @@ async def _one(
     """
     node, found = site.node, _find(site, request)
     handle = site.handles.handle(found.patient)
-    person = await person_of(node, found.patient, handle, strip=True)
+    person = await open_patient_for_page(node, found.patient, handle, strip=True)
     case = await node.referrals.show(found.id)
     raws = (each.encode() for each in case.records)
     along = await node.desk.by_size(sum(map(len, case.records)), lambda: describe_together([*raws]))

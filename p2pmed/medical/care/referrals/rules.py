@@ -22,7 +22,7 @@ from p2pmed.kinds.concerns import AWAITED, Concerns
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Act, Checked, Kind, Opening, always_urgent
+from p2pmed.kinds.registry import Act, Checked, Kind, RecordOpening, always_urgent
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
@@ -30,11 +30,11 @@ from p2pmed.medical.record.grant_sources import cut_referral
 from p2pmed.medical.record.key_authority import is_key_of
 from p2pmed.medical.record.keys.case_keys import RECORDS_MAX
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.patients import check_about_patient, patient_row, wraps_fault
-from p2pmed.medical.record.referrals import REFERRALS, ReferralRow, ReferralSend, ResultReturn
+from p2pmed.medical.record.patients import check_about_patient, duplicate_reader_fault, patient_row
+from p2pmed.medical.record.referrals import REFERRAL_TABLE, ReferralRow, ReferralSend, ResultReturn
 from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
 from p2pmed.mesh.colleagues import facility_places, is_at_facility
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, Wire
 
@@ -92,11 +92,11 @@ _transaction: Final = Family(prunable=True, ordered=False, roles=CARE_ROLES)
 
 def referral_row(view: Readable, patient: bytes, referral: bytes) -> ReferralRow | None:
     """The referral of ``patient`` with this id, closed or not, or ``None``."""
-    return REFERRALS.get(view, patient, referral)
+    return REFERRAL_TABLE.get(view, patient, referral)
 
 
 def _check_send(act: Act[ReferralSend], view: View) -> Rejection | None:
-    if fault := check_about_patient(act, view) or wraps_fault(act.body.wraps):
+    if fault := check_about_patient(act, view) or duplicate_reader_fault(act.body.wraps):
         return fault
     return None if act.body.sealed.whole else Rejection.MALFORMED
 
@@ -105,11 +105,11 @@ def _addressee(body: ReferralSend) -> str:
     return body.to
 
 
-def _referred(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
+def _referred(state: Readable, first: bytes, at_ms: int | None) -> Iterator[RecordOpening]:
     """The places to which patients that begin with ``first`` were referred."""
-    for rest, row in REFERRALS.scan(state, first):
+    for rest, row in REFERRAL_TABLE.scan(state, first):
         over = bool(row.closed) or (row.until and at_ms is not None and at_ms >= row.until)
-        yield Opening((first + rest)[:16], row.place, row.to, not over, may_answer=True)
+        yield RecordOpening((first + rest)[:16], row.place, row.to, not over, may_answer=True)
 
 
 @_transaction(
@@ -133,7 +133,7 @@ def base_send(act: Act[ReferralSend], view: View) -> None:
         accepted=b"",
         closed=b"",
     )
-    REFERRALS.put(view, row, act.entry.envelope.subject, act.entry.id)
+    REFERRAL_TABLE.put(view, row, act.entry.envelope.subject, act.entry.id)
 
 
 def _found(act: Act[Any], view: View) -> ReferralRow | Rejection:
@@ -175,7 +175,7 @@ def _note(act: Act[Any], view: View, field: str) -> None:
     assert row is not None  # checked
     first = min(getattr(row, field) or act.entry.id, act.entry.id)
     changed = msgspec.structs.replace(row, **{field: first})
-    REFERRALS.put(view, changed, patient, act.body.referral)
+    REFERRAL_TABLE.put(view, changed, patient, act.body.referral)
 
 
 def _check_result(act: Act[ResultReturn], view: View) -> Rejection | None:
@@ -252,7 +252,7 @@ def _is_party(act: Act[Any], view: View, place: str) -> bool:
         return True
     there = [
         each
-        for _, each in MEMBERS.scan(view)
+        for _, each in MEMBER_TABLE.scan(view)
         if each.place == act.member.place and not each.revoked
     ]
     return not any(is_key_of(view, each, key) for each in there for key in keys)

@@ -81,7 +81,7 @@ from p2pmed.medical.care.referrals.rules import (
     referral_row,
 )
 from p2pmed.medical.care.referrals.service_request import service_request
-from p2pmed.medical.care.referrals.views import RETURNED, SENT
+from p2pmed.medical.care.referrals.views import REFERRALS_VIEW, RETURNED
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.resources import occurred_day, read_resource, reread_resource
@@ -106,11 +106,11 @@ from p2pmed.medical.record.access.case_texts import (
 from p2pmed.medical.record.access.lent_records import person_keys
 from p2pmed.medical.record.access.lookups import category_of, ending_refs, facility_refs, log_ref
 from p2pmed.medical.record.access.parties import is_own_place, refuse_leaver
-from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.access.people import entries_of_histories
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.access.quoted_copies import copy_drafts
 from p2pmed.medical.record.access.record_batch import RecordBatch
-from p2pmed.medical.record.access.record_category import carried_category, decide
+from p2pmed.medical.record.access.record_category import carried_category, decide_categories
 from p2pmed.medical.record.access.refiled_categories import (
     current_category,
     is_closed_now,
@@ -135,7 +135,7 @@ from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import RecordAdd, RecordAmend
 from p2pmed.medical.record.referrals import (
     REFERRAL_PURPOSE,
-    REFERRALS,
+    REFERRAL_TABLE,
     ReferralRow,
     ReferralSend,
     ResultReturn,
@@ -143,7 +143,7 @@ from p2pmed.medical.record.referrals import (
     as_it_stands,
 )
 from p2pmed.medical.record.sealed_body import body_key
-from p2pmed.mesh.expulsions import is_put_out
+from p2pmed.mesh.expulsions import is_expelled
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import Moment, Redacted, replace
@@ -176,12 +176,12 @@ class Referrals:
 
     def all(self, *, patient: bytes = b"", place: str | None = None) -> list[Referral]:
         """Referrals known here: of one patient, or to one ``place``; the urgent ones first."""
-        rows = REFERRALS.scan(self._node.state(), patient)
+        rows = REFERRAL_TABLE.scan(self._node.state(), patient)
         return self._keyed(patient + key for key, row in rows if place in (None, row.to))
 
     def _not_closed(self) -> list[Referral]:
         """The referrals that nobody has closed or erased, the urgent ones first."""
-        keys = self._node.views.query(SENT, "SELECT key FROM referral WHERE closed = 0")
+        keys = self._node.views.query(REFERRALS_VIEW, "SELECT key FROM referral WHERE closed = 0")
         return [each for each in self._keyed(key for (key,) in keys) if not each.row.closed]
 
     def _ended(self, skipped: Container[str] = ()) -> list[tuple[Referral, ReferralEnding]]:
@@ -192,7 +192,8 @@ class Referrals:
 
     def _by_id(self, referral: bytes) -> Referral | None:
         """The referral that this transaction sent, if it is known here."""
-        keys = self._node.views.query(SENT, "SELECT key FROM referral WHERE id = ?", (referral,))
+        sql = "SELECT key FROM referral WHERE id = ?"
+        keys = self._node.views.query(REFERRALS_VIEW, sql, (referral,))
         found = [key for (key,) in keys]
         if not found and (entry := self._node.find(referral)):  # it came with a visitor's record
             found = [entry.envelope.subject + referral]
@@ -205,7 +206,7 @@ class Referrals:
         """
         node, found = self._node, dict[bytes, set[bytes]]()
         sql = "SELECT key FROM referral WHERE closed = 0 OR sent_ms > ?"
-        keys = node.views.query(SENT, sql, (node.desk.now_ms() - LATE_FILES_MS,))
+        keys = node.views.query(REFERRALS_VIEW, sql, (node.desk.now_ms() - LATE_FILES_MS,))
         for each in self._keyed(key for (key,) in keys):
             is_sent = is_of_this_place(node.desk, each.row.author)
             other = each.row.to if is_sent else each.row.place
@@ -216,7 +217,7 @@ class Referrals:
 
     async def _answered(self, place: str, seen: Container[str]) -> list[Referral]:
         """A facility's referrals that have a result whose id, in hex, is not in ``seen``."""
-        await self._node.views.refresh(SENT, RETURNED)
+        await self._node.views.refresh(REFERRALS_VIEW, RETURNED)
         sql = """SELECT referral.key, result FROM referral_result CROSS JOIN referral USING (id)
             WHERE sender = ?"""
         rows = self._node.views.query(RETURNED, sql, (place,))
@@ -248,7 +249,7 @@ class Referrals:
     def _keyed(self, keys: Iterable[bytes]) -> list[Referral]:
         state, found = self._node.state(), []
         for key in filter(self._is_listed, keys):
-            if (row := REFERRALS.get(state, key)) is not None:
+            if (row := REFERRAL_TABLE.get(state, key)) is not None:
                 row = as_it_stands(state, key, row)
                 results = tuple(name for name, _ in RESULTS.scan(state, key[16:]))
                 found.append(Referral(id=key[16:], patient=key[:16], row=row, results=results))
@@ -257,7 +258,7 @@ class Referrals:
     def _is_listed(self, key: bytes) -> bool:
         """A laptop that was put out lists only the referrals whose keys it had."""
         node = self._node
-        if (me := member(node.state(), node.key)) is None or not is_put_out(node.state(), me):
+        if (me := member(node.state(), node.key)) is None or not is_expelled(node.state(), me):
             return True
         return node.sessions.unlocked and bool(
             node.opener.lent_records.case_key(key[:16], key[16:])
@@ -842,7 +843,7 @@ class Referrals:
         patient = entry.envelope.subject
         await check_record(self._node, patient, resource, sure)
         self._island.keys(patient, body.wraps)
-        [resource] = await decide(self._node, patient, [resource], goes_back=referral)
+        [resource] = await decide_categories(self._node, patient, [resource], goes_back=referral)
         case = self._island.keys(patient, body.wraps)  # it may have a fresh key now
         seal = partial(self._island.seal_result, key=case.key, patient=patient)
         drafts = sealed_drafts(
@@ -965,7 +966,7 @@ class Referrals:
         node = self._node
         histories = node.people.lives(each.patient for each in several)
         with reads_to("list" if len(histories) > 1 else "show"):
-            async with node.reader.reading(entries_in(histories)):
+            async with node.reader.reading(entries_of_histories(histories)):
                 known = {
                     patient: await node.people.brief(history) or b"{}"
                     for patient, history in histories.items()

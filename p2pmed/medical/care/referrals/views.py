@@ -8,7 +8,7 @@ from typing import Final
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
 from p2pmed.medical.care.referrals.rules import RESULTS
-from p2pmed.medical.record.referrals import REFERRALS, ReferralRow
+from p2pmed.medical.record.referrals import REFERRAL_TABLE, ReferralRow
 
 
 def _rows(desk: Desk, key: bytes, row: ReferralRow) -> Iterator[Row]:
@@ -16,11 +16,11 @@ def _rows(desk: Desk, key: bytes, row: ReferralRow) -> Iterator[Row]:
     yield "referral", key[16:], row.place, bool(row.closed), entry.envelope.wall if entry else -1
 
 
-SENT: Final = View(
+REFERRALS_VIEW: Final = View(
     name="referrals",
     tables={"referral": "id BLOB, sender TEXT, closed INT, sent_ms INT"},
     indexes=("referral (id)", "referral (closed)", "referral (sender, sent_ms)"),
-    source=REFERRALS,
+    source=REFERRAL_TABLE,
     state=_rows,
 )
 """``sent_ms`` is -1 where the transaction was not here yet."""

@@ -10,12 +10,12 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.implants import Implant
-from p2pmed.medical.supply.drugs import is_pack_of, shelf_of
-from p2pmed.medical.supply.medicines import BOOKING, compared_lot
+from p2pmed.medical.supply.drugs import devices_sharing_shelf, is_pack_of
+from p2pmed.medical.supply.medicines import BOOKING, normalised_lot
 from p2pmed.medical.supply.medicines.lots.stock_deductions import NUMBER_BYTES
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import (
-    SHELF_ENDS,
+    SHELF_END_KINDS,
     LotOnShelf,
     MovementEndKind,
     lot_number,
@@ -38,7 +38,9 @@ async def take_loose(
         if implant.gtin in (each.item, *each.gtins)
         or each.name.casefold() == implant.name.casefold()
     ]
-    if not codes or is_pack_of(state, shelf_of(state, node.key), implant.gtin, implant.serial):
+    if not codes or is_pack_of(
+        state, devices_sharing_shelf(state, node.key), implant.gtin, implant.serial
+    ):
         return raw
     await hold_resource()  # the shelf
     await loose.refresh()
@@ -60,8 +62,8 @@ def _shelf_with(node: SurgeryContext, codes: list[str], lot: str) -> LotOnShelf 
     found = (
         each
         for each in shelves_now(node.desk, store_place(node.desk))
-        if each.item in codes and each.end.kind in SHELF_ENDS and each.quantity > 0
-        if compared_lot(lot_number(each.lot)) in (compared_lot(lot), "")
+        if each.item in codes and each.end.kind in SHELF_END_KINDS and each.quantity > 0
+        if normalised_lot(lot_number(each.lot)) in (normalised_lot(lot), "")
     )
     return min(
         found, key=lambda each: (not each.lot, each.end.kind is MovementEndKind.STORE), default=None

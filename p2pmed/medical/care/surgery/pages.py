@@ -20,7 +20,7 @@ from p2pmed.medical.care.surgery.checklist import ITEMS, QUESTIONS, ROLES, STEPS
 from p2pmed.medical.care.surgery.rules import SurgeryChecklist
 from p2pmed.medical.care.surgery.service import Operation
 from p2pmed.medical.pages.form_page import FormPage, add_form
-from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.person import open_patient_for_page
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference
 from p2pmed.sentences import say
@@ -167,7 +167,7 @@ async def _one(page: FormPage) -> web.StreamResponse:
     handle, phase = page.site.handles.handle(seen.patient), _phase(seen)
     return page.show(
         "operation.html",
-        person=await person_of(node, seen.patient, handle, strip=True),
+        person=await open_patient_for_page(node, seen.patient, handle, strip=True),
         record=record,
         out_of_order=seen.told.out_of_order,
         entry_page=f"/p/{handle}/e/{page.site.handles.handle(name)}",

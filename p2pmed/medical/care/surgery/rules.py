@@ -49,7 +49,7 @@ from p2pmed.mesh.qualifications import qualification_fault
 from p2pmed.values import replace
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes32, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 CHECKLIST_PURPOSE: Final = "surgery.checklist"
 CLOSE_PURPOSE: Final = "surgery.close"
@@ -169,7 +169,7 @@ def checklist_digest(
         occurred,
         int(role),
     ]
-    return digest("surgery", cbor.encode(words))
+    return labelled_digest("surgery", cbor.encode(words))
 
 
 def close_digest(
@@ -182,7 +182,7 @@ def close_digest(
     """What a signer of the close signs (32 bytes), for ``CLOSE_PURPOSE``."""
     rows = [[device, number] for device, number in counts]
     words = [CLOSE_PURPOSE, surgery, occurred, outcome, rows, int(role)]
-    return digest("surgery", cbor.encode(words))
+    return labelled_digest("surgery", cbor.encode(words))
 
 
 def signers_fault(body: SurgeryChecklist | SurgeryClose, network: bytes) -> Rejection | None:

@@ -36,7 +36,7 @@ from p2pmed.functions.hooks import Result
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import CARE, PRESCRIBER
+from p2pmed.functions.roles import CARE, PRESCRIBER_ROLES
 from p2pmed.functions.typed_lookups import (
     clinic_day_at,
     day_text,
@@ -118,22 +118,22 @@ from p2pmed.medical.fhir.resources import read_resource, reread_resource
 from p2pmed.medical.patient.chart.day_visit import last_event_of
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.record_category import carrying
-from p2pmed.medical.record.access.returned_records import SENT_BACK
+from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
 from p2pmed.medical.record.implants import DEVICE_TYPES, Implant, implant_record
 from p2pmed.medical.record.origins import EntryOrigin, with_origin
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.public_reasons import CareReason
-from p2pmed.medical.record.records import all_versions, record_row
+from p2pmed.medical.record.records import all_record_versions, record_row
 from p2pmed.medical.record.sealed_body import OpenedBody, commitment
 from p2pmed.medical.record.typed.fields import DIED, record_named
 from p2pmed.medical.supply.drugs import (
     devices_among,
     implant_of,
     is_recalled,
-    read_code,
+    parse_scanned_pack,
     take_from_shelf,
 )
-from p2pmed.medical.supply.medicines import Happened
+from p2pmed.medical.supply.medicines import AlreadyGiven
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualification_fault
 from p2pmed.sentences import say
@@ -378,7 +378,7 @@ class Surgery:
 
     async def _amended_report(self, surgery: bytes) -> list[Result]:
         """The amended plan with the steps so far; the close adds the notes."""
-        if len(all_versions(self._node.state(), surgery)) == 1:
+        if len(all_record_versions(self._node.state(), surgery)) == 1:
             return []
         steps = (e for _, e in self.entries(surgery) if isinstance(e, SurgeryEvent | SurgeryClose))
         amended = await self._amendment(surgery) if [*steps] else None
@@ -401,14 +401,14 @@ class Surgery:
 
     def _is_withdrawn(self, surgery: bytes) -> bool:
         state = self._node.state()
-        rows = [record_row(state, each) for each in all_versions(state, surgery)]
+        rows = [record_row(state, each) for each in all_record_versions(state, surgery)]
         is_retracted = all(row is not None and row.retracted for row in rows)
         return is_retracted and not self._sent_back(surgery)
 
     def _sent_back(self, surgery: bytes) -> list[bytes]:
         """The ids of the corrected plans that a referral's receiver has sent back."""
         about = self._node.desk.about(self._patient(surgery))
-        return [e.id for e in about if e.kind == SENT_BACK and surgery in e.envelope.refs]
+        return [e.id for e in about if e.kind == RESULT_RETURN_TYPE and surgery in e.envelope.refs]
 
     async def _corrected(self, surgery: bytes) -> tuple[bytes, bytes] | None:
         """Id and resource of the amendment that has replaced the plan, if it opens here."""
@@ -420,7 +420,9 @@ class Surgery:
 
     async def _amendment(self, surgery: bytes) -> tuple[bytes, bytes] | None:
         node = self._node
-        rows = ((e, record_row(node.state(), e)) for e in all_versions(node.state(), surgery)[1:])
+        rows = (
+            (e, record_row(node.state(), e)) for e in all_record_versions(node.state(), surgery)[1:]
+        )
         later = [e for name, row in rows if row and not row.retracted and (e := node.find(name))]
         opened = await node.reader.read(later[-1:]) if later else {}
         return next(((name, each.resource) for name, each in opened.items()), None)
@@ -460,7 +462,7 @@ class Surgery:
 
     # --- writing ------------------------------------------------------------------------------
 
-    @act(PRESCRIBER, example="3f2a procedure.json", wrote="surgery", reads_to="decide")
+    @act(PRESCRIBER_ROLES, example="3f2a procedure.json", wrote="surgery", reads_to="decide")
     async def plan(
         self,
         patient: Patient,
@@ -674,7 +676,7 @@ class Surgery:
             str, Says(help="what the implant is; not needed if its code is known", limit=160)
         ] = "",
         lot: Annotated[str, Says(help="as printed on the label", limit=20)] = "",
-        happened: Happened = False,
+        happened: AlreadyGiven = False,
         occurred_ms: When = None,
     ) -> Implanted:
         """Record an implant: a step of the operation, and a device in the patient's record.
@@ -686,7 +688,7 @@ class Surgery:
         node, patient, at = self._node, self._operated(surgery), self._at(occurred_ms)
         if not (scan.strip() or name.strip()):
             raise Invalid("which implant?", hint="scan the implant's label, or type what it is")
-        code = read_code(node.desk, scan, lot=lot) if scan.strip() else None
+        code = parse_scanned_pack(node.desk, scan, lot=lot) if scan.strip() else None
         named = Implant(name=name.strip(), lot=lot.strip())
         implant = implant_of(node.state(), code, named.name) if code else named
         warnings = [RECALLED_IMPLANT] if is_recalled(node.desk, implant) else []

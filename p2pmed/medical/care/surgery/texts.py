@@ -23,19 +23,19 @@ from p2pmed.medical.record.access.lookups import category_of, refs
 from p2pmed.medical.record.access.medicine_names import open_category_keys
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.access.record_category import (
-    as_chosen,
     carried_category,
-    decide,
-    decide_entry,
+    decide_categories,
+    decide_entry_category,
     must_be_decided,
     record_sealer,
     with_category,
+    with_chosen_category,
 )
 from p2pmed.medical.record.access.refiled_categories import current_category
-from p2pmed.medical.record.access.returned_records import going_back, sealed_result
+from p2pmed.medical.record.access.returned_records import referral_for_return, sealed_result
 from p2pmed.medical.record.keys.keyring import CategoryKey
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
-from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, REFERRAL_TABLE
 from p2pmed.medical.record.sealed_body import OpenedBody, SealedContent, body_key
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
@@ -48,11 +48,11 @@ NOTE_TYPE: Final = "p2pmed/surgery-note"
 
 async def decided_plan(node: Records, patient: bytes, plan: Resource) -> Resource:
     """Give a surgery plan the privacy category "surgery", unless it needs a stricter one."""
-    [decided] = await decide(node, patient, [plan])
+    [decided] = await decide_categories(node, patient, [plan])
     return (
         decided
         if decided.category in RESTRICTED_CATEGORIES
-        else as_chosen(decided, Category.SURGERY)
+        else with_chosen_category(decided, Category.SURGERY)
     )
 
 
@@ -60,7 +60,7 @@ async def decided_note(
     node: Records, patient: bytes, plan: bytes, text: str, raw: bytes
 ) -> Resource:
     """Assign a surgery note's privacy category from its text, or else from its ``plan``."""
-    decided = await decide_entry(node, patient, text, typed=hinted_restriction)
+    decided = await decide_entry_category(node, patient, text, typed=hinted_restriction)
     secret = decided.category or current_category(node, plan)
     category = (
         secret if secret is not None and secret in RESTRICTED_CATEGORIES else Category.SURGERY
@@ -68,7 +68,7 @@ async def decided_note(
     note = Resource(
         raw=raw, type=NOTE_TYPE, id=None, category=category, occurred_ms=None, patient=None
     )
-    return as_chosen(note, category)
+    return with_chosen_category(note, category)
 
 
 async def text_drafts(
@@ -88,12 +88,12 @@ async def text_drafts(
     # An operation does not wait for a card: without that key it is filed as surgery.
     has_key = any(open_category_keys(node, patient, text.category))
     category = text.category if has_key else Category.SURGERY
-    if referral := going_back(node, patient, category):
+    if referral := referral_for_return(node, patient, category):
         sealed = await sealed_result(node, patient, referral, text)
     else:
         is_told = category in RESTRICTED_CATEGORIES  # by its key
         raw = text.raw if is_told else await in_thread_if_large(len(text.raw), with_category, text)
-        filed = as_chosen(replace(text, raw=raw), category)
+        filed = with_chosen_category(replace(text, raw=raw), category)
         sealed = (
             await in_thread_if_large(len(text.raw), record_sealer(node, patient), filed)
         ).sealed
@@ -104,7 +104,9 @@ async def text_drafts(
 def _referral_of(node: Records, entry: Entry) -> bytes:
     """The referral whose key sealed a text; empty if one of the patient's keys did."""
     patient, state = entry.envelope.subject, node.state()
-    return next((ref for ref in entry.envelope.refs if REFERRALS.get(state, patient, ref)), b"")
+    return next(
+        (ref for ref in entry.envelope.refs if REFERRAL_TABLE.get(state, patient, ref)), b""
+    )
 
 
 def opens_here(node: Records, entry: Entry) -> bool:
@@ -137,7 +139,7 @@ async def restriction_of(node: Records, entry: Entry, opened: OpenedBody) -> Cat
 async def _is_withheld(node: Records, entry: Entry, opened: OpenedBody) -> bool:
     """Whether a patient's no closes a referral's text, or a restriction does to a colleague."""
     patient, referral = entry.envelope.subject, _referral_of(node, entry)
-    if not referral or (row := REFERRALS.get(node.state(), patient, referral)) is None:
+    if not referral or (row := REFERRAL_TABLE.get(node.state(), patient, referral)) is None:
         return False
     secret = await restriction_of(node, entry, opened)
     island, sent = Islands(node, REFERRAL_PURPOSE), node.find(referral)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 
 FUNCTION: Final = Function(
@@ -16,7 +16,7 @@ FUNCTION: Final = Function(
     help="a copy of the record for the patient's phone, protected by a password",
     service="p2pmed.medical.care.takehome.service:TakeHome",
     attribute="takehome",
-    places=CLINICS,
+    places=CLINIC_DEVICE_ROLES,
     context="records",
     needs=("appointments", "charts", "linking", "monitoring", "summaries", "timelines", "visits"),
     pages=("p2pmed.medical.care.takehome.pages:add_takehome",),

@@ -20,7 +20,7 @@ from p2pmed.medical.care.monitoring.formatters import advice as advice_lines
 from p2pmed.medical.care.takehome import formatters
 from p2pmed.medical.care.takehome.answers import SealedCopy
 from p2pmed.medical.care.takehome.pdf_encryption import new_code, seal
-from p2pmed.medical.care.visits import NEEDS_NO_ANSWER, FactKind, last_plan, needed_plans
+from p2pmed.medical.care.visits import NEEDS_NO_ANSWER, DayFactKind, last_plan, needed_plans
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.patient.summaries import notes, shown
@@ -150,7 +150,7 @@ class TakeHome:
         elsewhere = (each for each in needed_plans(facts) if not each.mine)
         other = max(elsewhere, key=lambda each: each.told, default=None)
         for plan in filter(None, (last_plan(facts), other)):
-            came = (e for e in facts if e.what is FactKind.VISIT and e.mine == plan.mine)
+            came = (e for e in facts if e.what is DayFactKind.VISIT and e.mine == plan.mine)
             if plan.day >= days.this_day() and not any(e.day == plan.day for e in came):
                 when = calendar_day(day_text(plan.day), days.calendar)
                 yield when if plan.mine else say("{0}: {1}", say("At another facility"), when)

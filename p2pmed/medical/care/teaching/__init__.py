@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 
 FUNCTION: Final = Function(
@@ -17,7 +17,7 @@ FUNCTION: Final = Function(
     help="teaching cases, with the patient's consent and without names",
     service="p2pmed.medical.care.teaching.service:Teaching",
     attribute="teaching",
-    places=CLINICS,
+    places=CLINIC_DEVICE_ROLES,
     context="records",
     needs=("attachments", "consultations", "erasure", "linking"),
     kinds=("p2pmed.medical.care.teaching.rules",),

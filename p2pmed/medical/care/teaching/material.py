@@ -27,7 +27,7 @@ from p2pmed.medical.record.attachments import Link, attached_in
 from p2pmed.medical.record.keys.case_keys import Attachment
 from p2pmed.medical.record.names.anonymiser import Names, of_name, of_person, of_place
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
-from p2pmed.medical.record.records import later_versions
+from p2pmed.medical.record.records import later_record_versions
 from p2pmed.mesh.membership import member
 from p2pmed.values import Redacted
 
@@ -87,7 +87,7 @@ async def material_of(node: TeachingContext, found: Consultation) -> Material:
     replies = [each.reply.words for each in answers if not each.withdrawn]
     parts = (who, question.words, "\n".join(findings), *replies)
     is_closed = await node.consultations.is_confidential(found.id, question) or any(
-        node.patients._category_of(node.find(later_versions(node.state(), each.id)[-1]))
+        node.patients._category_of(node.find(later_record_versions(node.state(), each.id)[-1]))
         in (None, *RESTRICTED_CATEGORIES)
         for each in refiled_in(node, found.id)
     )

@@ -15,7 +15,7 @@ from p2pmed.errors import Conflict, Denied, NotFound
 from p2pmed.medical.care.referrals.pages import places_of
 from p2pmed.medical.care.teaching.service import JPEG
 from p2pmed.medical.pages.form_page import FormPage, add_form
-from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.person import open_patient_for_page
 from p2pmed.medical.pages.pictures import Picture
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.treat import opened_card
@@ -147,7 +147,7 @@ async def _making(page: FormPage) -> web.StreamResponse:
     handle = page.site.handles.handle(found.patient)
     return page.show(
         "making.html",
-        person=await person_of(node, found.patient, handle, strip=True),
+        person=await open_patient_for_page(node, found.patient, handle, strip=True),
         terms=terms,
         draft=draft,
         covers=" ".join(covers),

@@ -15,7 +15,7 @@ from p2pmed.kinds.concerns import ENDING, Concerns
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId, OptionalEntryId, UndoneEntryId
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Act, Kind, Opening
+from p2pmed.kinds.registry import Act, Kind, RecordOpening
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
@@ -25,13 +25,13 @@ from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.case_keys import Attachment
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.patients import check_about_patient, patient_keys, wraps_fault
+from p2pmed.medical.record.patients import check_about_patient, duplicate_reader_fault, patient_keys
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 PURPOSE: Final = "teaching"
 """What the patient's signature and a case's wraps are bound to."""
@@ -56,7 +56,7 @@ class Terms(Wire):
     @property
     def number(self) -> bytes:
         """Names the consent, so that one that is sent again after its end stays ended."""
-        return digest(PURPOSE, codec.encode(self))
+        return labelled_digest(PURPOSE, codec.encode(self))
 
 
 class TeachingConsent(Wire):
@@ -175,18 +175,18 @@ def _check_consent(act: Act[TeachingConsent], view: View) -> Rejection | None:
 
 def _check_case(act: Act[TeachingCase], view: View) -> Rejection | None:
     body = act.body
-    if fault := _about(act, view, body.consult) or wraps_fault(body.wraps):
+    if fault := _about(act, view, body.consult) or duplicate_reader_fault(body.wraps):
         return fault
     is_whole = body.sealed.whole and body.title.whole and not body.title.parts
     return None if is_whole else Rejection.MALFORMED
 
 
-def _readers(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
+def _readers(state: Readable, first: bytes, at_ms: int | None) -> Iterator[RecordOpening]:
     """Who got cases of patients that begin with ``first``: an end must reach them."""
     for rest, row in CASES.scan(state, first):
         key = first + rest
         stands = case_stands(state, key[:16], key[16:], at_ms or 0)
-        yield from (Opening(key[:16], row.place, to, stands) for to in row.readers)
+        yield from (RecordOpening(key[:16], row.place, to, stands) for to in row.readers)
 
 
 _ABOUT: Final = "Refused `consult_unknown` or `reference_missing`"

@@ -20,7 +20,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, CARE
+from p2pmed.functions.roles import ADMIN_ROLES, CARE
 from p2pmed.functions.typed_lookups import find_by_digits
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
@@ -286,7 +286,7 @@ class Teaching:
         )
 
     @act(
-        CARE | ADMINISTRATOR,
+        CARE | ADMIN_ROLES,
         example='81b2 "A rash after a new drug" --reader place:shan/north --picture 1 --reviewed',
         words=formatters.published,
         reads_to="show",

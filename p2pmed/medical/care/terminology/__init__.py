@@ -15,23 +15,23 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 from p2pmed.functions.function import Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.care.terminology.answers import Code, TooCostly, UnknownCode
     from p2pmed.medical.care.terminology.resources import Coding, Resource
-    from p2pmed.medical.care.terminology.rows import Work
+    from p2pmed.medical.care.terminology.rows import TerminologyRow
     from p2pmed.medical.care.terminology.service import Terminology
     from p2pmed.medical.care.terminology.sets import find_work
     from p2pmed.medical.care.terminology.work_loader import (
         FILE_BYTES_MAX,
         Package,
+        loaded_terminologies,
         open_package,
         put,
         remove,
         work_bytes,
-        works,
     )
 
 __all__ = [
@@ -42,18 +42,18 @@ __all__ = [
     "Package",
     "Resource",
     "Terminology",
+    "TerminologyRow",
     "TooCostly",
     "UnknownCode",
-    "Work",
     "find_work",
+    "loaded_terminologies",
     "open_package",
     "put",
     "remove",
     "work_bytes",
-    "works",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="codes",

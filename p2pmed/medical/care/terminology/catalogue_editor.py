@@ -11,10 +11,10 @@ from msgspec.structs import asdict
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.importing.cells import cannot_be
+from p2pmed.functions.importing.cells import invalid_cell_error
 from p2pmed.functions.importing.published_loads import in_transactions, write_table
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, CARE
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import IgnoredContent, table_lines
 from p2pmed.functions.typed_lookups import own_place
@@ -22,15 +22,15 @@ from p2pmed.medical.care.terminology import formatters, rules
 from p2pmed.medical.care.terminology.answers import CatalogueRows, PublishedRows
 from p2pmed.medical.care.terminology.sealed_names import SealedNames
 from p2pmed.medical.catalogue import (
-    PROBLEMS,
-    Catalogue,
+    PROBLEM_KINDS,
+    ConceptCatalogue,
     ConceptRow,
     shipped_catalogue,
     typed_diagnosis,
 )
 from p2pmed.medical.catalogue.local_rows import row_for_place
 from p2pmed.medical.catalogue.name_spelling import normalised_name
-from p2pmed.medical.catalogue.results import TESTS
+from p2pmed.medical.catalogue.results import TEST_KINDS
 from p2pmed.medical.catalogue.rows import RowKind, row_of, system_of
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.record.typed.fields import ICD_10
@@ -57,13 +57,13 @@ SHEET: Final = Sheet(
 class _Layer(NamedTuple):
     """One version of a place's rows, on those of the places above it."""
 
-    base: Catalogue
+    base: ConceptCatalogue
     version: bytes
     rows: int
-    whole: Catalogue
+    whole: ConceptCatalogue
 
 
-def _layer(base: Catalogue, version: bytes, stored: Sequence[rules.DefinedRow]) -> _Layer:
+def _layer(base: ConceptCatalogue, version: bytes, stored: Sequence[rules.DefinedRow]) -> _Layer:
     return _Layer(base, version, len(stored), base.extended(rules.rows_in(stored)))
 
 
@@ -73,12 +73,12 @@ class LocalCatalogue:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
         self._sealed = SealedNames(desk)
-        self._top: tuple[Catalogue, tuple[ConceptRow, ...], Catalogue] | None = None
+        self._top: tuple[ConceptCatalogue, tuple[ConceptRow, ...], ConceptCatalogue] | None = None
         self._layers: dict[str, _Layer] = {}
         self._building, self._indexing = desk.one_at_a_time(), desk.one_at_a_time()
         self._was_awaited = False
 
-    def catalogue(self) -> Catalogue:
+    def catalogue(self) -> ConceptCatalogue:
         """The catalogue of this place. A change to a long one shows after the next ``current``."""
         state, found = self._desk.state(), shipped_catalogue(country_of(self._desk).code)
         for office, version in rules.versions_for(state, own_place(self._desk)).items():
@@ -92,7 +92,7 @@ class LocalCatalogue:
             found = held.whole if held else found
         return self._with_sealed(found)
 
-    def _with_sealed(self, base: Catalogue) -> Catalogue:
+    def _with_sealed(self, base: ConceptCatalogue) -> ConceptCatalogue:
         if not (rows := self._sealed.rows()):
             return base
         if not self._top or self._top[0] is not base or self._top[1] != rows:
@@ -103,7 +103,7 @@ class LocalCatalogue:
         """Whether the mesh's rules let a restricted row get a name that is not public."""
         return self._sealed.is_possible
 
-    async def current(self) -> Catalogue:
+    async def current(self) -> ConceptCatalogue:
         """The catalogue with all that is published by now; a long one is built in a thread."""
         desk, found = self._desk, shipped_catalogue(country_of(self._desk).code)
         self._was_awaited = True
@@ -121,7 +121,7 @@ class LocalCatalogue:
         parts = (list(rules.stored_by(self._desk.state(), office, bytes([n]))) for n in range(256))
         return [row async for part in self._desk.paced(parts, 4) for row in part]
 
-    async def searchable(self) -> Catalogue:
+    async def searchable(self) -> ConceptCatalogue:
         """The same, with its index for suggestions."""
         found = await self.current()
         if "index" not in vars(found):
@@ -143,7 +143,7 @@ class LocalCatalogue:
         rows = found.suggest(text, kinds) if text else found.of(*kinds)
         return CatalogueRows(rows=tuple(map(asdict, rows)))
 
-    @act(ADMINISTRATOR, example="catalogue.csv", words=table_lines)
+    @act(ADMIN_ROLES, example="catalogue.csv", words=table_lines)
     async def publish(
         self,
         table: Annotated[
@@ -164,7 +164,7 @@ class LocalCatalogue:
         await self.current()
         return PublishedRows(receipt=receipt, rows=len(rows), left_out=left_out)
 
-    @act(CARE | ADMINISTRATOR, example="'sugar sickness' diabetes", does="Save", reads_to="decide")
+    @act(CARE | ADMIN_ROLES, example="'sugar sickness' diabetes", does="Save", reads_to="decide")
     async def wording(
         self,
         text: Annotated[
@@ -201,7 +201,7 @@ class LocalCatalogue:
     ) -> tuple[ConceptRow, str, bool]:
         """Internal: check a wording; the row to write, its key, and whether it is restricted."""
         found, text = await self.current(), " ".join(text.split())
-        meant = found.rows.get(row) or found.named(row, PROBLEMS) or found.named(row, KINDS)
+        meant = found.rows.get(row) or found.named(row, PROBLEM_KINDS) or found.named(row, KINDS)
         if meant is None or not (forget or meant.kind in KINDS):
             raise NotFound(say("the catalogue has no such entry"), hint="`p2pmed codes rows`")
         named = ConceptRow(id=meant.id, kind=meant.kind, names=(text,))
@@ -215,7 +215,7 @@ class LocalCatalogue:
         # A name that ships only as a default gives way once the row is added.
         elif not normalised_name(text) or _is_taken(found.extended([named]), named, text):
             raise Invalid(say("these words are empty, or already mean something else"))
-        elif meant.kind in PROBLEMS and typed_diagnosis(found, text).certainty != "diagnosed":
+        elif meant.kind in PROBLEM_KINDS and typed_diagnosis(found, text).certainty != "diagnosed":
             raise Invalid(say("leave words such as “suspected” or “confirmed” out of the name"))
         return named, normalised_name(text)[:160], is_restricted
 
@@ -253,40 +253,44 @@ def _has_name(rows: Sequence[ConceptRow], row: ConceptRow, text: str) -> bool:
     )
 
 
-def read_rows(held: Catalogue, text: str) -> tuple[list[ConceptRow], IgnoredContent]:
+def read_rows(held: ConceptCatalogue, text: str) -> tuple[list[ConceptRow], IgnoredContent]:
     """The rows of a spreadsheet that extends ``held``. Raises ``Invalid`` with the line."""
     table, rows = SHEET.find(text), dict[str, tuple[str, ConceptRow]]()
     for where, cells in ((each.where, each) for each in table.rows):
         try:
             row = row_of(cells | {"code": cells["code"].upper(), "kind": cells["kind"].lower()})
         except ValueError as column:
-            raise cannot_be(where, str(column), cells[str(column)]) from None
+            raise invalid_cell_error(where, str(column), cells[str(column)]) from None
         if rows.setdefault(row.id, (where, row))[1] != row:
-            raise cannot_be(where, "id", row.id)
+            raise invalid_cell_error(where, "id", row.id)
     if not rows:
         raise Invalid(say("the table has no rows"))
     _check_rows(held, rows)
     return [row for _, row in rows.values()], table.left_out
 
 
-def _check_rows(held: Catalogue, rows: Mapping[str, tuple[str, ConceptRow]]) -> None:
+def _check_rows(held: ConceptCatalogue, rows: Mapping[str, tuple[str, ConceptRow]]) -> None:
     whole = held.extended(row for _, row in rows.values())
     notified = {
-        (e.code, e.notify) for e in whole.of(*PROBLEMS) if e.code and e.id not in whole.defaults
+        (e.code, e.notify)
+        for e in whole.of(*PROBLEM_KINDS)
+        if e.code and e.id not in whole.defaults
     }
     for where, row in rows.values():
         for fault in _faults(whole, row):
-            raise cannot_be(where, *fault)
+            raise invalid_cell_error(where, *fault)
         now = whole.rows[row.id]
         if (row.code or row.notify) and (now.code, not now.notify) in notified:
-            raise cannot_be(where, "code", now.code)  # signals go by the code, and would take both
+            raise invalid_cell_error(
+                where, "code", now.code
+            )  # signals go by the code, and would take both
         for name in (each for each in row.every_name if _is_taken(whole, row, each)):
             raise Invalid(
                 say("{0}: {1} is already the name of another catalogue entry", where, repr(name))
             )
 
 
-def _faults(whole: Catalogue, row: ConceptRow) -> Iterator[tuple[str, str]]:
+def _faults(whole: ConceptCatalogue, row: ConceptRow) -> Iterator[tuple[str, str]]:
     """Wrong columns with their cells. A starter row keeps its code: records count by it."""
     shipped = _as_shipped(row)
     code = row.code or whole.rows.get(row.id, row).code
@@ -321,8 +325,8 @@ def _as_shipped(row: ConceptRow) -> ConceptRow:
     )
 
 
-def _is_taken(catalogue: Catalogue, row: ConceptRow, name: str) -> bool:
-    kinds = next((each for each in (PROBLEMS, TESTS) if row.kind in each), (row.kind,))
+def _is_taken(catalogue: ConceptCatalogue, row: ConceptRow, name: str) -> bool:
+    kinds = next((each for each in (PROBLEM_KINDS, TEST_KINDS) if row.kind in each), (row.kind,))
     return any(each.id != row.id for each in catalogue.called(name, kinds))
 
 

@@ -25,9 +25,9 @@ from p2pmed.medical.care.terminology.answers import (
     Validated,
 )
 from p2pmed.medical.care.terminology.resources import CodeSystem, Coding, Concept, ConceptMap
-from p2pmed.medical.care.terminology.rows import Work
+from p2pmed.medical.care.terminology.rows import TerminologyRow
 from p2pmed.medical.care.terminology.sets import Query, find_work, members, system_of
-from p2pmed.medical.care.terminology.work_loader import works
+from p2pmed.medical.care.terminology.work_loader import loaded_terminologies
 from p2pmed.medical.catalogue.name_spelling import searchable
 from p2pmed.sentences import say
 
@@ -79,11 +79,13 @@ def look_up(rows: Rows, code: str, system: str = "") -> LookedUp:
     )
 
 
-def _concept(rows: Rows, code: str, system: str) -> tuple[Work, int, str, Code]:
+def _concept(rows: Rows, code: str, system: str) -> tuple[TerminologyRow, int, str, Code]:
     """A concept by its code, as its system writes it, or in the one system that has it."""
     held = [find_work(rows, "CodeSystem", system)] if system else []
     found = []
-    for work in held or works(rows, "type = 'CodeSystem' AND newest AND adds_to = ''"):
+    for work in held or loaded_terminologies(
+        rows, "type = 'CodeSystem' AND newest AND adds_to = ''"
+    ):
         row = rows.execute(
             f"{_CODE}, concept.id, more FROM concept JOIN work ON work.id = concept.work"
             " WHERE work.id = ? AND code = ?",
@@ -138,7 +140,12 @@ def _listed(query: Query) -> Query:
 
 
 def expand(
-    rows: Rows, work: Work, *, count: int | None = None, offset: int = 0, active: bool = False
+    rows: Rows,
+    work: TerminologyRow,
+    *,
+    count: int | None = None,
+    offset: int = 0,
+    active: bool = False,
 ) -> Expanded:
     """Members of a value set, or of a code system; without the inactive ones if ``active``.
 
@@ -177,7 +184,12 @@ def expand(
 
 
 def validate(
-    rows: Rows, code: str, *, system: str = "", within: Work | None = None, display: str = ""
+    rows: Rows,
+    code: str,
+    *,
+    system: str = "",
+    within: TerminologyRow | None = None,
+    display: str = "",
 ) -> Validated:
     """Whether ``code`` is one of its system, or belongs to a value set, and is called so."""
     if within is None or within.type == "CodeSystem":
@@ -230,7 +242,9 @@ def translate(rows: Rows, code: str, system: str, *, target: str = "", by: str =
     """What a code is in another system, by all maps or by one."""
     source = system.partition("|")[0]
     held = (
-        [find_work(rows, "ConceptMap", by)] if by else works(rows, "type = 'ConceptMap' AND newest")
+        [find_work(rows, "ConceptMap", by)]
+        if by
+        else loaded_terminologies(rows, "type = 'ConceptMap' AND newest")
     )
     matches = [
         match
@@ -242,7 +256,7 @@ def translate(rows: Rows, code: str, system: str, *, target: str = "", by: str =
     return Translated(result=result, matches=tuple(matches))
 
 
-def _by_map(rows: Rows, work: Work, coding: Coding) -> Iterator[Translation]:
+def _by_map(rows: Rows, work: TerminologyRow, coding: Coding) -> Iterator[Translation]:
     found = rows.execute(
         "SELECT target_system, target, display, equivalence, comment FROM mapping"
         " WHERE work = ? AND system = ? AND code = ?",
@@ -259,7 +273,7 @@ def _by_map(rows: Rows, work: Work, coding: Coding) -> Iterator[Translation]:
         )
 
 
-def _unmapped(work: Work, coding: Coding) -> Iterator[tuple[str, str, str, str, str]]:
+def _unmapped(work: TerminologyRow, coding: Coding) -> Iterator[tuple[str, str, str, str, str]]:
     """What a map says of codes that it does not list."""
     for group in msgspec.json.decode(work.body, type=ConceptMap).group:
         rule = group.unmapped

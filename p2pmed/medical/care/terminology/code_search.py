@@ -12,7 +12,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from p2pmed.functions.desk import Rows
 from p2pmed.medical.care.terminology.answers import Found, FoundCodes
-from p2pmed.medical.care.terminology.rows import Work
+from p2pmed.medical.care.terminology.rows import TerminologyRow
 from p2pmed.medical.care.terminology.sets import Query, members
 from p2pmed.medical.catalogue.name_spelling import (
     KEYED_MIN,
@@ -64,7 +64,7 @@ class _Name(NamedTuple):
         return self.adds_to or self.url
 
 
-def find_codes(rows: Rows, text: str, within: Work | None, count: int) -> FoundCodes:
+def find_codes(rows: Rows, text: str, within: TerminologyRow | None, count: int) -> FoundCodes:
     """The ``count`` likeliest codes, of a code system or value set if ``within`` is one."""
     typed = typed_words(text)[:WORDS_MAX]
     if not typed:
@@ -120,7 +120,7 @@ def _expression(reading: Reading) -> str:
     return " AND ".join(f"({' OR '.join(words)})" for words in begun)
 
 
-def _matching(rows: Rows, reading: Reading, within: Work | None) -> Iterator[_Name]:
+def _matching(rows: Rows, reading: Reading, within: TerminologyRow | None) -> Iterator[_Name]:
     """Names that have all words, the shortest first."""
     expression = _expression(reading)
     if within is None:

@@ -11,7 +11,7 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.errors import INPUT_ERRORS
-from p2pmed.medical.catalogue.suitability import Who
+from p2pmed.medical.catalogue.suitability import SexAndAge
 from p2pmed.medical.pages.counts_as import box
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.record.typed.fields import ICD_10
@@ -36,7 +36,7 @@ def add_codes(site: Site) -> None:
         posted = await request.post()
         form = {name: [str(each) for each in posted.getall(name)] for name in posted}
         kind, words = (str(posted.get(name, ""))[:2_000] for name in ("kind", "words"))
-        who = Who.of_field(str(posted.get("who", ""))[:40])
+        who = SexAndAge.of_field(str(posted.get("who", ""))[:40])
         shown = await box(site, site.language(request), form, kind, words.strip(), who)
         return site.show(request, "counts-as.html", box=shown)
 

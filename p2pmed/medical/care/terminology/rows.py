@@ -41,7 +41,7 @@ SCHEMA: Final = (
 )
 
 
-class Work(Value, kw_only=True):
+class TerminologyRow(Value, kw_only=True):
     """A row of ``work``: a resource that was loaded, without its concepts."""
 
     id: int
@@ -64,7 +64,7 @@ class Work(Value, kw_only=True):
         return self.title or self.name or self.url
 
 
-WORK: Final = f"SELECT {', '.join(Work.__struct_fields__)} FROM work"
+WORK: Final = f"SELECT {', '.join(TerminologyRow.__struct_fields__)} FROM work"
 
 _CONCEPT_BITS: Final = 32
 _NUMBER_BITS: Final = 12

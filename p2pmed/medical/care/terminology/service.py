@@ -13,7 +13,7 @@ import msgspec
 from p2pmed.errors import INPUT_ERRORS, Invalid, InvalidTransaction, NotFound
 from p2pmed.functions.desk import Desk, Rows
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.medical.care.terminology import formatters
 from p2pmed.medical.care.terminology.answers import (
     Expanded,
@@ -45,16 +45,16 @@ from p2pmed.medical.care.terminology.resources import (
     ValueSet,
     read,
 )
-from p2pmed.medical.care.terminology.rows import Work
+from p2pmed.medical.care.terminology.rows import TerminologyRow
 from p2pmed.medical.care.terminology.sets import find_work, given_set, system_of
 from p2pmed.medical.care.terminology.work_loader import (
     FILE_BYTES_MAX,
     Package,
+    loaded_terminologies,
     open_package,
     put,
     remove,
     work_bytes,
-    works,
 )
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import text_or_empty
@@ -96,7 +96,7 @@ class Terminology:
     hold_name = delegate("_local", LocalCatalogue.hold_name)
     define = delegate("_local", LocalCatalogue.define)
 
-    @act(ADMINISTRATOR, example="/media/stick/icd-10.tgz", words=formatters.loaded, does="Save")
+    @act(ADMIN_ROLES, example="/media/stick/icd-10.tgz", words=formatters.loaded, does="Save")
     async def load(
         self, file: Annotated[str, Says(help="a FHIR package or resource", form="path")]
     ) -> Loaded:
@@ -128,12 +128,14 @@ class Terminology:
         """Code systems, value sets and maps that are loaded."""
         return Shelf(
             await self._desk.library.read(
-                lambda rows: tuple(_shelved(rows, each) for each in works(rows, CODES))
+                lambda rows: tuple(
+                    _shelved(rows, each) for each in loaded_terminologies(rows, CODES)
+                )
             )
         )
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example="http://hl7.org/fhir/sid/icd-10",
         words=formatters.shelf,
         deletes=True,
@@ -149,7 +151,7 @@ class Terminology:
 
         def drop(rows: Rows) -> tuple[Shelved, ...]:
             found = list(
-                works(
+                loaded_terminologies(
                     rows,
                     f"url = ? AND ? IN ('', version) AND {CODES}",
                     (url, version),
@@ -288,7 +290,7 @@ def _put(rows: Rows, package: str, now_ms: int, file: str, raw: bytes) -> Loaded
         raise Invalid(error_sentence(error), hint=error.hint) from None
     outcome = put(rows, resource, raw, package=package, now_ms=now_ms)
     name = (resource.resource_type, resource.url, resource.version)
-    (work,) = works(rows, "type = ? AND url = ? AND version = ?", name)
+    (work,) = loaded_terminologies(rows, "type = ? AND url = ? AND version = ?", name)
     return LoadedWork(
         type=work.type,
         url=work.url,
@@ -299,7 +301,7 @@ def _put(rows: Rows, package: str, now_ms: int, file: str, raw: bytes) -> Loaded
     )
 
 
-def _shelved(rows: Rows, work: Work) -> Shelved:
+def _shelved(rows: Rows, work: TerminologyRow) -> Shelved:
     return Shelved(
         type=work.type,
         url=work.url,
@@ -314,7 +316,7 @@ def _shelved(rows: Rows, work: Work) -> Shelved:
     )
 
 
-def _set(rows: Rows, name: str) -> Work:
+def _set(rows: Rows, name: str) -> TerminologyRow:
     """A value set, or a whole code system."""
     try:
         return find_work(rows, "ValueSet", name)
@@ -322,7 +324,7 @@ def _set(rows: Rows, name: str) -> Work:
         return find_work(rows, "CodeSystem", name)
 
 
-def _within(rows: Rows, name: str) -> Work | None:
+def _within(rows: Rows, name: str) -> TerminologyRow | None:
     return _set(rows, name) if name else None
 
 

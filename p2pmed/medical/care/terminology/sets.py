@@ -16,8 +16,8 @@ import msgspec
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.desk import Rows
 from p2pmed.medical.care.terminology.resources import Compose, Filter, Include, Resource, ValueSet
-from p2pmed.medical.care.terminology.rows import Work
-from p2pmed.medical.care.terminology.work_loader import works
+from p2pmed.medical.care.terminology.rows import TerminologyRow
+from p2pmed.medical.care.terminology.work_loader import loaded_terminologies
 from p2pmed.sentences import say, say_code
 from p2pmed.values import Value
 
@@ -55,17 +55,19 @@ class Query(Value):
     values: tuple[Any, ...] = ()
 
 
-def find_work(rows: Rows, type_: str, name: str) -> Work:
+def find_work(rows: Rows, type_: str, name: str) -> TerminologyRow:
     """A work by its canonical address (``url|version``, or the newest), title, name or id.
 
     Raises ``NotFound`` unless it is one.
     """
     url, _, version = name.strip().partition("|")
-    found = list(works(rows, "type = ? AND url = ? AND version = ?", (type_, url, version)))
+    found = list(
+        loaded_terminologies(rows, "type = ? AND url = ? AND version = ?", (type_, url, version))
+    )
     if not version:
-        found = list(works(rows, "type = ? AND url = ? AND newest", (type_, url)))
+        found = list(loaded_terminologies(rows, "type = ? AND url = ? AND newest", (type_, url)))
         found = found or list(
-            works(
+            loaded_terminologies(
                 rows,
                 "type = ? AND newest AND adds_to = '' AND (title = ? COLLATE NOCASE"
                 " OR name = ? COLLATE NOCASE OR url LIKE '%/' || ?)",
@@ -83,9 +85,9 @@ def find_work(rows: Rows, type_: str, name: str) -> Work:
     return found[0]
 
 
-def given_set(resource: Resource, raw: bytes) -> Work:
+def given_set(resource: Resource, raw: bytes) -> TerminologyRow:
     """A value set that is in no library, as if it were."""
-    return Work(
+    return TerminologyRow(
         id=0,
         type="ValueSet",
         url=resource.url or f"#{resource.id}",
@@ -102,14 +104,14 @@ def given_set(resource: Resource, raw: bytes) -> Work:
     )
 
 
-def system_of(rows: Rows, url: str, version: str = "") -> Work | None:
+def system_of(rows: Rows, url: str, version: str = "") -> TerminologyRow | None:
     """A code system by its url, if its concepts are here."""
     where = "type = 'CodeSystem' AND adds_to = '' AND content != 'not-present' AND url = ? AND "
     where += "version = ?" if version else "newest"
-    return next(works(rows, where, (url, version) if version else (url,)), None)
+    return next(loaded_terminologies(rows, where, (url, version) if version else (url,)), None)
 
 
-def members(rows: Rows, work: Work, *, only: Iterable[str] | None = None) -> Query:
+def members(rows: Rows, work: TerminologyRow, *, only: Iterable[str] | None = None) -> Query:
     """The members of a value set, or of a whole code system; of them ``only`` certain codes.
 
     Raises ``Invalid`` that names what it needs and cannot have.
@@ -132,7 +134,7 @@ class _Definition:
         self._codes = codes
         self._tables: list[Query] = []
 
-    def whole(self, work: Work) -> Query:
+    def whole(self, work: TerminologyRow) -> Query:
         last = self._table(self.of(work, ()))
         tables = ", ".join(f"part{at} AS ({each.text})" for at, each in enumerate(self._tables))
         values = tuple(value for each in self._tables for value in each.values)
@@ -159,7 +161,7 @@ class _Definition:
         joined = " UNION ALL ".join(f"SELECT * FROM {name}" for name in tables)
         return self._table(Query(joined)) if tables[1:] else tables[0]
 
-    def of(self, work: Work, within: tuple[str, ...]) -> Query:
+    def of(self, work: TerminologyRow, within: tuple[str, ...]) -> Query:
         if work.url in within or len(within) > DEPTH_MAX:
             raise Invalid(say("the value set {0} is defined by itself", work.called))
         found = msgspec.json.decode(work.body, type=ValueSet)
@@ -240,7 +242,9 @@ class _Definition:
         )
 
 
-def _system(rows: Rows, work: Work, filters: Sequence[Filter], codes: str | None) -> Query:
+def _system(
+    rows: Rows, work: TerminologyRow, filters: Sequence[Filter], codes: str | None
+) -> Query:
     """Concepts of a code system that pass all filters."""
     # A "+" keeps SQLite from reading the whole system where a filter gives the few that pass.
     plus = "+" if filters and codes is None else ""
@@ -258,7 +262,7 @@ def _system(rows: Rows, work: Work, filters: Sequence[Filter], codes: str | None
     return Query(text, tuple(values))
 
 
-def _passes(work: Work, each: Filter) -> Query:
+def _passes(work: TerminologyRow, each: Filter) -> Query:
     """One filter. Raises ``Invalid`` that names one which is not understood."""
     by_code = each.property in ("concept", "code")
     several = json.dumps([value.strip() for value in each.value.split(",")])

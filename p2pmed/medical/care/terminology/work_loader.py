@@ -29,12 +29,12 @@ from p2pmed.medical.care.terminology.resources import (
     kind_of,
     written,
 )
-from p2pmed.medical.care.terminology.rows import WORK, Work, name_id
+from p2pmed.medical.care.terminology.rows import WORK, TerminologyRow, name_id
 from p2pmed.medical.catalogue.name_spelling import keys, searchable
 from p2pmed.medical.fhir.json import decode_json_as
 from p2pmed.sentences import error_sentence, say
 from p2pmed.values import Value, replace
-from p2pmed.wire.saved_text import saved_text
+from p2pmed.wire.saved_text import decode_text_file
 
 Outcome: TypeAlias = Literal["loaded", "replaced", "there already"]
 
@@ -52,10 +52,12 @@ EQUIVALENCE: Final[Mapping[str, str]] = {
 """R5's words in R4's, which say what the target is."""
 
 
-def works(rows: Rows, where: str = "1", values: tuple[object, ...] = ()) -> Iterator[Work]:
+def loaded_terminologies(
+    rows: Rows, where: str = "1", values: tuple[object, ...] = ()
+) -> Iterator[TerminologyRow]:
     """What is in the library; ``where`` is an SQL condition of ours."""
     for row in rows.execute(f"{WORK} WHERE {where} ORDER BY type, url, id", values):
-        yield Work(**dict(zip(Work.__struct_fields__, row, strict=True)))
+        yield TerminologyRow(**dict(zip(TerminologyRow.__struct_fields__, row, strict=True)))
 
 
 def put(rows: Rows, resource: Resource, raw: bytes, *, package: str, now_ms: int) -> Outcome:
@@ -104,7 +106,7 @@ def _body(resource: Resource, raw: bytes) -> str:
     return raw.decode()
 
 
-def remove(rows: Rows, work: Work) -> None:
+def remove(rows: Rows, work: TerminologyRow) -> None:
     """Take a work out, with all that was made of it."""
     _drop(rows, work.id)
     _mark_newest(rows, work.type, work.url)
@@ -379,7 +381,7 @@ def open_package(raw: bytes, file: str) -> Package:
     try:
         if raw.startswith(GZIP):
             return _archive(raw, file)
-        raw = saved_text(raw, file).encode()
+        raw = decode_text_file(raw, file).encode()
         if kind_of(raw, file) != "Bundle":
             return _package("", [(file, raw)])
         entries = (bytes(each.resource) for each in decode_json_as(raw, _Bundle, file).entry)
@@ -410,10 +412,12 @@ def _archive(raw: bytes, file: str) -> Package:
         for path, content in _members(raw, file):
             if path == "package/package.json":
                 manifests.append(
-                    decode_json_as(saved_text(content, file).encode(), _Manifest, f"{file}: {path}")
+                    decode_json_as(
+                        decode_text_file(content, file).encode(), _Manifest, f"{file}: {path}"
+                    )
                 )
             elif path.count("/") == 1 and not path.startswith("package/."):
-                yield f"{file}: {path}", saved_text(content, file).encode()
+                yield f"{file}: {path}", decode_text_file(content, file).encode()
 
     found = _package("", resources())
     if not manifests:

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 
 FUNCTION: Final = Function(
@@ -18,7 +18,7 @@ FUNCTION: Final = Function(
     help="traditional medicine: diagnoses, formulas and their ingredients",
     service="p2pmed.medical.care.traditional.service:Traditional",
     attribute="traditional",
-    places=CLINICS,
+    places=CLINIC_DEVICE_ROLES,
     context="records",
     needs=("codes", "visits"),
     kinds=("p2pmed.medical.care.traditional.rules",),

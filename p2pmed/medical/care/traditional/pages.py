@@ -11,7 +11,7 @@ from typing import Any
 
 from aiohttp import web
 
-from p2pmed.functions.roles import PRESCRIBER
+from p2pmed.functions.roles import PRESCRIBER_ROLES
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.care.traditional.answers import FormulaCheck
 from p2pmed.medical.care.traditional.typed_formulas import read_ingredients
@@ -21,7 +21,7 @@ from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import second_person, staff_of
 from p2pmed.medical.supply.medicines import herb_key
 from p2pmed.medical.supply.medicines.checks.findings import ALLERGY_QUESTION, OF_NO_USE
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 
 def add_traditional(site: Site) -> None:
@@ -98,7 +98,7 @@ def _gaps(check: FormulaCheck) -> list[str]:
 def _seal(check: FormulaCheck, days: str) -> str:
     """Stands for all that a check has shown."""
     shown = [(e.name, e.amount, e.against, e.unchecked) for e in check.ingredients]
-    return digest("shown", repr((shown, days)).encode()).hex()[:16]
+    return labelled_digest("shown", repr((shown, days)).encode()).hex()[:16]
 
 
 async def _page(page: FormPage) -> web.StreamResponse:
@@ -106,7 +106,7 @@ async def _page(page: FormPage) -> web.StreamResponse:
         "traditional.html",
         person=await page.site.person(page.request, strip=True),
         book=page.node.traditional.book().formulas,
-        signers=staff_of(page.site, PRESCRIBER),
+        signers=staff_of(page.site, PRESCRIBER_ROLES),
         check=None,
         saved=None,
         seen="",

@@ -15,7 +15,7 @@ from p2pmed.medical.care.visits import VisitSubject, is_suspected
 from p2pmed.medical.catalogue.uncoded_words import TRADITIONAL
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.fhir.labels import category_meta
-from p2pmed.medical.fhir.secrecy import secret_of
+from p2pmed.medical.fhir.secrecy import restricted_category_of
 from p2pmed.medical.record.typed.fields import (
     HL7_CODE_SYSTEMS,
     Coding,
@@ -33,7 +33,7 @@ def condition(about: VisitSubject, diagnosis: Diagnosis) -> bytes:
     sure = "provisional" if is_suspected(diagnosis.text) else "confirmed"
     return fhir_json(
         resourceType="Condition",
-        meta=category_meta(secret_of(diagnosis.text)),
+        meta=category_meta(restricted_category_of(diagnosis.text)),
         clinicalStatus=codeable_concept(Coding("active", HL7_CODE_SYSTEMS + "condition-clinical")),
         verificationStatus=codeable_concept(
             Coding(sure, HL7_CODE_SYSTEMS + "condition-ver-status")
@@ -57,7 +57,7 @@ def formula(
     daily = say("{0} a day", join_sentences(", ", lines))
     return fhir_json(
         resourceType="CarePlan",
-        meta=category_meta(secret_of(f"{name}; {how}")),
+        meta=category_meta(restricted_category_of(f"{name}; {how}")),
         status="active",
         intent="order",
         category=[codeable_concept(Coding("formula", TRADITIONAL, "Traditional formula"))],

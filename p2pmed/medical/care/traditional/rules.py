@@ -17,7 +17,7 @@ from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 INGREDIENTS_MAX: Final = 40
 NAME_MAX: Final = 80
@@ -65,7 +65,7 @@ def _check(act: Act[FormulaSet], view: View) -> Rejection | None:
 def _set(act: Act[FormulaSet], view: View) -> None:
     """It names no patient, and holds at its author's place."""
     row = _Row(hlc=act.entry.envelope.hlc, id=act.entry.id, formula=act.body)
-    name = digest("formula", act.body.name.encode())
+    name = labelled_digest("formula", act.body.name.encode())
     put_newest(_BOOK, view, row, f"{act.member.place}\0".encode(), name)
 
 

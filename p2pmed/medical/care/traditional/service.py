@@ -40,15 +40,15 @@ from p2pmed.medical.care.traditional.typed_formulas import (
     read_ingredients,
 )
 from p2pmed.medical.care.visits import VisitSubject
-from p2pmed.medical.record.access.manual_restrictions import by_hand
+from p2pmed.medical.record.access.manual_restrictions import filing_as_chosen
 from p2pmed.medical.supply.medicines import (
     Against,
-    Because,
+    AlreadyGiven,
     CheckedMedicine,
     DoseUnit,
-    Happened,
     MedicationOrder,
-    Second,
+    OverrideReason,
+    SecondSigners,
     herb_key,
     portion_text,
     quoted,
@@ -175,7 +175,7 @@ class Traditional:
         CARE,
         example='3f2a "Gan Cao Tang" --days 3 --diagnosis "Sore throat"',
         words=formatters.treated,
-        within=by_hand,
+        within=filing_as_chosen,
         reads_to="show",
     )
     async def record(
@@ -192,9 +192,9 @@ class Traditional:
         note: Annotated[str, Says(help="tongue, pulse and other findings", limit=10_000)] = "",
         weight: Weight = "",
         system: Annotated[str, Says(help="the URL of the code system", limit=200)] = "",
-        because: Because = "",
-        second: Second = (),
-        happened: Happened = False,
+        because: OverrideReason = "",
+        second: SecondSigners = (),
+        happened: AlreadyGiven = False,
         at: When = None,
         close: OneOrMore[str] = (),
         leave_open: OneOrMore[str] = (),

@@ -14,7 +14,7 @@ from typing import Final
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.medical.care.traditional.rules import INGREDIENTS_MAX, NAME_MAX, Ingredient
-from p2pmed.medical.supply.medicines import exact, herb_key, plainly
+from p2pmed.medical.supply.medicines import herb_key, lower_unaccented, parse_exact_number
 from p2pmed.sentences import say, say_amount
 from p2pmed.values import Redacted
 
@@ -73,7 +73,7 @@ def _ingredient(number: int, line: str) -> Ingredient:
     match = _LINE.fullmatch(line) if len(line) <= LINE_MAX else None
     name = " ".join(filter(None, (match[1].strip(" :"), match[6]))) if match else ""
     is_unsure = match is not None and match[1].endswith(_POINT)
-    if match is None or is_unsure or not plainly(name) or len(name) > NAME_MAX:
+    if match is None or is_unsure or not lower_unaccented(name) or len(name) > NAME_MAX:
         raise Invalid(
             say("ingredient {0}: enter its name and the amount for one day", number),
             hint="in grams or pieces: Gui Zhi 9 g, Da Zao 4 pieces",
@@ -88,7 +88,7 @@ def _ingredient(number: int, line: str) -> Ingredient:
             ),
             field="ingredients",
         )
-    thousandths = exact(match[2], "ingredient") * (1 if match[4] else 1_000)
+    thousandths = parse_exact_number(match[2], "ingredient") * (1 if match[4] else 1_000)
     if thousandths.denominator != 1 or not 1 <= thousandths <= 1_000_000:
         raise Invalid(
             say("ingredient {0}: that is not a possible amount for one day", number),

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 from p2pmed.functions.function import MEDICINES, Function
 from p2pmed.functions.hooks import Switch
 from p2pmed.identity.roles import Role
@@ -43,7 +43,7 @@ __all__ = [
     "valid_reactions",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="vaccines",

@@ -7,7 +7,7 @@ from enum import StrEnum
 from typing import ClassVar
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.care.vaccines.engine import Verdict
@@ -118,7 +118,7 @@ class VaccineCard(NotedAnswer, Redacted, kw_only=True):
     """Why lines are barred."""
     unchecked: tuple[str, ...] = ()
     """What cannot be checked of the vaccines that are possible today."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word the patient's record is, and of which date."""
 
 
@@ -196,7 +196,7 @@ class DueList(NotedAnswer, Redacted, kw_only=True):
     villages: tuple[Village, ...]
     more: int = 0
     """People who are not listed."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """A dose that another place gave after this date may be missing."""
 
 

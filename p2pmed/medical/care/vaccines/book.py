@@ -27,7 +27,7 @@ from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.stored_summary import describe_person, is_directory
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import without_files
-from p2pmed.medical.patient.chart import days_of
+from p2pmed.medical.patient.chart import fhir_date_range
 from p2pmed.medical.record.access.bodies import open_all
 from p2pmed.medical.record.access.refiled_categories import written_ms
 from p2pmed.medical.record.keys.keyring import Category
@@ -35,9 +35,9 @@ from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.names.search_terms import birth_as_written
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
-from p2pmed.medical.record.records import first_version, record_row
-from p2pmed.medical.record.referrals import REFERRALS
-from p2pmed.medical.record.timeline import rivals_of
+from p2pmed.medical.record.records import first_record_version, record_row
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
+from p2pmed.medical.record.timeline import rival_amendments
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -200,7 +200,8 @@ class VaccineBook:
                 return None
             child = self._child(patient, raw, await self._read(doses)).seen_on(clinic_today(node))
         if not any(
-            any(REFERRALS.scan(node.state(), e)) for e in linked_pseudonyms(node.state(), patient)
+            any(REFERRAL_TABLE.scan(node.state(), e))
+            for e in linked_pseudonyms(node.state(), patient)
         ):
             return child
         await node.views.refresh(ANSWERS)
@@ -219,10 +220,12 @@ class VaccineBook:
                     continue
                 state = self._node.state()
                 row = record_row(state, entry.id)
-                stands = row is not None and not row.retracted and not rivals_of(state, entry.id)
+                stands = (
+                    row is not None and not row.retracted and not rival_amendments(state, entry.id)
+                )
                 category = opener.category_of(entry, ring) if stands else None
                 if category in RESTRICTED_CATEGORIES:  # it may be a dose that was closed by hand
-                    first = self._node.find(first_version(state, entry.id))
+                    first = self._node.find(first_record_version(state, entry.id))
                     category = opener.category_of(first, ring) if first else None
                 if category is Category.IMMUNIZATION:
                     found.append(entry)
@@ -256,7 +259,7 @@ class VaccineBook:
         text = text_or_empty(address.get("text")) or ", ".join(
             map(text_or_empty, address.get("line") or ())
         )
-        born = days_of(who["birth_date"])
+        born = fhir_date_range(who["birth_date"])
         return Child(
             patient=patient,
             name=who["name"],

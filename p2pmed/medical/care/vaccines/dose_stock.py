@@ -21,13 +21,13 @@ from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.care.vaccines.vial_counts import deducts_each_dose
 from p2pmed.medical.record.access.medicine_names import open_category_keys
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.records import all_versions, first_version, record_row
+from p2pmed.medical.record.records import all_record_versions, first_record_version, record_row
 from p2pmed.medical.record.typed.resources import Immunization
 from p2pmed.medical.supply.medicines import BOOKING
 from p2pmed.medical.supply.stockbook import (
     DOSE_BYTES,
     NO_VIAL,
-    SHELF_ENDS,
+    SHELF_END_KINDS,
     LotOnShelf,
     MovementEnd,
     MovementEndKind,
@@ -153,14 +153,14 @@ class DoseStock:
 
     def _deducted_numbers(self, dose: Dose) -> list[bytes]:
         """The numbers under which any version of a dose has left the shelf."""
-        versions = all_versions(self._desk.state(), dose.record)
+        versions = all_record_versions(self._desk.state(), dose.record)
         numbers = (number for each in versions for number in self._numbers(dose, each))
         return [*filter(self._is_deducted, numbers)]
 
     def _numbers(self, dose: Dose, version: bytes) -> list[bytes]:
         """The number that a dose was written with; else one under each of its patient's keys."""
         state = self._desk.state()
-        if is_dose(dose.booking) and version == first_version(state, version):
+        if is_dose(dose.booking) and version == first_record_version(state, version):
             return [dose.booking]
         row = record_row(state, version)
         keys = open_category_keys(self._node, row.subject, Category.IMMUNIZATION) if row else ()
@@ -172,7 +172,9 @@ class DoseStock:
         return known[0][0][: len(NO_VIAL)] if known else NO_VIAL
 
     def _first_hlc(self, dose: Dose) -> int:
-        first = dose.record and self._node.find(first_version(self._desk.state(), dose.record))
+        first = dose.record and self._node.find(
+            first_record_version(self._desk.state(), dose.record)
+        )
         return first.envelope.hlc if first else dose.told << 16
 
     def _moment(self, dose: Dose, day: int) -> int:
@@ -190,7 +192,7 @@ class DoseStock:
         if (line := line_for(self._node.vaccines.schedule, dose.products)) is None:
             return None
         store = self._store
-        here = (e for e in shelves_now(self._desk, store.place) if e.end.kind in SHELF_ENDS)
+        here = (e for e in shelves_now(self._desk, store.place) if e.end.kind in SHELF_END_KINDS)
         lots = [e for e in here if self._vials.vaccine_in(e.item) == line]
         lots = [e for e in lots if self._may_be_from(dose, line, e, day)]
         first = min(lots, key=lambda e: (e.at_hand <= 0, e.end != store, e.item), default=None)

@@ -15,7 +15,7 @@ from typing import Any, Final
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.care.vaccines.engine import Shot, accepts, later
 from p2pmed.medical.care.vaccines.schedule import Span, Vaccine
-from p2pmed.medical.fhir.common_elements import is_void, status_of
+from p2pmed.medical.fhir.common_elements import is_void, resource_status
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.json import parse_json
@@ -165,7 +165,7 @@ def dose_of(raw: bytes, *, record: bytes, by_device: bytes, told: int) -> Dose |
     applied = next(iter(json_objects(members.get("protocolApplied"))), {})
     number = applied.get("doseNumberPositiveInt")
     performer = next(iter(json_objects(members.get("performer"))), {})
-    not_done = status_of(members) == "not-done"
+    not_done = resource_status(members) == "not-done"
     return Dose(
         record=record,
         by_device=by_device,

@@ -19,7 +19,7 @@ from p2pmed.medical.care.vaccines.event_service import EventDesk
 from p2pmed.medical.care.vaccines.events import VaccineEvent
 from p2pmed.medical.care.vaccines.reactions import reported, revoked
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.patients import PATIENT_TABLE
 from p2pmed.medical.supply.stockbook import own_place
 from p2pmed.mesh.successors import acts_as_device
 
@@ -95,5 +95,5 @@ class EventReaders:
         await views.refresh(DOSES)
         sql = "SELECT patient FROM vaccine_dose WHERE is_new = 1 ORDER BY written_ms DESC LIMIT ?"
         lately = [patient for (patient,) in views.query(DOSES, sql, (10_000,))]
-        everybody = self._node.desk.paced(PATIENTS.scan(self._node.state()), 1_000)
+        everybody = self._node.desk.paced(PATIENT_TABLE.scan(self._node.state()), 1_000)
         return list(dict.fromkeys([*lately, *[patient async for patient, _ in everybody]]))

@@ -13,7 +13,7 @@ from p2pmed.functions.held_rows import overwrite
 from p2pmed.functions.hooks import Erased
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
-from p2pmed.functions.typed_lookups import day_text, find_one, validated_body
+from p2pmed.functions.typed_lookups import day_text, find_by_id_prefix, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.roles import SUPERVISOR_ROLES
@@ -34,7 +34,7 @@ from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.record.decided_entries import (
     DecidedEntry,
-    contents_of,
+    categorised_contents,
     sealed_category,
     sealed_type,
 )
@@ -50,7 +50,7 @@ from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed_body import SealBinding, open_body, seal_body
 from p2pmed.medical.supply.coldchain import ColdHold
 from p2pmed.medical.supply.stockbook import kept_cold, own_place
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.sentences import join_sentences, say, say_as, say_code
 from p2pmed.values import replace
 from p2pmed.wire import codec
@@ -65,7 +65,7 @@ REACTION_BYTES_MAX: Final = 8 * 1024
 
 def _event(desk: Desk, text: str) -> bytes:
     known = (event for event, _ in events_in(desk.state()))
-    return find_one(known, text, "event", "see `p2pmed vaccines events`")
+    return find_by_id_prefix(known, text, "event", "see `p2pmed vaccines events`")
 
 
 EventId: TypeAlias = Annotated[
@@ -214,11 +214,15 @@ class EventDesk:
 
         It is returned with its subject.
         """
-        desk, reaction, closed = self._desk, contents_of(decided), decided.category is not None
+        desk, reaction, closed = (
+            self._desk,
+            categorised_contents(decided),
+            decided.category is not None,
+        )
         under = under if desk.knows("vaccine.event", 2) else b""
         place, county = own_place(desk), self._county()
         key, name = secret or (desk.entropy.token(32), desk.entropy.token(16))
-        own = [row.box_key for device, row in MEMBERS.scan(desk.state()) if device == desk.key]
+        own = [row.box_key for device, row in MEMBER_TABLE.scan(desk.state()) if device == desk.key]
         readers = [*own, *county.values(), *(() if closed else desk.readers_at(place))][
             :READERS_MAX
         ]
@@ -262,7 +266,7 @@ class EventDesk:
     def _county(self) -> dict[tuple[int, str, bytes], bytes]:
         """Keys of the devices of the nearest office that oversees this place."""
         own, found = own_place(self._desk), dict[tuple[int, str, bytes], bytes]()
-        for device, row in MEMBERS.scan(self._desk.state()):
+        for device, row in MEMBER_TABLE.scan(self._desk.state()):
             oversees = not SUPERVISOR_ROLES.isdisjoint(row.roles) and not row.revoked
             if oversees and place_covers(row.place, own):
                 found[-len(row.place), row.place, device] = row.box_key

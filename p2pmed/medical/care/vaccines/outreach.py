@@ -23,11 +23,11 @@ from p2pmed.medical.supply.stockbook import (
     StockMovement,
     WaitingMove,
     doses_from,
-    history,
     is_dose,
-    item_of,
     number_of,
     rest_changes,
+    stock_history,
+    stock_item_of,
     unbooked_moves,
 )
 from p2pmed.values import Value, replace
@@ -76,7 +76,7 @@ class TeamDay(Value, kw_only=True):
 
 def vial_of(state: Readable, item: str) -> int:
     """Doses in a vial of an item; 1 where nobody said."""
-    known = item_of(state, item)
+    known = stock_item_of(state, item)
     units = known.units if known else ()
     return next((unit.size for unit in units if VIAL in (unit.one, unit.many)), 1)
 
@@ -128,7 +128,7 @@ def _moves(
     desk: Desk, place: str, since: int, waiting: Sequence[WaitingMove]
 ) -> Iterator[tuple[int, StockMovement]]:
     """The book's movements by day, and those that it lacks yet, whose quantity may be negative."""
-    for _, entry in history(desk.state(), place, since):
+    for _, entry in stock_history(desk.state(), place, since):
         yield from ((entry.day, move) for move in (() if entry.undone else entry.moves))
     patients = MovementEnd(place=place, kind=MovementEndKind.PATIENT)
     for day, (shelf, item, lot), many, number, _ in waiting:

@@ -13,9 +13,9 @@ from typing import Final
 
 from aiohttp import web
 
-from p2pmed.app.web.pages.square_codes import drawn
+from p2pmed.app.web.pages.square_codes import draw_square_code
 from p2pmed.errors import Invalid, P2pmedError
-from p2pmed.functions.roles import PRESCRIBER
+from p2pmed.functions.roles import PRESCRIBER_ROLES
 from p2pmed.medical.care.certificates import Issued
 from p2pmed.medical.care.vaccines.answers import (
     Evening,
@@ -33,15 +33,20 @@ from p2pmed.medical.care.vaccines.printed_card import ADULT_YEARS, given_doses, 
 from p2pmed.medical.care.vaccines.products import named, others_of
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.node_types import Node
-from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
+from p2pmed.medical.pages.form_page import FormPage, TypedFormFields, add_form
 from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import second_person, staff_of
-from p2pmed.medical.pages.today import choice, picked_day
+from p2pmed.medical.pages.today import parse_form_choice, picked_day
 from p2pmed.medical.patient.chart import age_of
-from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.patients import PATIENT_TABLE
 from p2pmed.medical.supply.shops import store_place
-from p2pmed.medical.supply.stockbook import MovementEndKind, item_of, shelves_now, warm_percent
+from p2pmed.medical.supply.stockbook import (
+    MovementEndKind,
+    shelves_now,
+    stock_item_of,
+    warm_percent,
+)
 from p2pmed.values import Redacted, Value
 
 NOW: Final = frozenset({Stand.POSSIBLE, Stand.DUE, Stand.LATE})
@@ -108,7 +113,7 @@ async def _card(page: FormPage, paper: Issued) -> web.StreamResponse:
         "vaccine-card.html",
         person=person,
         paper=paper,
-        code=drawn(paper.code),
+        code=draw_square_code(paper.code),
         today=clinic_today(page.node),
         doses=given_doses(card),
         coming=next_doses(card, is_adult=_is_adult(page.node, person)),
@@ -120,7 +125,7 @@ def _is_adult(node: Node, person: OpenedPatient) -> bool:
 
 
 async def _session(page: FormPage) -> web.StreamResponse:
-    page.typed = page.typed or Fields(page.request.query)
+    page.typed = page.typed or TypedFormFields(page.request.query)
     vaccines, late = page.node.vaccines, bool(page.typed["late"])
     always = {
         "told": VaccineButtonResult(fault=page.fault),
@@ -142,7 +147,7 @@ async def _session(page: FormPage) -> web.StreamResponse:
 
 def _are_many(node: Node) -> bool:
     """Whether reading everybody takes longer than a page may."""
-    return any(islice(PATIENTS.scan(node.state()), WAITED_FOR, None))
+    return any(islice(PATIENT_TABLE.scan(node.state()), WAITED_FOR, None))
 
 
 async def _child(page: FormPage) -> web.StreamResponse:
@@ -166,7 +171,7 @@ async def _child(page: FormPage) -> web.StreamResponse:
         lots=await vaccines.lots_today(),
         vial=lambda vaccine: _vial(page.node, vials, vaccine),
         sites=tuple(VaccineSite),
-        signers=staff_of(page.site, PRESCRIBER),
+        signers=staff_of(page.site, PRESCRIBER_ROLES),
         schedule=vaccines.schedule,
         offered=offered,
         products={one.word: one.name for line in offered for one in others_of(line)},
@@ -200,7 +205,7 @@ def _sealed(node: Node) -> list[Sealed]:
     """Lots in the store and with teams, of which a vial can be opened."""
     state, found = node.state(), []
     for each in shelves_now(node.desk, store_place(node.desk)):
-        item = item_of(state, each.item)
+        item = stock_item_of(state, each.item)
         here = each.end.kind in (MovementEndKind.STORE, MovementEndKind.TEAM) and each.quantity > 0
         if item is not None and here and node.vaccines.vaccine_in(each.item):
             found.append(
@@ -222,7 +227,7 @@ async def _give(node: Node, patient: bytes, typed: Form) -> VaccineButtonResult:
             typed["vaccine"],
             vial=typed["vial"] if not typed["lot"] else "",
             lot=typed["lot"],
-            site=choice(VaccineSite, typed["site"]) if typed["site"] else None,
+            site=parse_form_choice(VaccineSite, typed["site"]) if typed["site"] else None,
             on=picked_day(typed["on"]),
             because=typed["because"],
             second=await second_person(node, typed, stack),
@@ -243,7 +248,9 @@ async def _elsewhere(node: Node, patient: bytes, typed: Form) -> VaccineButtonRe
 
 
 async def _skip(node: Node, patient: bytes, typed: Form) -> VaccineButtonResult:
-    await node.vaccines.skip(patient, typed["vaccine"], choice(NotVaccinated, typed["reason"]))
+    await node.vaccines.skip(
+        patient, typed["vaccine"], parse_form_choice(NotVaccinated, typed["reason"])
+    )
     return VaccineButtonResult(done="skipped")
 
 
@@ -251,7 +258,7 @@ async def _ill(node: Node, patient: bytes, typed: Form) -> VaccineButtonResult:
     reported = await node.vaccines.reaction(
         node.desk.record(typed["record"], patient),
         typed["symptoms"],
-        serious=choice(SeriousReaction, typed["serious"]) if typed["serious"] else None,
+        serious=parse_form_choice(SeriousReaction, typed["serious"]) if typed["serious"] else None,
         began=typed["began"],
     )
     return VaccineButtonResult(done="ill", reported=reported)

@@ -22,13 +22,13 @@ from p2pmed.medical.care.vaccines.schedule_service import VaccineStore, usual_va
 from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.patient.chart import event_texts
 from p2pmed.medical.record.access.ended_access import revoking, under_no
-from p2pmed.medical.record.access.medicine_names import closed_keys, open_category_keys
-from p2pmed.medical.record.access.record_category import decide_entry
+from p2pmed.medical.record.access.medicine_names import open_category_keys, restricted_category_keys
+from p2pmed.medical.record.access.record_category import decide_entry_category
 from p2pmed.medical.record.access.refiled_categories import filing_of, is_shut, opening_key
-from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of
+from p2pmed.medical.record.decided_entries import DecidedEntry, categorised_contents
 from p2pmed.medical.record.keys.keyring import Category, CategoryKey
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
-from p2pmed.medical.record.records import first_version
+from p2pmed.medical.record.records import first_record_version
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
@@ -51,7 +51,9 @@ async def decided_reaction(
     async def earlier() -> Category | None:
         return closed_before(node, patient, dose)
 
-    return await decide_entry(node, patient, reported, typed=secret_in_reaction, inherited=earlier)
+    return await decide_entry_category(
+        node, patient, reported, typed=secret_in_reaction, inherited=earlier
+    )
 
 
 def next_secret(
@@ -61,7 +63,7 @@ def next_secret(
 
     A report waits for no card: without the key of its closed category, it gets a random one.
     """
-    contents_of(decided)  # raises for an undecided report
+    categorised_contents(decided)  # raises for an undecided report
     usual, taken = node.opener.ring(patient).current(Category.IMMUNIZATION), _reports(node)
     name = next(each for each in _names(usual, patient) if each not in taken)
     under = decided.key if decided.category else usual
@@ -70,7 +72,7 @@ def next_secret(
 
 def dose_id(node: Records, patient: bytes, dose: bytes) -> bytes:
     """What the reports about a dose share, also after it is corrected; empty without a key."""
-    salt = first_version(node.state(), dose)
+    salt = first_record_version(node.state(), dose)
     keys = open_category_keys(node, patient, Category.IMMUNIZATION)
     ids = [key.derive(salt=salt, info=b"p2pmed/1 reaction dose")[:16] for key in keys]
     used = {body.sealed.key_id for *_, body in reported(node, [patient])}
@@ -136,7 +138,10 @@ def _own_key(node: Records, entry: Entry, under: CategoryKey) -> bytes:
 def _opened(node: Records, patient: bytes, entry: Entry) -> Report | None:
     if not isinstance(body := node.body(entry), VaccineEvent) or is_shut(node, patient, entry):
         return None
-    keys = *open_category_keys(node, patient, Category.IMMUNIZATION), *closed_keys(node, patient)
+    keys = (
+        *open_category_keys(node, patient, Category.IMMUNIZATION),
+        *restricted_category_keys(node, patient),
+    )
     tried = [(each.category, _key_of(each, body.name)) for each in keys]
     if opening := opening_key(node, patient, entry):
         tried = [(Category.IMMUNIZATION, opening)]

@@ -12,7 +12,7 @@ from p2pmed.functions.argument_types import Day
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import write_table
-from p2pmed.functions.roles import ADMINISTRATOR
+from p2pmed.functions.roles import ADMIN_ROLES
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.kinds.roles import OVERSEER_ROLES
@@ -21,7 +21,7 @@ from p2pmed.medical.care.vaccines.answers import Published
 from p2pmed.medical.care.vaccines.products import Product, line_for, named
 from p2pmed.medical.care.vaccines.schedule import Vaccine, VaccineSchedule, schedule_on
 from p2pmed.medical.care.vaccines.table_file import SHEET, read_schedule, schedule_of
-from p2pmed.medical.countries import GENERAL, country_of
+from p2pmed.medical.countries import GENERAL_COUNTRY, country_of
 from p2pmed.medical.supply.medicines import StarterPart, confirmed_by
 from p2pmed.medical.supply.stockbook import own_place
 from p2pmed.mesh.membership import member
@@ -31,7 +31,7 @@ KIND = "vaccine.schedule"
 
 
 @cache
-def shipped_schedule(by: str, country: str = GENERAL) -> tuple[Vaccine, ...]:
+def shipped_schedule(by: str, country: str = GENERAL_COUNTRY) -> tuple[Vaccine, ...]:
     """The starter set's schedule; ``by`` has confirmed it."""
     return read_schedule(schedule_of(country), since=0, confirmed_by=by).vaccines
 
@@ -89,7 +89,7 @@ class VaccineStore:
         return named(line, wanted)
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="schedule",
         example="schedule.json --confirmed-by 'Shan health office'",
         words=formatters.published,

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Day, Patient, Record
-from p2pmed.functions.as_of import OWN
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.columns import minute_text
 from p2pmed.functions.function import Says, act
@@ -80,14 +80,14 @@ from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.medicine_names import free_name, open_category_keys
 from p2pmed.medical.record.decided_entries import DecidedEntry
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
+from p2pmed.medical.record.named_things import UnlinkableNameUse, next_unlinkable_names
 from p2pmed.medical.record.typed.resources import Immunization
 from p2pmed.medical.supply.medicines import (
+    AlreadyGiven,
     CheckedOrder,
     FindingLevel,
-    Happened,
     SafetyFinding,
-    Second,
+    SecondSigners,
     sentences,
 )
 from p2pmed.medical.supply.shops import store_place
@@ -294,7 +294,7 @@ class Vaccines:
 
     async def _dated(self, found: DueList, *, late: bool) -> DueList:
         """With its oldest date. Nothing is due for a visitor whose news is old or has not come."""
-        people, oldest = list[ToVaccinate](), OWN
+        people, oldest = list[ToVaccinate](), AS_OF_OWN_VIEW
         async for each in self._desk.paced(found.people, 20):
             news = visitor_records.as_of(self._node, each.patient)
             if news.is_current or news.gaps:
@@ -496,8 +496,10 @@ class Vaccines:
             ),
             contact=self._place(),
         )
-        key = next(open_category_keys(self._node, child.patient, NameUse.REACTION.category), None)
-        names = partial(next_unlinkable_names, NameUse.REACTION)
+        key = next(
+            open_category_keys(self._node, child.patient, UnlinkableNameUse.REACTION.category), None
+        )
+        names = partial(next_unlinkable_names, UnlinkableNameUse.REACTION)
         under = free_name(self._node, key, child.patient, names) if key else b""
         return (
             child.patient,
@@ -599,8 +601,8 @@ class Vaccines:
         ] = None,
         on: On = None,
         because: Because = "",
-        second: Second = (),
-        happened: Happened = False,
+        second: SecondSigners = (),
+        happened: AlreadyGiven = False,
         unlisted: Annotated[
             bool,
             Says(help="this vaccine is not in the schedule: save it under the name that I typed"),

@@ -24,8 +24,13 @@ from p2pmed.medical.care.vaccines.outreach import (
 )
 from p2pmed.medical.care.vaccines.vial_service import OPEN_HOURS, Item, VialDesk
 from p2pmed.medical.supply.shops import shop_of
-from p2pmed.medical.supply.stockbook import find_goods, item_of, own_place, stock_quantity_text
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.medical.supply.stockbook import (
+    find_goods,
+    own_place,
+    stock_item_of,
+    stock_quantity_text,
+)
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.values import replace
 
 MONTH_DAYS: Final = 30
@@ -97,7 +102,7 @@ class VaccineSums:
         last = self._desk.days.this_day() if until is None else until
         first = last - MONTH_DAYS if since is None else since
         places = sorted(
-            {row.place for _, row in MEMBERS.scan(state) if place_covers(own, row.place)}
+            {row.place for _, row in MEMBER_TABLE.scan(state) if place_covers(own, row.place)}
         )
         found = [
             replace(each, team=place)
@@ -114,7 +119,7 @@ class VaccineSums:
 
     def line_of(self, each: TeamDay) -> TeamLine:
         """Add the stock item's name to a row of vaccine usage totals."""
-        item = item_of(self._desk.state(), each.item)
+        item = stock_item_of(self._desk.state(), each.item)
         counts = ("size", "out", "opened", "back", "broken", "missing", "given", "wasted", "left")
         return TeamLine(
             team=each.team,

@@ -24,12 +24,12 @@ from p2pmed.medical.supply.stockbook import (
     StockMove,
     StockMovement,
     doses_from,
-    goods_key,
-    history,
     last_arrival,
-    moves_of,
+    moves_per_donation,
     new_rest,
     shelves_now,
+    stock_balance_key,
+    stock_history,
     unbooked_moves,
     wasted_rest,
 )
@@ -63,7 +63,7 @@ def unrecorded(state: Readable, row: VialRow, doses: int) -> tuple[StockMovement
     """The moves of the doses that somebody states beyond the records; negative if fewer."""
     ends = row.holder, MovementEnd(place=row.holder.place, kind=MovementEndKind.PATIENT)
     source, target = ends if doses > 0 else reversed(ends)
-    return moves_of(
+    return moves_per_donation(
         state,
         item=row.vial.item,
         lot=row.vial.lot,
@@ -79,7 +79,7 @@ def rest_back(desk: Desk, lot: tuple[StockMovement, ...]) -> list[StockMove]:
     """The entry by which a team's sealed vials come back, once for each issue to that team."""
     first, quantity = lot[0], sum(each.quantity for each in lot)
     goods = first.source, first.item, first.lot
-    name = last_arrival(desk, goods_key(*goods))[: len(NO_VIAL)] or NO_VIAL
+    name = last_arrival(desk, stock_balance_key(*goods))[: len(NO_VIAL)] or NO_VIAL
     return new_rest(desk, Rest(goods, name, first.target, first.reason), quantity, ())
 
 
@@ -126,7 +126,7 @@ def _moved(
     for source, target, doses, reason in changes:
         if doses:
             more = doses > 0  # else an earlier count said more
-            yield from moves_of(
+            yield from moves_per_donation(
                 state,
                 item=row.vial.item,
                 lot=row.vial.lot,
@@ -143,7 +143,7 @@ def moves_back(
     """Everything that a team still has, lot by lot."""
     for each in shelves_now(desk, team.place):
         if each.end == team and each.quantity > 0:
-            yield moves_of(
+            yield moves_per_donation(
                 desk.state(),
                 item=each.item,
                 lot=each.lot,
@@ -169,7 +169,7 @@ def moves_of_singles(
     for (item, lot), count in given.items():
         more = count - booked[item, lot]
         if more:
-            yield moves_of(
+            yield moves_per_donation(
                 state,
                 item=item,
                 lot=lot,
@@ -183,7 +183,7 @@ def moves_of_singles(
 def booked_singles(state: Readable, place: str, day: Day) -> Counter[tuple[str, str]]:
     """What the evenings of a day have booked of doses that came out of no open vial."""
     booked: Counter[tuple[str, str]] = Counter()
-    for _, row in history(state, place, day):
+    for _, row in stock_history(state, place, day):
         for move in row.moves if row.day == day and not row.undone else ():
             if move.reason == SINGLE:
                 given = move.target.kind is MovementEndKind.PATIENT

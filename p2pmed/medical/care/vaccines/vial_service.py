@@ -13,7 +13,7 @@ from p2pmed.functions.columns import minute_text
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ALL_STAFF, CARE
-from p2pmed.functions.typed_lookups import day_text, find_one, validated_body
+from p2pmed.functions.typed_lookups import day_text, find_by_id_prefix, validated_body
 from p2pmed.medical.care.vaccines import formatters
 from p2pmed.medical.care.vaccines.answers import Evening, OpenedVial, OpenVial, OpenVials, TakenOut
 from p2pmed.medical.care.vaccines.doubts import CheckFirst
@@ -42,11 +42,11 @@ from p2pmed.medical.supply.stockbook import (
     MovementEndKind,
     StockMove,
     StockMovement,
-    expiry_of,
     find_goods,
     is_held,
-    item_of,
+    lot_expiry_day,
     shelves,
+    stock_item_of,
     stock_items,
     stock_quantity_text,
     which_lot,
@@ -130,7 +130,7 @@ class VialDesk:
         until = now + hours * HOUR_MS
         if hours > SESSION_HOURS:  # counted in days: the last one is used to its end
             until = self._desk.days.begins_ms(day + hours // 24 + 1) - 1
-        if last := expiry_of(state, goods.code, lot):
+        if last := lot_expiry_day(state, goods.code, lot):
             until = max(now, min(until, self._desk.days.begins_ms(last + 1) - 1))
         body = VialOpen(
             item=goods.code,
@@ -199,7 +199,7 @@ class VialDesk:
             yield error_text(say("Lot {0} is held here: somebody fell ill after it.", lot))
         elif held := next(filter(None, (is_held(desk, each, lot, place) for each in named)), ""):
             yield error_text(say("Lot {0} is set aside here: {1}.", lot, held))
-        last = min(filter(None, (expiry_of(state, each, lot) for each in named)), default=0)
+        last = min(filter(None, (lot_expiry_day(state, each, lot) for each in named)), default=0)
         if last and last < day:
             yield error_text(say("Lot {0} expired on {1}.", lot, day_text(last)))
 
@@ -223,7 +223,7 @@ class VialDesk:
         return max(row.given, drawn.get(vial_number(vial), 0), doses_of(self._desk, vial, row))
 
     def _shown(self, vial: bytes, row: VialRow, drawn: Mapping[str, int], now: int) -> OpenVial:
-        item, body = item_of(self._desk.state(), row.vial.item), row.vial
+        item, body = stock_item_of(self._desk.state(), row.vial.item), row.vial
         given = self._given(vial, row, drawn)
         return OpenVial(
             vial=vial_number(vial),
@@ -253,7 +253,7 @@ class VialDesk:
     ) -> Evening:
         """Throw an open vial away, or say that it is empty."""
         known = dict(self.still_open())
-        found = find_one(known, vial, "vial", "see `p2pmed vaccines vials`")
+        found = find_by_id_prefix(known, vial, "vial", "see `p2pmed vaccines vials`")
         await self._book_doses()
         row, drawn = known[found], await self._drawn()
         recorded = self._given(found, row, drawn)
@@ -303,7 +303,7 @@ class VialDesk:
         )
 
     def _rest(self, row: VialRow, left: int) -> str:
-        item = item_of(self._desk.state(), row.vial.item)
+        item = stock_item_of(self._desk.state(), row.vial.item)
         lot = say(", lot {0}", row.vial.lot) if row.vial.lot else ""
         name, left = say_as("name", item.name if item else row.vial.item), max(0, left)
         return say("{0}: {1} of {2} doses left", name + lot, left, row.vial.doses)
@@ -405,7 +405,7 @@ class VialDesk:
         return has_named()
 
     def _amount(self, moves: tuple[StockMovement, ...]) -> str:
-        item = item_of(self._desk.state(), moves[0].item)
+        item = stock_item_of(self._desk.state(), moves[0].item)
         lot = say(", lot {0}", moves[0].lot) if moves[0].lot else ""
         amount = stock_quantity_text(item, sum(move.quantity for move in moves))
         return say("{0}: {1}", say_as("name", item.name if item else moves[0].item) + lot, amount)

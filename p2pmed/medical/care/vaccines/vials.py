@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.fields import CodeText, Day
@@ -23,8 +23,8 @@ from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.traits import MedicalTrait
 from p2pmed.medical.supply.stockbook import (
-    KEEPERS,
-    SHELF_ENDS,
+    SHELF_END_KINDS,
+    STOCK_KEEPER_ROLES,
     MovementEnd,
     StockMovement,
     book,
@@ -69,7 +69,7 @@ class VialOpen(Wire):
     @property
     def fault(self) -> str:
         """See ``Wire.fault``."""
-        if self.holder.kind not in SHELF_ENDS:
+        if self.holder.kind not in SHELF_END_KINDS:
             return "holder: nobody opens a vial there"
         return "until: before it was opened" if self.until < self.at else ""
 
@@ -118,7 +118,10 @@ class VialRow(Wire):
 VIALS: Final = Table("vial", VialRow, b"vo")
 """Key: place + 00 + id of ``vaccine.open`` (32)."""
 _transaction: Final = Family(
-    roles=KEEPERS, prunable=True, since=5, traits=(EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS)
+    roles=STOCK_KEEPER_ROLES,
+    prunable=True,
+    since=5,
+    traits=(EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS),
 )
 
 
@@ -134,7 +137,9 @@ def _check_open(act: Act[VialOpen], view: View) -> Checked:
     return None if ours else Rejection.NOT_THE_PARTY
 
 
-@_transaction("vaccine.open", VialOpen, _check_open, title="opening of a vial", concerns=INVOLVED)
+@_transaction(
+    "vaccine.open", VialOpen, _check_open, title="opening of a vial", concerns=CONCERNS_INVOLVED
+)
 def _open(act: Act[VialOpen], view: View) -> None:
     """Refused `not_the_party` unless the author answers for the place."""
     row = VialRow(
@@ -170,7 +175,7 @@ def _check_count(act: Act[VialCount], view: View) -> Checked:
     _check_count,
     follows=_counted,
     refusals=VialRefusal,
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _count(act: Act[VialCount], view: View) -> None:
     """Refused `not_the_party` as a movement of stock, `reference_missing` without its vial. More

@@ -13,14 +13,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.care.visits.answers import Person, Recorded
     from p2pmed.medical.care.visits.argument_types import FINISHED, CallResult, Ended, Then
     from p2pmed.medical.care.visits.charges import (
-        FEE,
+        CONSULTATION_FEE_TEXT,
         Charge,
         ChargedVisit,
         ChargeKind,
@@ -35,14 +35,14 @@ if TYPE_CHECKING:  # what other functions may import
         LABORATORY,
         NEEDS_NO_ANSWER,
         SIGN,
-        Fact,
-        FactKind,
+        DayFact,
+        DayFactKind,
         facts_of,
         has_fever,
     )
     from p2pmed.medical.care.visits.day_lists.lists import (
         DayList,
-        Row,
+        DayListRow,
         last_plan,
         needed_plans,
         rows_of,
@@ -78,7 +78,7 @@ if TYPE_CHECKING:  # what other functions may import
         read_numbers,
     )
     from p2pmed.medical.care.visits.orders.course_doses import doses_given, recent_doses
-    from p2pmed.medical.care.visits.orders.medicine_fields import Typed, texts_of
+    from p2pmed.medical.care.visits.orders.medicine_fields import TypedFieldTexts, typed_field_lines
     from p2pmed.medical.care.visits.patient_context import patient_context_of
     from p2pmed.medical.care.visits.privacy import IN_THE_RECORD, is_private
     from p2pmed.medical.care.visits.resources import DANGER, VisitSubject, numbers, readings_of
@@ -89,9 +89,9 @@ if TYPE_CHECKING:  # what other functions may import
 __all__ = [
     "ADULT_MONTHS",
     "BABY_MONTHS",
+    "CONSULTATION_FEE_TEXT",
     "DANGER",
     "DAYS",
-    "FEE",
     "FINISHED",
     "FUNCTION",
     "IN_THE_RECORD",
@@ -109,19 +109,19 @@ __all__ = [
     "Charge",
     "ChargeKind",
     "ChargedVisit",
+    "DayFact",
+    "DayFactKind",
     "DayList",
+    "DayListRow",
     "Ended",
-    "Fact",
-    "FactKind",
     "Given",
     "Level",
     "MeasuredValue",
     "Person",
     "Question",
     "Recorded",
-    "Row",
     "Then",
-    "Typed",
+    "TypedFieldTexts",
     "Unitless",
     "VisitSubject",
     "alarms_of",
@@ -157,19 +157,19 @@ __all__ = [
     "rows_of",
     "shown",
     "signs_for",
-    "texts_of",
+    "typed_field_lines",
     "usual_clinic_values",
     "without_doubt",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="visits",
     help="record visits, and see who is waiting, is overdue or has a new result",
     service="p2pmed.medical.care.visits.service:Visits",
     attribute="visits",
-    places=CLINICS,
+    places=CLINIC_DEVICE_ROLES,
     context="records",
     needs=(
         "charts",

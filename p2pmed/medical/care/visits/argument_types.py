@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final, TypeAlias, TypedDict
 from p2pmed.errors import INPUT_ERRORS, Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says
-from p2pmed.functions.typed_lookups import calendar_day
+from p2pmed.functions.typed_lookups import parse_clinic_date
 from p2pmed.functions.wide_parameters import IntOrDate, TextOrNumber
 from p2pmed.medical.record import origins
 from p2pmed.sentences import error_sentence, say
@@ -91,7 +91,7 @@ def _later(desk: Desk, text: str) -> int:
         days = int(match[1]) * _DAYS[(match[2] or "d")[0].lower()]
         return desk.days.this_day() + days
     try:
-        day = calendar_day(desk.days, text, "date")
+        day = parse_clinic_date(desk.days, text, "date")
         if day >= NEVER:
             raise Invalid(say("{0}: not a date", "date"), code="not-a-date")
         return day

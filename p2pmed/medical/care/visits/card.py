@@ -11,12 +11,12 @@ from typing import Any, Final
 
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.care.episodes import stopped
-from p2pmed.medical.care.visits.day_lists.facts import Fact, FactKind, facts_of, when
+from p2pmed.medical.care.visits.day_lists.facts import DayFact, DayFactKind, facts_of, when
 from p2pmed.medical.care.visits.follow_up import GoalStatus, plans_of, verdict_of
 from p2pmed.medical.care.visits.resources import VisitSubject
 from p2pmed.medical.care.visits.usual_values import Plan, usual_clinic_values
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.display.record_status import is_of_another
+from p2pmed.medical.fhir.display.record_status import is_about_other_person
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.labels import category_meta
@@ -64,7 +64,7 @@ def trends(
         for names in [PRESSURE] if is_pressure else [(name,) for name in plan.high]:
             first, by_record = (
                 usual_clinic_values().measurement(names[0]),
-                dict[bytes, dict[str, Fact]](),
+                dict[bytes, dict[str, DayFact]](),
             )
             for fact in _measured(names, records):
                 by_record.setdefault(fact.record, {})[fact.code] = fact
@@ -78,7 +78,7 @@ def trends(
                 )
 
 
-def _measured(names: Sequence[str], records: Sequence[SourceRecord]) -> list[Fact]:
+def _measured(names: Sequence[str], records: Sequence[SourceRecord]) -> list[DayFact]:
     """The facts of these measurements on their last days, the oldest first."""
     codes = {usual_clinic_values().measurement(name).code for name in names}
     last = _of_last_days(codes, records)
@@ -87,7 +87,9 @@ def _measured(names: Sequence[str], records: Sequence[SourceRecord]) -> list[Fac
         for record, members in last.items()
         for fact in facts_of(encode_json(members), record=record, told=0, mine=True)
     )
-    return sorted((e for e in facts if e.what is FactKind.MEASURED and e.code in names), key=when)
+    return sorted(
+        (e for e in facts if e.what is DayFactKind.MEASURED and e.code in names), key=when
+    )
 
 
 def _of_last_days(
@@ -97,7 +99,7 @@ def _of_last_days(
 
     def counts(observation: Mapping[str, Any]) -> bool:
         is_wanted = not codes.isdisjoint(measured_codes(observation))
-        return is_wanted and not (is_from_home(observation) or is_of_another(observation))
+        return is_wanted and not (is_from_home(observation) or is_about_other_person(observation))
 
     found = [(occurred_day(e), e, source) for source in records for e in observations_in(source[1])]
     by_day = groupby(sorted(found, key=itemgetter(0), reverse=True), itemgetter(0))
@@ -111,7 +113,7 @@ def _newest_first(points: Sequence[Point]) -> tuple[Point, ...]:
     return (*shown,)[::-1][:POINTS_MAX]
 
 
-def _point(names: Sequence[str], facts: Mapping[str, Fact], plan: Plan) -> Point:
+def _point(names: Sequence[str], facts: Mapping[str, DayFact], plan: Plan) -> Point:
     """A reading without a number in our unit stands in its own words."""
     texts = {n: e.said if e.value is None else f"{e.value:f}" for n, e in facts.items()}
     doubt = "?" * any(each.doubted for each in facts.values())

@@ -17,34 +17,40 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.medical.care.visits.resources import is_called_in
-from p2pmed.medical.catalogue import Catalogue, LabResult, is_test, result_in, result_of
+from p2pmed.medical.catalogue import (
+    ConceptCatalogue,
+    LabResult,
+    is_lab_test,
+    lab_result_in,
+    lab_result_of,
+)
 from p2pmed.medical.catalogue.results import key_of_test
-from p2pmed.medical.fhir.common_elements import own_codes, status_of
-from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
+from p2pmed.medical.fhir.common_elements import resource_codes, resource_status
+from p2pmed.medical.fhir.display.codes import codings_of, concept_codes, concept_text
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record_status import is_empty
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.fhir.secrecy import is_delicate
+from p2pmed.medical.fhir.secrecy import is_kept_off_sheets
 from p2pmed.medical.patient.chart import (
     COMPLAINT,
     NEGATIVE_SKIN_TEST,
     Origins,
     SourceRecord,
+    chart_origins,
     fills_order,
-    origins_of,
 )
 from p2pmed.medical.record.attendance import attendance_in
 from p2pmed.medical.record.implants import implants_in
-from p2pmed.medical.record.origins import origin_event_in, origin_in
+from p2pmed.medical.record.origins import origin_event_in, resource_origin
 from p2pmed.medical.supply.drugs import GTIN_SYSTEM
-from p2pmed.medical.supply.medicines import is_from_its_order, order_in
+from p2pmed.medical.supply.medicines import is_from_its_order, medicine_order_in
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart import OpenedChart
 
 Members: TypeAlias = Mapping[str, Any]
-FEE: Final = "Consultation fee"
+CONSULTATION_FEE_TEXT: Final = "Consultation fee"
 NIGHTS: Final = "Nights in hospital"
 
 
@@ -131,14 +137,14 @@ class ChargedVisit(Redacted, kw_only=True):
 
 
 def charges_of(
-    visit: ChargedVisit, catalogue: Catalogue, restricted: Container[bytes] = ()
+    visit: ChargedVisit, catalogue: ConceptCatalogue, restricted: Container[bytes] = ()
 ) -> list[Charge]:
     """List a visit's charges: its fee or inpatient nights, then its items in record order.
 
     ``restricted`` are the records that are sealed in a restricted category.
     """
     nights = visit.last_day - visit.first_day
-    kind, name = (ChargeKind.NIGHTS, NIGHTS) if nights else (ChargeKind.FEE, FEE)
+    kind, name = (ChargeKind.NIGHTS, NIGHTS) if nights else (ChargeKind.FEE, CONSULTATION_FEE_TEXT)
     own = Charge(kind=kind, record=visit.record, name=name, quantity=max(1, nights))
     return [
         *([] if visit.at_counter or visit.is_later else [own]),
@@ -148,7 +154,7 @@ def charges_of(
 
 def charges_of_parts(
     parts: Sequence[SourceRecord],
-    catalogue: Catalogue,
+    catalogue: ConceptCatalogue,
     restricted: Container[bytes],
     *,
     is_attendance: bool = False,
@@ -172,36 +178,42 @@ def charges_of_parts(
 
 
 def charges_in(
-    parts: Iterable[SourceRecord], catalogue: Catalogue, restricted: Container[bytes] = ()
+    parts: Iterable[SourceRecord], catalogue: ConceptCatalogue, restricted: Container[bytes] = ()
 ) -> Iterator[Charge]:
     """Yield the billable items in some records, at most one for each record."""
     for record, members in parts:
-        if not {COMPLAINT, NEGATIVE_SKIN_TEST}.isdisjoint(own_codes(members)):
+        if not {COMPLAINT, NEGATIVE_SKIN_TEST}.isdisjoint(resource_codes(members)):
             continue  # a part of the Encounter or of an order, which is kept apart
         if is_from_its_order(members):
             continue
         if charge := _charge(record, members, catalogue):
             text = concept_text(charge.concept)
-            yield replace(charge, is_restricted=record in restricted or is_delicate(text, members))
+            yield replace(
+                charge, is_restricted=record in restricted or is_kept_off_sheets(text, members)
+            )
 
 
-def _charge(record: bytes, members: Mapping[str, Any], catalogue: Catalogue) -> Charge | None:
+def _charge(
+    record: bytes, members: Mapping[str, Any], catalogue: ConceptCatalogue
+) -> Charge | None:
     if (resource := text_or_empty(members.get("resourceType"))) not in _KINDS:
         return None
     kind, element = _KINDS[resource]
     if kind is ChargeKind.DEVICE:
         return _device(record, members)
-    is_ordered = status_of(members) == "registered" and is_test(members)
-    if not (is_ordered or status_of(members) in _DONE) or is_empty(members):
+    is_ordered = resource_status(members) == "registered" and is_lab_test(members)
+    if not (is_ordered or resource_status(members) in _DONE) or is_empty(members):
         return None
     concept = members.get(element)
     charge = Charge(kind=kind, record=record, name=concept_text(concept), concept=concept)
     if kind is ChargeKind.MEDICINE:
         return _medicine(charge, members)
-    test = result_in(catalogue, members)
+    test = lab_result_in(catalogue, members)
     return replace(
         charge,
-        kind=ChargeKind.MEASUREMENT if resource == "Observation" and not is_test(members) else kind,
+        kind=ChargeKind.MEASUREMENT
+        if resource == "Observation" and not is_lab_test(members)
+        else kind,
         result=_as_written(catalogue, members, test),
         is_done=test.was_done and not (is_ordered and not test.said),
         waits=bool(test.row and test.waits and not test.said[:1].isdecimal()),  # a unit may wait
@@ -209,17 +221,17 @@ def _charge(record: bytes, members: Mapping[str, Any], catalogue: Catalogue) -> 
     )
 
 
-def _as_written(catalogue: Catalogue, members: Mapping[str, Any], test: LabResult) -> str:
+def _as_written(catalogue: ConceptCatalogue, members: Mapping[str, Any], test: LabResult) -> str:
     """A result in its writer's unit, which a note keeps if the record has another."""
     notes = (text_or_empty(each.get("text")) for each in json_objects(members.get("note")))
     if test.row is None or test.value is None:
         return test.said
-    same = (note for note in notes if result_of(catalogue, test.row, note).value == test.value)
+    same = (note for note in notes if lab_result_of(catalogue, test.row, note).value == test.value)
     return next(same, test.said)
 
 
 def _medicine(charge: Charge, members: Mapping[str, Any]) -> Charge:
-    stored = order_in(members)
+    stored = medicine_order_in(members)
     coded = (e.get("code") for e in codings_of(charge.concept) if e.get("system") == GTIN_SYSTEM)
     gtins = tuple(dict.fromkeys(filter(None, (*map(text_or_empty, coded), stored.gtin))))
     is_whole_pack = bool(gtins) and not members.get("quantity")
@@ -266,7 +278,7 @@ def charged_visits(
     on its further days, unless a claimed visit has that.
     """
     visits = {each.record: each for each in filter(None, map(_encounter, records))}
-    origins = origins_of(opened)
+    origins = chart_origins(opened)
     # Neither a later treatment has a bill of its own, nor a version that another device wrote.
     joined = {e for e in visits if origins.visit.get(e, e) != e and origins.visit[e] in visits}
     visits = {record: each for record, each in visits.items() if record not in joined}
@@ -330,11 +342,11 @@ def _charged_with(origins: Origins, current: Mapping[bytes, Members], record: by
 
 def _encounter(source: SourceRecord) -> ChargedVisit | None:
     record, members = source
-    if members.get("resourceType") != "Encounter" or status_of(members) in _NO_CARE_YET:
+    if members.get("resourceType") != "Encounter" or resource_status(members) in _NO_CARE_YET:
         return None
     if (first := day_of_care(members)) is None or is_called_in(members):
         return None
-    kind = next(codes_in(members.get("class")), "")
+    kind = next(concept_codes(members.get("class")), "")
     ends = [
         day_number_of(text_or_empty(each.get("end")))
         for each in json_objects([members.get("period")])
@@ -346,7 +358,7 @@ def _encounter(source: SourceRecord) -> ChargedVisit | None:
         last_day=last,
         emergency=kind == "EMER",
         parts=(),
-        is_later=bool(origin_in(members).follows),
+        is_later=bool(resource_origin(members).follows),
         is_attendance=attendance_in(members) is not None,
     )
 

@@ -14,12 +14,12 @@ from p2pmed.medical.care.visits.patient_context import PatientContext, patient_c
 from p2pmed.medical.care.visits.value import ClinicVisit, by_form_name
 from p2pmed.medical.care.visits.visit_draft import VisitDraft, draft_of, readings_in
 from p2pmed.medical.care.visits.withheld_findings import VisitRecords
-from p2pmed.medical.catalogue import is_test
-from p2pmed.medical.catalogue.lookup import words_of
-from p2pmed.medical.fhir.common_elements import own_codes, status_of
+from p2pmed.medical.catalogue import is_lab_test
+from p2pmed.medical.catalogue.lookup import concept_wording
+from p2pmed.medical.fhir.common_elements import resource_codes, resource_status
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import OpenedChart, SourceRecord, origins_of
+from p2pmed.medical.patient.chart import OpenedChart, SourceRecord, chart_origins
 from p2pmed.medical.record.origins import origin_event_in
 from p2pmed.values import replace
 
@@ -34,10 +34,10 @@ def found_at_check_in(opened: OpenedChart, day: str) -> list[SourceRecord]:
     """The measurements and tests of a day's check-in whose visit is not saved yet."""
     records = opened.records
     visits = (each for each in records if each[1].get("resourceType") == "Encounter")
-    begun = [each for each in visits if status_of(each[1]) in ("arrived", "in-progress")]
+    begun = [each for each in visits if resource_status(each[1]) in ("arrived", "in-progress")]
     if not (begun := [each for each in begun if occurred_day(each[1]) == day]):
         return []
-    visit_of = origins_of(opened).visit
+    visit_of = chart_origins(opened).visit
     names = {origin_event_in(each) for at, each in begun if visit_of.get(at, at) in dict(begun)} - {
         ""
     }
@@ -70,7 +70,11 @@ def _subject(members: Mapping[str, Any]) -> Hashable:
         return None
     if names := frozenset(each.name for each in fhir.readings_of(members)):
         return names
-    return ((*own_codes(members),) or words_of(members.get("code"))) if is_test(members) else None
+    return (
+        ((*resource_codes(members),) or concept_wording(members.get("code")))
+        if is_lab_test(members)
+        else None
+    )
 
 
 async def _earlier(
@@ -100,11 +104,11 @@ def _why_replaced(
     earlier: SourceRecord, members: Mapping[str, Any], wrong: Container[bytes]
 ) -> str:
     """The reason for which an entry replaces one of its kind; empty if it stands beside it."""
-    if status_of(members) == "registered":  # that must not hide a result
-        return "added-to" if status_of(earlier[1]) == "registered" else ""
-    if status_of(earlier[1]) == "preliminary" and _values(earlier[1]) == _values(members):
+    if resource_status(members) == "registered":  # that must not hide a result
+        return "added-to" if resource_status(earlier[1]) == "registered" else ""
+    if resource_status(earlier[1]) == "preliminary" and _values(earlier[1]) == _values(members):
         return "measured-again"  # it is confirmed
-    if status_of(earlier[1]) == "registered":
+    if resource_status(earlier[1]) == "registered":
         return "added-to"
     return "typing-error" if earlier[0] in wrong or not _values(earlier[1]) else ""
 

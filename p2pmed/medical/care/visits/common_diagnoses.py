@@ -11,8 +11,8 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from p2pmed.functions.views import OpenedRecord
-from p2pmed.medical.catalogue import Catalogue, ConceptRow, diagnosis_in, shipped_catalogue
-from p2pmed.medical.catalogue.suitability import Who
+from p2pmed.medical.catalogue import ConceptCatalogue, ConceptRow, diagnosis_in, shipped_catalogue
+from p2pmed.medical.catalogue.suitability import SexAndAge
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
@@ -47,13 +47,16 @@ def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
             yield "day_diagnosis", record.written_ms, code
 
 
-def is_child(who: Who) -> bool:
+def is_child(who: SexAndAge) -> bool:
     """Whether a patient is under the adult age, even at the oldest age that is possible."""
     return who.oldest < ADULT_YEARS * 12
 
 
 def commonest(
-    newest: Iterable[tuple[str, int | None]], catalogue: Catalogue, who: Who, usual: Iterable[str]
+    newest: Iterable[tuple[str, int | None]],
+    catalogue: ConceptCatalogue,
+    who: SexAndAge,
+    usual: Iterable[str],
 ) -> list[ConceptRow]:
     """Choose the diagnoses to suggest for a patient: the clinic's commonest in her age group.
 

@@ -19,7 +19,11 @@ from p2pmed.medical.care.visits.field_pages import one_of, visit_fields
 from p2pmed.medical.care.visits.form_pages import OpenForms, named_visit
 from p2pmed.medical.care.visits.lab_fields import with_results_apart
 from p2pmed.medical.care.visits.merge_pages import Clashes, merged_visit
-from p2pmed.medical.care.visits.orders.medicine_fields import Typed, fields_of, must_be_complete
+from p2pmed.medical.care.visits.orders.medicine_fields import (
+    TypedFieldTexts,
+    fields_of,
+    must_be_complete,
+)
 from p2pmed.medical.care.visits.pages import (
     check_form,
     entered_visit,
@@ -93,7 +97,7 @@ async def _form(
     request: web.Request,
     person: OpenedPatient,
     stored: StoredVisit,
-    typed: Typed,
+    typed: TypedFieldTexts,
     **more: Any,
 ) -> web.StreamResponse:
     if held_orders(site, stored):
@@ -131,7 +135,7 @@ async def _corrected(site: Site, request: web.Request) -> web.StreamResponse:
 
 
 async def _merged(
-    site: Site, typed: Typed, stored: StoredVisit, opened: OpenedChart
+    site: Site, typed: TypedFieldTexts, stored: StoredVisit, opened: OpenedChart
 ) -> tuple[ClinicVisit, Clashes]:
     """The saved visit with this form's changes, and what a colleague has changed otherwise."""
     if one_of(typed, SHOWN) in ("", as_shown(plain(stored.visit))):

@@ -17,7 +17,7 @@ from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.care.visits.argument_types import Ended
 from p2pmed.medical.care.visits.follow_up import next_contact
 from p2pmed.medical.care.visits.lab_fields import entered_tests, fields_of_tests
-from p2pmed.medical.care.visits.orders.medicine_fields import Typed, texts_of
+from p2pmed.medical.care.visits.orders.medicine_fields import TypedFieldTexts, typed_field_lines
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.care.visits.value import (
     ClinicVisit,
@@ -30,7 +30,7 @@ from p2pmed.medical.care.visits.value import (
 from p2pmed.medical.catalogue.choices import without_choice
 from p2pmed.medical.clinic_time import clinic_today, clock_time, local_time
 from p2pmed.medical.pages.counts_as import with_choice
-from p2pmed.medical.pages.today import choice, picked_day, picked_moment
+from p2pmed.medical.pages.today import parse_form_choice, picked_day, picked_moment
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
@@ -45,13 +45,13 @@ _LISTS: Final = frozenset(
 _PREGNANCY: Final = {"yes": True, "no": False}
 
 
-async def typed_form(request: web.Request) -> Typed:
+async def typed_form(request: web.Request) -> TypedFieldTexts:
     """All that a form says, by the names of its fields."""
     form = await request.post()
     return {name: [str(value) for value in form.getall(name)] for name in form}
 
 
-def one_of(typed: Typed, name: str) -> str:
+def one_of(typed: TypedFieldTexts, name: str) -> str:
     """Return the stripped text of a single-valued form field, or "" if it is absent."""
     return next(iter(typed.get(name, ())), "").strip()
 
@@ -98,7 +98,7 @@ def _products(orders: tuple[MedicationOrder, ...]) -> list[Any]:
 
 def visit_in(
     node: VisitsContext,
-    typed: Typed,
+    typed: TypedFieldTexts,
     orders: tuple[MedicationOrder, ...],
     before: ClinicVisit = NEW,
 ) -> ClinicVisit:
@@ -112,7 +112,9 @@ def visit_in(
     typed = {name: texts for name, texts in shown.items() if name not in _LISTS} | {**typed}
 
     def coded(kind: str) -> list[str]:
-        entered = texts_of(typed, kind)  # the form has its ticks first, whatever their order was
+        entered = typed_field_lines(
+            typed, kind
+        )  # the form has its ticks first, whatever their order was
         ordered = dict.fromkeys((*(e for e in shown[kind] if e in entered), *entered))
         whole = (stored.get((kind, words), words) for words in ordered)
         return [each for text in whole for each in with_choice(catalogue, typed, kind, text)]
@@ -124,12 +126,14 @@ def visit_in(
         measurements=_measurements(typed, before.measurements),
         diagnoses=tuple(diagnoses.get(e) or VisitDiagnosis(e) for e in coded("diagnosis")),
         tests=tuple(entered_tests(catalogue, typed, before.tests)),
-        procedures=texts_of(typed, "procedure"),
+        procedures=typed_field_lines(typed, "procedure"),
         orders=orders,
-        stopped=(*texts_of(typed, "stop"), *(e for e in before.stopped if e in ordered)),
-        takes=texts_of(typed, "take"),
-        danger_signs=texts_of(typed, "sign"),
-        danger_handled=choice(Ended, one_of(typed, "done")) if one_of(typed, "done") else None,
+        stopped=(*typed_field_lines(typed, "stop"), *(e for e in before.stopped if e in ordered)),
+        takes=typed_field_lines(typed, "take"),
+        danger_signs=typed_field_lines(typed, "sign"),
+        danger_handled=parse_form_choice(Ended, one_of(typed, "done"))
+        if one_of(typed, "done")
+        else None,
         pregnant=bool(typed.get("pregnant")),
         pregnancy_status=_PREGNANCY.get(one_of(typed, "pregnancy")),
         last_period=period,
@@ -140,7 +144,7 @@ def visit_in(
     )
 
 
-def _measurements(typed: Typed, before: Measurements) -> Measurements:
+def _measurements(typed: TypedFieldTexts, before: Measurements) -> Measurements:
     """A number is confirmed by an answer to its question, or if it was and has not changed."""
     shown, texts = (
         before.as_typed(),
@@ -169,7 +173,7 @@ def _date(text: str) -> date | None:
     return None if day is None else DAY_ZERO + timedelta(days=day)
 
 
-def typed_moment(node: Records, typed: Typed) -> str:
+def typed_moment(node: Records, typed: TypedFieldTexts) -> str:
     """The day and time of an earlier visit, as ISO text; empty for a visit that happens now.
 
     A time alone is today's. A day alone stands for its beginning, but today alone is now.
@@ -180,7 +184,7 @@ def typed_moment(node: Records, typed: Typed) -> str:
     return f"{day or this_day}T{time or '00:00'}" if time or day not in ("", this_day) else ""
 
 
-def _when(node: Records, typed: Typed, before: ClinicVisit) -> datetime | date | None:
+def _when(node: Records, typed: TypedFieldTexts, before: ClinicVisit) -> datetime | date | None:
     """A corrected visit keeps its time, with the seconds, unless another one is typed."""
     text, is_cleared = typed_moment(node, typed), before.at and not one_of(typed, "at")
     if is_cleared or text in (typed_moment(node, visit_fields(before)), ""):
@@ -189,7 +193,7 @@ def _when(node: Records, typed: Typed, before: ClinicVisit) -> datetime | date |
     return None if at_ms is None else datetime.fromisoformat(local_time(at_ms))
 
 
-def _next_visit(node: Records, typed: Typed, period: date | None) -> date | None:
+def _next_visit(node: Records, typed: TypedFieldTexts, period: date | None) -> date | None:
     if (coming := one_of(typed, "next_day") or one_of(typed, "next")) != "contact":
         return _date(coming)
     if period is None:

@@ -22,13 +22,13 @@ from p2pmed.medical.care.visits.resources import (
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.care.visits.value import ClinicVisit, LabTest, VisitDiagnosis
 from p2pmed.medical.catalogue import (
-    Catalogue,
     Certainty,
+    ConceptCatalogue,
     Diagnosis,
     LabResult,
-    result_of,
+    lab_result_of,
+    parse_lab_result,
     typed_diagnosis,
-    typed_result,
 )
 from p2pmed.medical.catalogue.diagnoses import diagnosis_with
 from p2pmed.medical.catalogue.proposals import proposed_test
@@ -73,7 +73,9 @@ class Findings(Redacted):
         return found
 
 
-def findings_of(catalogue: Catalogue, visit: ClinicVisit, reasons: Sequence[str]) -> Findings:
+def findings_of(
+    catalogue: ConceptCatalogue, visit: ClinicVisit, reasons: Sequence[str]
+) -> Findings:
     """Read a visit. Without a diagnosis, a suspected notifiable reason counts as one."""
     must_be_unambiguous(catalogue, visit.tests)
     named = (each for each in visit.diagnoses if each.name.strip() or each.code)
@@ -88,12 +90,12 @@ def findings_of(catalogue: Catalogue, visit: ClinicVisit, reasons: Sequence[str]
     )
 
 
-def _notifiable(catalogue: Catalogue, reasons: Sequence[str]) -> tuple[Diagnosis, ...]:
+def _notifiable(catalogue: ConceptCatalogue, reasons: Sequence[str]) -> tuple[Diagnosis, ...]:
     meant = (typed_diagnosis(catalogue, each) for each in reasons)
     return tuple(e for e in meant if e.row and e.row.notify and e.certainty is Certainty.SUSPECTED)
 
 
-def read_diagnosis(catalogue: Catalogue, given: VisitDiagnosis) -> Diagnosis:
+def read_diagnosis(catalogue: ConceptCatalogue, given: VisitDiagnosis) -> Diagnosis:
     """What a diagnosis counts as. Raises ``InvalidArgument`` for an unknown code."""
     if given.code:
         found = diagnosis_with(catalogue, given.name, given.code, given.certainty)
@@ -105,19 +107,19 @@ def read_diagnosis(catalogue: Catalogue, given: VisitDiagnosis) -> Diagnosis:
     return replace(found, certainty=given.certainty) if is_said else found
 
 
-def read_test(catalogue: Catalogue, given: LabTest) -> LabResult:
+def read_test(catalogue: ConceptCatalogue, given: LabTest) -> LabResult:
     """What a test and its result count as."""
     result = given.result
     if isinstance(result, Quantity):
         number = GivenNumber(Decimal(result.value), result.unit, result.comparator)
-        return result_of(catalogue, given.name, number)
+        return lab_result_of(catalogue, given.name, number)
     if isinstance(result, int | Decimal):
-        return result_of(catalogue, given.name, GivenNumber(Decimal(result)))
+        return lab_result_of(catalogue, given.name, GivenNumber(Decimal(result)))
     if result or given.literal:
-        return result_of(catalogue, given.name, str(result))
-    read = typed_result(catalogue, given.name)
+        return lab_result_of(catalogue, given.name, str(result))
+    read = parse_lab_result(catalogue, given.name)
     name, said, is_sure = _value_in_name(catalogue, read)
-    return result_of(catalogue, name, said) if is_sure else read
+    return lab_result_of(catalogue, name, said) if is_sure else read
 
 
 def doubts_of_tests(said: Findings) -> Iterator[Question]:
@@ -139,7 +141,7 @@ def _limits_as_measurement(test: LabResult) -> tuple[Decimal, Decimal] | None:
     return None
 
 
-def _value_in_name(catalogue: Catalogue, test: LabResult) -> tuple[str, str, bool]:
+def _value_in_name(catalogue: ConceptCatalogue, test: LabResult) -> tuple[str, str, bool]:
     """The name and the value in the words of a pending test, and whether it surely is a value.
 
     It is with a concentration's unit or a bound, and after the name of a measured test.
@@ -153,8 +155,8 @@ def _value_in_name(catalogue: Catalogue, test: LabResult) -> tuple[str, str, boo
     return "", "", False
 
 
-def _is_measured(catalogue: Catalogue, name: str) -> bool:
-    test = result_of(catalogue, name)
+def _is_measured(catalogue: ConceptCatalogue, name: str) -> bool:
+    test = lab_result_of(catalogue, name)
     row = test.row or proposed_test(catalogue, test).row
     return bool(row and row.units)
 
@@ -165,13 +167,13 @@ def _goes_on_with_name(name: str, number: re.Match[str]) -> bool:
     return is_whole and (len(number["whole"]) == 1 or _NUMBERED.search(name) is not None)
 
 
-def result_in_name(catalogue: Catalogue, test: LabTest) -> LabTest | None:
+def result_in_name(catalogue: ConceptCatalogue, test: LabTest) -> LabTest | None:
     """What may have been meant by a pending test whose name may hold a value, as CRP 120 does."""
     name, said, _ = _value_in_name(catalogue, read_test(catalogue, test))
     return replace(test, name=name, result=said) if said and not test.literal else None
 
 
-def must_be_unambiguous(catalogue: Catalogue, tests: Iterable[LabTest]) -> None:
+def must_be_unambiguous(catalogue: ConceptCatalogue, tests: Iterable[LabTest]) -> None:
     """Raise ``InvalidArgument`` for a test whose number may be a result, or part of its name."""
     if any(result_in_name(catalogue, each) for each in tests):
         raise InvalidArgument.of(

@@ -10,7 +10,7 @@ from decimal import Decimal
 from enum import StrEnum
 from typing import Final
 
-from p2pmed.medical.care.visits.day_lists.facts import Fact, FactKind
+from p2pmed.medical.care.visits.day_lists.facts import DayFact, DayFactKind
 from p2pmed.medical.care.visits.measurements.number_checks import MeasuredValue
 from p2pmed.medical.care.visits.usual_values import Plan, usual_clinic_values
 from p2pmed.medical.countries.folders import Country
@@ -39,7 +39,7 @@ def needs_of(codes: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(found))
 
 
-def days_until_next(codes: Iterable[str], facts: Sequence[Fact], systolic: int = 0) -> int:
+def days_until_next(codes: Iterable[str], facts: Sequence[DayFact], systolic: int = 0) -> int:
     """Days until the next visit, by illnesses and the last values; 0: when needed."""
     days = [
         plan.days_good if _is_good(plan, facts) else plan.days for plan in plans_of(codes, systolic)
@@ -112,7 +112,7 @@ def plans_of(codes: Iterable[str], systolic: int = 0) -> list[Plan]:
     return [each for each in _plans(systolic) if any(code.startswith(each.codes) for code in known)]
 
 
-def verdict_of(plan: Plan, fact: Fact) -> GoalStatus:
+def verdict_of(plan: Plan, fact: DayFact) -> GoalStatus:
     """How a reading stands against a plan's goal."""
     if fact.value is None:
         return GoalStatus.UNJUDGED
@@ -125,9 +125,11 @@ def verdict_of(plan: Plan, fact: Fact) -> GoalStatus:
     return GoalStatus.HIGH if fact.value >= plan.high[fact.code] else GoalStatus.MET
 
 
-def _is_good(plan: Plan, facts: Sequence[Fact]) -> bool:
+def _is_good(plan: Plan, facts: Sequence[DayFact]) -> bool:
     """Whether every reading met the goal on the last two days on which it was measured."""
-    readings = [each for each in facts if each.what is FactKind.MEASURED and each.code in plan.high]
+    readings = [
+        each for each in facts if each.what is DayFactKind.MEASURED and each.code in plan.high
+    ]
     # A meter's "Lo" has no value, and must not be passed over.
     readings = [each for each in readings if each.value is not None or each.code in plan.low]
     days = sorted({each.day for each in readings})[-2:]

@@ -14,7 +14,7 @@ from p2pmed.app.web.pages.site import Page
 from p2pmed.medical.care.visits.sheet import own_visits
 from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.patient.chart import origins_of
+from p2pmed.medical.patient.chart import chart_origins
 from p2pmed.medical.record.access.request import Audited
 
 OPEN_MS: Final = 30 * 60_000
@@ -64,5 +64,5 @@ def named_visit(site: Site, person: OpenedPatient, handle: str) -> bytes:
     own = [each.id for each in own_visits(site.node, person.opened)]
     if not handle:
         return own[-1] if own else b""
-    record = origins_of(person.opened).event.get(site.handles.patient(handle), b"")
+    record = chart_origins(person.opened).event.get(site.handles.patient(handle), b"")
     return record if record in own else b""

@@ -16,11 +16,11 @@ from p2pmed.medical.care.visits.follow_up import needs_of
 from p2pmed.medical.care.visits.measurements.danger_signs import CHEST_PAIN
 from p2pmed.medical.care.visits.resources import DANGER
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
-from p2pmed.medical.catalogue import Catalogue, Diagnosis, diagnosis_in
+from p2pmed.medical.catalogue import ConceptCatalogue, Diagnosis, diagnosis_in
 from p2pmed.medical.catalogue.proposals import proposed_problems
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display import resource_description
-from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
+from p2pmed.medical.fhir.display.codes import codings_of, concept_codes, concept_text
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record import flag_texts
 from p2pmed.medical.fhir.display.record_status import is_only_planned
@@ -113,11 +113,13 @@ def danger_signs(resources: Iterable[Mapping[str, Any]], today: date) -> tuple[s
     """
     found = []
     for members in resources:
-        kinds = [code for each in json_objects(members.get("category")) for code in codes_in(each)]
+        kinds = [
+            code for each in json_objects(members.get("category")) for code in concept_codes(each)
+        ]
         if members.get("resourceType") != "Flag" or "safety" not in kinds:
             continue
         text = flag_texts(members)
-        if status_of(members) == "active":
+        if resource_status(members) == "active":
             ours = any(each.get("system") == DANGER for each in codings_of(members.get("code")))
             recent = occurred_day(members) >= (today - timedelta(days=1)).isoformat()
             found += [text] if ours or recent else []
@@ -135,7 +137,7 @@ def day_sent_on(flag: Mapping[str, Any]) -> str:
     )
 
 
-def dangers_named(catalogue: Catalogue, complaint: Diagnosis) -> list[str]:
+def dangers_named(catalogue: ConceptCatalogue, complaint: Diagnosis) -> list[str]:
     """The catalogue's names of the danger signs that a complaint is or mentions."""
     own = complaint.row
     rows = [own] if own else proposed_problems(catalogue, complaint.words, is_reason=True)

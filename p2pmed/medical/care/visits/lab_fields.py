@@ -10,16 +10,16 @@ from itertools import zip_longest
 
 from p2pmed.errors import Invalid
 from p2pmed.medical.care.visits.findings import result_in_name
-from p2pmed.medical.care.visits.orders.medicine_fields import Typed
+from p2pmed.medical.care.visits.orders.medicine_fields import TypedFieldTexts
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.care.visits.value import LabTest
-from p2pmed.medical.catalogue import Catalogue
+from p2pmed.medical.catalogue import ConceptCatalogue
 from p2pmed.medical.catalogue.choices import chosen, chosen_test, without_choice
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
 
-def typed_tests(typed: Typed) -> list[LabTest]:
+def typed_tests(typed: TypedFieldTexts) -> list[LabTest]:
     """The rows that are not empty, as they were typed."""
     rows = zip_longest(typed.get("test", ()), typed.get("result", ()), fillvalue="")
     requested = typed.get("parted", ())  # a name that was put together again is only a name
@@ -45,7 +45,7 @@ def fields_of_tests(tests: Sequence[LabTest]) -> dict[str, list[str]]:
 
 
 def entered_tests(
-    catalogue: Catalogue, typed: Typed, before: Sequence[LabTest] = ()
+    catalogue: ConceptCatalogue, typed: TypedFieldTexts, before: Sequence[LabTest] = ()
 ) -> list[LabTest]:
     """A form's tests; one that it showed ``before`` keeps its codes. Raises ``Invalid``."""
     stored = {without_choice(each.text): each for each in before}
@@ -68,7 +68,7 @@ def entered_tests(
     return found
 
 
-def _with_choice(catalogue: Catalogue, test: LabTest, picks: Sequence[str]) -> LabTest:
+def _with_choice(catalogue: ConceptCatalogue, test: LabTest, picks: Sequence[str]) -> LabTest:
     if test.result == "":
         name = chosen(catalogue, "test", test.name, picks)[0]
         return replace(test, name=name, literal=test.literal and name == test.name)
@@ -76,7 +76,9 @@ def _with_choice(catalogue: Catalogue, test: LabTest, picks: Sequence[str]) -> L
     return replace(test, name=name, result=said)
 
 
-def with_results_apart(catalogue: Catalogue, typed: Typed, before: Sequence[LabTest] = ()) -> Typed:
+def with_results_apart(
+    catalogue: ConceptCatalogue, typed: TypedFieldTexts, before: Sequence[LabTest] = ()
+) -> TypedFieldTexts:
     """The form that comes back to ask, if a test's name seems to hold its result; else empty.
 
     ``parted`` has those names, so that each is asked about once.
@@ -96,7 +98,7 @@ def with_results_apart(catalogue: Catalogue, typed: Typed, before: Sequence[LabT
 
 
 def _choices_kept(
-    typed: Typed, rows: Sequence[LabTest], meant: Sequence[LabTest]
+    typed: TypedFieldTexts, rows: Sequence[LabTest], meant: Sequence[LabTest]
 ) -> Iterator[tuple[str, Sequence[str]]]:
     for old, new in zip(rows, meant, strict=True):
         yield f"as test {new.text}", typed.get(f"as test {old.text}", ())

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.medical.care.visits.value import ClinicVisit
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.patient.chart import origins_of
+from p2pmed.medical.patient.chart import chart_origins
 from p2pmed.medical.patient.closing import diagnosed_on
 from p2pmed.medical.record.origins import EntryOrigin, origin_event_in
 from p2pmed.values import replace
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 def visit_followed(opened: OpenedChart, record: bytes) -> str:
     """The id of the visit that a treatment after the event ``record`` follows."""
-    return origin_event_in(opened.said.members[origins_of(opened).visit[record]])
+    return origin_event_in(opened.said.members[chart_origins(opened).visit[record]])
 
 
 def restriction_of(opened: OpenedChart, visit: str) -> Category | None:

@@ -13,7 +13,7 @@ from p2pmed.medical.care.visits.value import (
     MedicationOrder,
     by_form_name,
 )
-from p2pmed.medical.supply.medicines import RowOf, read_order
+from p2pmed.medical.supply.medicines import MedicineLookup, read_medicine_order
 from p2pmed.values import asdict, replace
 
 Clashes: TypeAlias = list[tuple[str, str]]
@@ -21,7 +21,7 @@ Clashes: TypeAlias = list[tuple[str, str]]
 
 
 def merged_visit(
-    shown: ClinicVisit, typed: ClinicVisit, now: ClinicVisit, row_of: RowOf
+    shown: ClinicVisit, typed: ClinicVisit, now: ClinicVisit, row_of: MedicineLookup
 ) -> tuple[ClinicVisit, Clashes]:
     """The visit ``now`` with the user's changes, which win where both changed the same."""
     fields, both = merged(*(asdict(replace(each, shown=None)) for each in (shown, typed, now)))
@@ -53,7 +53,7 @@ def _merged_numbers(*versions: Measurements) -> tuple[Measurements, Clashes]:
 
 
 def _merged_list(
-    versions: Sequence[Sequence[Any]], row_of: RowOf
+    versions: Sequence[Sequence[Any]], row_of: MedicineLookup
 ) -> tuple[tuple[Any, ...], Clashes]:
     """Each medicine, test or diagnosis is a field of its own, under its name."""
     names = dict.fromkeys(_name(each) for some in versions for each in some)
@@ -81,9 +81,9 @@ def _name(entry: Any) -> str:
     return entry if isinstance(entry, str) else str(entry.name).partition(":")[0]
 
 
-def _text_of(entries: Iterable[Any], row_of: RowOf) -> str:
+def _text_of(entries: Iterable[Any], row_of: MedicineLookup) -> str:
     return "; ".join(
-        read_order(each, row_of).order.directions() or each.medicine
+        read_medicine_order(each, row_of).order.directions() or each.medicine
         if isinstance(each, MedicationOrder)
         else getattr(each, "text", each)
         for each in entries

@@ -10,7 +10,7 @@ from p2pmed.medical.pages.entry_correction import receipts_of
 from p2pmed.medical.pages.find import TYPED_CHARS_MAX, rows_found
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.patient.chart import moment_of
+from p2pmed.medical.patient.chart import resource_moment_ms
 from p2pmed.medical.record.origins import origin_event_in
 
 
@@ -41,7 +41,7 @@ async def _page(page: FormPage) -> web.StreamResponse:
     members = person.opened.said.members
     visit = origin_event_in(members.get(page.named("entry"), {}))
     later = [
-        moment_of(members[e.id]) or e.recorded_ms
+        resource_moment_ms(members[e.id]) or e.recorded_ms
         for e in events_after(person.opened, visit)
         if visit
     ]

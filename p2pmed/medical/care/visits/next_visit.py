@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.typed_lookups import day_number_of
-from p2pmed.medical.care.visits.day_lists.facts import Fact, facts_of
+from p2pmed.medical.care.visits.day_lists.facts import DayFact, facts_of
 from p2pmed.medical.care.visits.follow_up import (
     days_until_next,
     needs_of,
@@ -25,7 +25,7 @@ from p2pmed.medical.catalogue import Certainty, typed_diagnosis
 from p2pmed.medical.catalogue.medicines import ProductCode
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
-from p2pmed.medical.patient.chart import age_of, could_bear, may_last
+from p2pmed.medical.patient.chart import age_of, could_be_pregnant, may_last
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
@@ -126,7 +126,7 @@ def _mentions_of_today(node: VisitsContext, now: PatientContext) -> bool:
     """Whether the chart of a visit's day has any pregnancy that today's has."""
     day, person = clinic_today(node), now.person
     is_today = (day - DAY_ZERO).days == now.day
-    return is_today or not could_bear(person.gender, age_of(person.birth_date, day))
+    return is_today or not could_be_pregnant(person.gender, age_of(person.birth_date, day))
 
 
 def _within_supplies(days: int, now: PatientContext, given: Sequence[CheckedMedicine]) -> int:
@@ -137,7 +137,7 @@ def _mentions_pregnancy(draft: VisitDraft, codes: Sequence[str]) -> bool:
     return any(each.startswith(PREGNANCY) for each in codes) or bool(draft.said.period)
 
 
-def _with_typed(node: VisitsContext, draft: VisitDraft) -> list[Fact]:
+def _with_typed(node: VisitsContext, draft: VisitDraft) -> list[DayFact]:
     """The patient's facts, and those of the unsaved visit's measurements and tests."""
     raws = (*(raw for _, raw in draft.numbers), *draft.entries)
     typed = (facts_of(raw, record=b"", told=node.desk.now_ms(), mine=True) for raw in raws)

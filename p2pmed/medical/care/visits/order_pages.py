@@ -20,11 +20,11 @@ from p2pmed.medical.care.visits.form_answers import answers_of
 from p2pmed.medical.care.visits.form_pages import OpenForms
 from p2pmed.medical.care.visits.orders.boxed_totals import with_totals_in_units
 from p2pmed.medical.care.visits.orders.medicine_fields import (
-    Typed,
+    TypedFieldTexts,
     must_be_complete,
     orders_in,
     skin_tests_in,
-    texts_of,
+    typed_field_lines,
 )
 from p2pmed.medical.care.visits.orders.stocked_names import with_stocked_names
 from p2pmed.medical.care.visits.pages import overrides, show_new_visit
@@ -48,7 +48,7 @@ from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.supply.medicines import CheckedMedicine, ProductOrder, open_for_checks
 from p2pmed.medical.supply.medicines.skin_tests import assigned, is_positive, new_results
 from p2pmed.medical.supply.stockbook import MovementEnd, find_end, own_place
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 
 def add_giving(site: Site) -> None:
@@ -76,7 +76,12 @@ def _has_visits(site: Site) -> bool:
 
 
 async def show_orders_alone(
-    site: Site, request: web.Request, typed: Typed, *, at_pharmacy: bool = False, **more: Any
+    site: Site,
+    request: web.Request,
+    typed: TypedFieldTexts,
+    *,
+    at_pharmacy: bool = False,
+    **more: Any,
 ) -> web.StreamResponse:
     """Show the form for ordering medicines outside a visit, with its safety warnings.
 
@@ -115,7 +120,7 @@ async def _checked(site: Site, request: web.Request) -> web.StreamResponse:
     return site.show(request, "judged.html", found=found, amounts=amounts, typed=typed)
 
 
-async def check_orders(site: Site, request: web.Request, typed: Typed) -> FormCheck:
+async def check_orders(site: Site, request: web.Request, typed: TypedFieldTexts) -> FormCheck:
     """Run the safety checks on medication orders that were entered outside a visit."""
     node, patient = site.node, site.handles.patient(request.match_info["handle"])
     try:
@@ -134,14 +139,14 @@ async def check_orders(site: Site, request: web.Request, typed: Typed) -> FormCh
     return FormCheck(orders=tuple(found), seal=_seal([one for each in found for one in each]))
 
 
-def _orders(site: Site, typed: Typed) -> tuple[MedicationOrder, ...]:
+def _orders(site: Site, typed: TypedFieldTexts) -> tuple[MedicationOrder, ...]:
     typed = with_stocked_names(site.node.medicines, typed)
     tested, _ = skin_tests_in(typed, partial(assigned, site.node))
     tested = with_totals_in_units(site.node.desk, site.node.medicines.row_of, tested)
     return orders_in(tested, site.node.medicines.row_of)
 
 
-async def _answers(site: Site, patient: bytes, typed: Typed) -> list[bytes]:
+async def _answers(site: Site, patient: bytes, typed: TypedFieldTexts) -> list[bytes]:
     """The FHIR resources of the answers about allergies and pregnancy, outside any visit."""
     allergies, pregnancy = one_of(typed, "allergies"), one_of(typed, "pregnancy")
     if not ((allergies or pregnancy) and site.may("medicines.give")):
@@ -157,7 +162,7 @@ async def _answers(site: Site, patient: bytes, typed: Typed) -> list[bytes]:
     return [encode_json({k: v for k, v in each if k != "encounter"}) for each in resources]
 
 
-async def record_answers(site: Site, patient: bytes, typed: Typed) -> None:
+async def record_answers(site: Site, patient: bytes, typed: TypedFieldTexts) -> None:
     """Save a form's answers on allergies, skin tests and pregnancy, outside any visit."""
     node = site.node
     positive = filter(is_positive, tested_products(node, _orders(site, typed)))
@@ -175,16 +180,16 @@ async def record_answers(site: Site, patient: bytes, typed: Typed) -> None:
 def _seal(judged: Sequence[CheckedMedicine]) -> str:
     """Stands for all that a check has shown, so that a page knows when something has changed."""
     shown = [(each.text, each.against, each.to_check) for each in judged]
-    return digest("shown", repr(shown).encode()).hex()[:16]
+    return labelled_digest("shown", repr(shown).encode()).hex()[:16]
 
 
-def was_shown(found: FormCheck, typed: Typed) -> bool:
+def was_shown(found: FormCheck, typed: TypedFieldTexts) -> bool:
     """Whether the submitted order form had already displayed all current medication warnings."""
     tells = any(one.against or one.to_check for each in found.orders for one in each)
     return not tells or found.seal in typed.get("seen", ())
 
 
-def _source(site: Site, typed: Typed) -> MovementEnd:
+def _source(site: Site, typed: TypedFieldTexts) -> MovementEnd:
     return find_end(site.node.desk, one_of(typed, "source"), own_place(site.node.desk))
 
 
@@ -194,7 +199,7 @@ async def _given(site: Site, request: web.Request) -> web.StreamResponse:
     try:
         must_be_complete(typed)
         orders = site.node.medicines.read(_orders(site, typed))
-        if not (orders or texts_of(typed, "skin")):
+        if not (orders or typed_field_lines(typed, "skin")):
             raise Invalid.of("medicine", "which one?")
         await record_answers(site, site.handles.patient(request.match_info["handle"]), typed)
         if not orders:  # each was left out after its skin test
@@ -211,7 +216,7 @@ async def _given(site: Site, request: web.Request) -> web.StreamResponse:
 
 
 async def _hand_out(
-    site: Site, request: web.Request, products: Sequence[ProductOrder], typed: Typed
+    site: Site, request: web.Request, products: Sequence[ProductOrder], typed: TypedFieldTexts
 ) -> tuple[CheckedMedicine, ...]:
     """Give all or none, for the bill of today's visit if there is one. Raises ``Against``."""
     node, person = site.node, await site.person(request, strip=True)
@@ -233,7 +238,7 @@ async def _hand_out(
     return giving.given
 
 
-async def prescribe_orders(site: Site, request: web.Request, typed: Typed) -> None:
+async def prescribe_orders(site: Site, request: web.Request, typed: TypedFieldTexts) -> None:
     """Sign a prescription for each medication order that was entered outside a visit.
 
     Raises ``Against``.

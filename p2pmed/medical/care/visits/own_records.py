@@ -14,7 +14,7 @@ import msgspec
 from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.medical.patient.chart import KINDS_OF_A_PLAN
 from p2pmed.medical.record.access.role_limit import role_limit
-from p2pmed.medical.record.origins import VISIT_ID, origin_event_in
+from p2pmed.medical.record.origins import VISIT_ID_PATTERN, origin_event_in
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
             visit = origin_event_in(_JSON.decode(record.raw))
         except ValueError:  # such as half a surrogate pair; without a row it is always opened
             return
-        if VISIT_ID.fullmatch(visit):
+        if VISIT_ID_PATTERN.fullmatch(visit):
             yield "day_part", visit, record.type
 
 

@@ -23,7 +23,7 @@ from p2pmed.medical.care.visits.check_in import (
     without_mistyped,
 )
 from p2pmed.medical.care.visits.corrections.visit_correction import PRINT_AGAIN
-from p2pmed.medical.care.visits.day_lists.facts import Fact, FactKind
+from p2pmed.medical.care.visits.day_lists.facts import DayFact, DayFactKind
 from p2pmed.medical.care.visits.field_pages import NEW, one_of, typed_form, typed_moment, visit_in
 from p2pmed.medical.care.visits.findings import read_test
 from p2pmed.medical.care.visits.form_pages import OpenForms
@@ -32,11 +32,11 @@ from p2pmed.medical.care.visits.measurements.number_checks import Question
 from p2pmed.medical.care.visits.measurements.urgency import doubts_of_names
 from p2pmed.medical.care.visits.orders.boxed_totals import with_totals_in_units
 from p2pmed.medical.care.visits.orders.medicine_fields import (
-    Typed,
+    TypedFieldTexts,
     must_be_complete,
     orders_in,
     skin_tests_in,
-    texts_of,
+    typed_field_lines,
 )
 from p2pmed.medical.care.visits.orders.stocked_names import with_stocked_names
 from p2pmed.medical.care.visits.patient_context import (
@@ -61,7 +61,7 @@ from p2pmed.medical.care.visits.visit_form_pages import (
     word_boxes,
 )
 from p2pmed.medical.fhir.secrecy import hinted_restriction
-from p2pmed.medical.pages.form_page import Fields
+from p2pmed.medical.pages.form_page import TypedFormFields
 from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.record_translation import ClinicLanguage
 from p2pmed.medical.pages.site_types import Site
@@ -104,7 +104,7 @@ async def _question_page(site: Site, request: web.Request) -> web.StreamResponse
 
 
 async def _check_in_form(
-    site: Site, request: web.Request, person: OpenedPatient, typed: Typed, **more: Any
+    site: Site, request: web.Request, person: OpenedPatient, typed: TypedFieldTexts, **more: Any
 ) -> web.StreamResponse:
     before, reason = await before_visit(site, person), ""
     if site.node.desk.reads_records():
@@ -193,18 +193,18 @@ async def _unnamed_danger(site: Site, patient: bytes, tests: Sequence[LabTest]) 
     return next((each.text for each in doubts_of_names(site.node, now, results)), "")
 
 
-async def _seen_first_meanwhile(site: Site, patient: bytes, typed: Typed) -> None:
+async def _seen_first_meanwhile(site: Site, patient: bytes, typed: TypedFieldTexts) -> None:
     """A danger sign does not wait for a form that comes back."""
-    if texts_of(typed, "sign"):
+    if typed_field_lines(typed, "sign"):
         with suppress(P2pmedError):  # the page gives the reason, and keeps the ticks
             await _arrive(site, patient, typed)
 
 
-def _records_in(site: Site, typed: Typed, name: str) -> list[bytes]:
+def _records_in(site: Site, typed: TypedFieldTexts, name: str) -> list[bytes]:
     return [*map(site.node.desk.record, " ".join(typed.get(name, ())).split())]
 
 
-async def _followed(site: Site, request: web.Request, typed: Typed) -> bytes | None:
+async def _followed(site: Site, request: web.Request, typed: TypedFieldTexts) -> bytes | None:
     """The visit that a form of *Give medicine* follows: the one that it showed, or that of the
     earlier day that it names.
     """
@@ -235,13 +235,15 @@ def _leaves_a_record(order: MedicationOrder) -> bool:
 
 
 @asynccontextmanager
-async def overrides(site: Site, typed: Typed) -> AsyncIterator[dict[str, Any]]:
+async def overrides(site: Site, typed: TypedFieldTexts) -> AsyncIterator[dict[str, Any]]:
     """Yield a form's overrides of safety warnings, as keyword arguments for saving a visit.
 
     A form of this site always has ``seen``: the findings and gaps that it has shown.
     """
     seen = frozenset(typed["seen"]) if "seen" in typed else None
-    signer = Fields(second=one_of(typed, "second"), words=next(iter(typed.get("words", ())), ""))
+    signer = TypedFormFields(
+        second=one_of(typed, "second"), words=next(iter(typed.get("words", ())), "")
+    )
     is_earlier = bool(typed_moment(site.node, typed)) and "corrects" not in typed
     async with AsyncExitStack() as stack:
         yield {
@@ -252,7 +254,9 @@ async def overrides(site: Site, typed: Typed) -> AsyncIterator[dict[str, Any]]:
         }
 
 
-def onward(site: Site, handle: str, typed: Typed, visit: ClinicVisit, saved: Recorded) -> str:
+def onward(
+    site: Site, handle: str, typed: TypedFieldTexts, visit: ClinicVisit, saved: Recorded
+) -> str:
     """Remember a just-saved visit, and return the URL to redirect the browser to."""
     waits = saved.held_because or saved.packs or saved.allergies or saved.withheld
     danger = saved.danger.level or saved.danger.again
@@ -273,7 +277,7 @@ def onward(site: Site, handle: str, typed: Typed, visit: ClinicVisit, saved: Rec
     return f"/p/{handle}/visit/slip" if has_sheet else "/today"
 
 
-def _only_news(saved: Recorded, typed: Typed, before: Recorded | None) -> Recorded:
+def _only_news(saved: Recorded, typed: TypedFieldTexts, before: Recorded | None) -> Recorded:
     """Leave out what was just answered or chosen, and that a pregnancy is open."""
     if before and before.held_orders and before.encounter == saved.encounter:
         # That saving came back to the form, and not to a sheet.
@@ -281,14 +285,14 @@ def _only_news(saved: Recorded, typed: Typed, before: Recorded | None) -> Record
     if typed.get("next_proposed") != [one_of(typed, "next")]:  # she has chosen "No date"
         saved = replace(saved, usually=0)
     is_answered = one_of(typed, "because") and not saved.is_grave
-    seen = texts_of(typed, "seen") if is_answered else ()
+    seen = typed_field_lines(typed, "seen") if is_answered else ()
     unseen = tuple(each for each in saved.allergies if not each.endswith(seen))
     return replace(
         saved, allergies=unseen, left_open=tuple(filter(hinted_restriction, saved.left_open))
     )
 
 
-def _asks_about_pregnancy(site: Site, typed: Typed, visit: ClinicVisit) -> bool:
+def _asks_about_pregnancy(site: Site, typed: TypedFieldTexts, visit: ClinicVisit) -> bool:
     """Whether the sheet may ask to record one. ``tested`` stands for a test at the check-in."""
     is_tested = "tested" in typed or has_positive_test(site.node.codes.catalogue(), visit)
     return is_tested and not (visit.pregnancy_status or visit.last_period)
@@ -304,12 +308,14 @@ def _must_be_reported(visit: Recorded) -> bool:
     )
 
 
-async def _saved_visits(site: Site, patient: bytes) -> list[Fact]:
+async def _saved_visits(site: Site, patient: bytes) -> list[DayFact]:
     """The patient's last visits that any of the clinic's laptops has saved today."""
     since = site.node.desk.days.begins_ms(site.node.desk.days.this_day())
     facts = await site.node.visits._agenda.of_person(patient)
     return [
-        each for each in facts if each.what is FactKind.VISIT and each.mine and each.told >= since
+        each
+        for each in facts
+        if each.what is DayFactKind.VISIT and each.mine and each.told >= since
     ]
 
 
@@ -340,7 +346,7 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
     doubts = _doubts_at_door(site, typed, now, is_correction=bool(wrong))
     found = {"results": tests, "sure": "sure" in typed, "meal": meal or None, "wrong": wrong}
     is_taken = goes_on and site.may("visits.record")
-    ticks = texts_of(typed, "sign", "pregnant")
+    ticks = typed_field_lines(typed, "sign", "pregnant")
     is_news = adds_to_check_in(now, reasons, is_taken, numbers, tests, ticks)
     if is_news or not now.taken_by:  # only the button for that puts her back in the queue
         await _arrive(
@@ -359,7 +365,7 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
 
 
 def _doubts_at_door(
-    site: Site, typed: Typed, now: PatientContext, *, is_correction: bool
+    site: Site, typed: TypedFieldTexts, now: PatientContext, *, is_correction: bool
 ) -> list[Question | None]:
     numbers = _numbers_in(typed)
     if is_correction:
@@ -367,7 +373,7 @@ def _doubts_at_door(
     return [each.question for each in read_typed(site.node, numbers, now, sure="sure" in typed)]
 
 
-def _numbers_in(typed: Typed) -> dict[str, str]:
+def _numbers_in(typed: TypedFieldTexts) -> dict[str, str]:
     return {
         each.name: text
         for each in usual_clinic_values().measurements
@@ -375,7 +381,7 @@ def _numbers_in(typed: Typed) -> dict[str, str]:
     }
 
 
-def _still_asked(typed: Typed, doubted: set[str]) -> Typed:
+def _still_asked(typed: TypedFieldTexts, doubted: set[str]) -> TypedFieldTexts:
     """The fields of a saved check-in that come back. Any other would be saved a second time."""
     names = {"reason", "pregnant", *doubted}
     names |= PRESSURES if doubted & PRESSURES else set()
@@ -391,7 +397,7 @@ def _must_still_wait(site: Site, handle: str, now: PatientContext) -> None:
         raise web.HTTPSeeOther(f"/p/{handle}/arrive")
 
 
-async def _put_back_if_asked(site: Site, typed: Typed, now: PatientContext) -> None:
+async def _put_back_if_asked(site: Site, typed: TypedFieldTexts, now: PatientContext) -> None:
     """Undo *Call in* and redirect to *Today*, if the form's button for that was pressed."""
     if "back" not in typed:
         return
@@ -400,9 +406,9 @@ async def _put_back_if_asked(site: Site, typed: Typed, now: PatientContext) -> N
     raise web.HTTPSeeOther("/today")
 
 
-async def _is_over(site: Site, typed: Typed, now: PatientContext) -> bool:
+async def _is_over(site: Site, typed: TypedFieldTexts, now: PatientContext) -> bool:
     """Whether a colleague has saved the visit since the form was shown. No danger sign waits."""
-    if now.arrived or "after" not in typed or texts_of(typed, "sign"):
+    if now.arrived or "after" not in typed or typed_field_lines(typed, "sign"):
         return False
     return await _last_saved(site, now.about.patient) not in ("", one_of(typed, "after"))
 
@@ -423,8 +429,8 @@ def _found(person: OpenedPatient) -> list[SourceRecord]:
 
 
 async def _tests_at_door(
-    site: Site, patient: bytes, typed: Typed
-) -> tuple[list[LabTest], Typed, str]:
+    site: Site, patient: bytes, typed: TypedFieldTexts
+) -> tuple[list[LabTest], TypedFieldTexts, str]:
     """The tests to save, the fields of those that the form must ask about first, and its words."""
     catalogue, question = site.node.codes.catalogue(), ""
     requested = with_results_apart(catalogue, typed)
@@ -447,10 +453,10 @@ async def _withdraw_unreplaced(site: Site, request: web.Request, wrong: Sequence
 
 
 def _merged_reason(
-    site: Site, typed: Typed, now: PatientContext
+    site: Site, typed: TypedFieldTexts, now: PatientContext
 ) -> tuple[tuple[str, ...], list[tuple[str, str]]]:
     """The reasons to save, and a colleague's that differs. Without any, the saved ones stay."""
-    reasons, shown = texts_of(typed, "reason"), shown_in(one_of(typed, SHOWN))
+    reasons, shown = typed_field_lines(typed, "reason"), shown_in(one_of(typed, SHOWN))
     if not (now.came_for and shown and site.node.desk.reads_records()):
         return reasons, []
     saved = {"reason": now.came_for[0]}
@@ -458,8 +464,8 @@ def _merged_reason(
     return () if clashes or found == saved else reasons, [("", saved[e]) for e in clashes]
 
 
-async def _arrive(site: Site, patient: bytes, typed: Typed, **more: Any) -> None:
-    reasons, signs = texts_of(typed, "reason"), texts_of(typed, "sign")
+async def _arrive(site: Site, patient: bytes, typed: TypedFieldTexts, **more: Any) -> None:
+    reasons, signs = typed_field_lines(typed, "reason"), typed_field_lines(typed, "sign")
     pregnant = "pregnant" in typed
     await site.node.visits.arrive(patient, reasons=reasons, signs=signs, pregnant=pregnant, **more)
 
@@ -482,7 +488,7 @@ async def _checked(site: Site, request: web.Request) -> web.StreamResponse:
 
 
 async def check_form(
-    site: Site, patient: bytes, typed: Typed, stored: StoredVisit | None = None
+    site: Site, patient: bytes, typed: TypedFieldTexts, stored: StoredVisit | None = None
 ) -> FormCheck:
     """Check a visit form's medication orders and measurements, even if it is incomplete."""
     visits, corrects = site.node.visits, stored.record if stored else b""
@@ -505,14 +511,14 @@ async def check_form(
 
 
 async def entered_visit(
-    site: Site, patient: bytes, typed: Typed, stored: StoredVisit | None = None
+    site: Site, patient: bytes, typed: TypedFieldTexts, stored: StoredVisit | None = None
 ) -> ClinicVisit:
     """Parse a submitted visit form into a ``ClinicVisit``. Raises ``Invalid``.
 
     ``stored`` is the saved visit that the form corrects, if any.
     """
     node, before = site.node, stored.visit if stored else NEW
-    names_chart = texts_of(typed, "give", "anew", "instead")
+    names_chart = typed_field_lines(typed, "give", "anew", "instead")
     chart = await node.charts.read(patient) if names_chart else None
     shown = (*before.orders, *held_orders(site, stored))
     tested, left_out = skin_tests_in(typed, partial(assigned, node))
@@ -530,7 +536,7 @@ def held_orders(site: Site, stored: StoredVisit | None) -> tuple[MedicationOrder
     return saved.held_orders if stored and saved and saved.encounter == stored.encounter else ()
 
 
-async def visit_form(site: Site, request: web.Request) -> Typed:
+async def visit_form(site: Site, request: web.Request) -> TypedFieldTexts:
     """Read a submitted visit form, mapping translated suggested reasons back to English."""
     typed, language = await typed_form(request), ClinicLanguage(site.language(request))
     typed = with_stocked_names(site.node.medicines, typed)

@@ -15,7 +15,7 @@ from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.care.visits.answers import Person
-from p2pmed.medical.care.visits.day_lists.facts import Fact, FactKind, until, when
+from p2pmed.medical.care.visits.day_lists.facts import DayFact, DayFactKind, until, when
 from p2pmed.medical.care.visits.day_lists.lists import needed_plans, open_plans
 from p2pmed.medical.care.visits.measurements.danger_signs import CHILD_MONTHS
 from p2pmed.medical.care.visits.measurements.entered_values import Given, text_for
@@ -53,7 +53,7 @@ class PatientContext(Redacted, kw_only=True):
     about: VisitSubject
     day: int
     """The visit's, by the clinic's calendar."""
-    facts: tuple[Fact, ...]
+    facts: tuple[DayFact, ...]
     arrived: bytes
     """The record that says that they came on that day, or empty."""
     start: str
@@ -62,7 +62,7 @@ class PatientContext(Redacted, kw_only=True):
     """And why."""
     planned_for: tuple[str, ...]
     """Why the patient was to come about now."""
-    dangers: tuple[Fact, ...]
+    dangers: tuple[DayFact, ...]
     last: Mapping[str, Before]
     earlier: Mapping[str, Decimal]
     """Values of the same day."""
@@ -91,7 +91,7 @@ class PatientContext(Redacted, kw_only=True):
     @property
     def taken_by(self) -> str:
         """Who has called the patient in; empty while she waits, or has not come."""
-        came = (f for f in self.facts if f.what is FactKind.ARRIVED and f.record == self.arrived)
+        came = (f for f in self.facts if f.what is DayFactKind.ARRIVED and f.record == self.arrived)
         return next((each.by for each in came), "")
 
 
@@ -156,10 +156,10 @@ async def patient_context_of(
     every = until(noted, days.this_day())
     facts = tuple(fact for fact in every if fact.record not in without)
     mine = [fact for fact in facts if fact.mine]
-    came = next((f for f in mine if f.what is FactKind.ARRIVED and f.day == day), None)
+    came = next((f for f in mine if f.what is DayFactKind.ARRIVED and f.day == day), None)
     visit = came.code if came else node.desk.entropy.token(16).hex()
     plans = [f for f in needed_plans(facts) if f.mine and abs(f.day - day) <= EARLY_DAYS]
-    known = [f for f in facts if f.what is FactKind.MEASURED and f.value is not None]
+    known = [f for f in facts if f.what is DayFactKind.MEASURED and f.value is not None]
     known.sort(key=when)
     restricted = await node.restricted.with_others(patient)
     age = age_of(person.birth_date, DAY_ZERO + timedelta(days=day))
@@ -182,18 +182,18 @@ async def patient_context_of(
         start=time_of_fact(came) if came else "",
         came_for=(came.text,) if came and came.text else (),
         planned_for=tuple(fact.text for fact in plans[:1] if fact.text),
-        dangers=tuple(fact for fact in mine if fact.what is FactKind.DANGER),
+        dangers=tuple(fact for fact in mine if fact.what is DayFactKind.DANGER),
         last={
             fact.code: Before(value=fact.value, days=day - fact.day, confirmed=not fact.doubted)
             for fact in known
             if fact.value is not None and fact.day <= day
         },
         earlier={f.code: f.value for f in known if f.value is not None and f.day == day},
-        told=tuple(f.text for f in mine if f.what is FactKind.SIGN and f.day == day),
+        told=tuple(f.text for f in mine if f.what is DayFactKind.SIGN and f.day == day),
     )
 
 
-def time_of_fact(fact: Fact) -> str:
+def time_of_fact(fact: DayFact) -> str:
     """Format a clinical fact's time as a FHIR dateTime, or as a date if only the day is known."""
     return local_time(fact.at) if fact.at else day_text(fact.day)
 

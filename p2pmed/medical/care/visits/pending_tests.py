@@ -10,9 +10,9 @@ from p2pmed.errors import Conflict, Invalid
 from p2pmed.medical.care.inbox import is_pending, keys_of_test
 from p2pmed.medical.care.visits.findings import read_test
 from p2pmed.medical.care.visits.value import ClinicVisit, LabTest
-from p2pmed.medical.catalogue import Catalogue, is_test
+from p2pmed.medical.catalogue import ConceptCatalogue, is_lab_test
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import origins_of
+from p2pmed.medical.patient.chart import chart_origins
 from p2pmed.medical.record.typed.fields import Quantity
 from p2pmed.values import replace
 
@@ -27,25 +27,25 @@ def pending_tests(opened: OpenedChart) -> list[bytes]:
     """The records of this clinic's pending tests, but for those that a later result answers."""
     if not (orders := [record for record, members in opened.records if is_pending(members)]):
         return []
-    items, visits = {each.id: each for each in opened.items}, origins_of(opened).event
+    items, visits = {each.id: each for each in opened.items}, chart_origins(opened).event
     own = (e for e in orders if e in visits and items[e].author in opened.own_devices)
     return [each for each in own if not _is_answered(opened, items, each)]
 
 
 def _is_answered(opened: OpenedChart, items: Mapping[bytes, TimelineItem], order: bytes) -> bool:
-    ordered, visits = opened.said.members[order], origins_of(opened).event
+    ordered, visits = opened.said.members[order], chart_origins(opened).event
     return any(
         items[record].recorded_ms > items[order].recorded_ms
         and occurred_day(members) >= occurred_day(ordered)
         and visits.get(record) != visits[order]
         and keys_of_test(members) & keys_of_test(ordered)
         for record, members in opened.records
-        if is_test(members) and not is_pending(members)
+        if is_lab_test(members) and not is_pending(members)
     )
 
 
 def with_result(
-    catalogue: Catalogue, visit: ClinicVisit, name: str, result: GivenResult
+    catalogue: ConceptCatalogue, visit: ClinicVisit, name: str, result: GivenResult
 ) -> ClinicVisit:
     """The visit with the result of its pending test ``name``, or else of its only one."""
 

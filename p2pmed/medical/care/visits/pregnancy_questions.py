@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.medical.catalogue import Catalogue, LabResult, result_in, typed_result
+from p2pmed.medical.catalogue import ConceptCatalogue, LabResult, lab_result_in, parse_lab_result
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import Chart, FactState
 
@@ -31,12 +31,12 @@ def is_only_tested(opened: OpenedChart, chart: Chart, day: str) -> bool:
     tests = (
         e for e in reported if e.get("resourceType") == "Observation" and occurred_day(e) == day
     )
-    return any(_is_positive(result_in(chart.catalogue, each)) for each in tests)
+    return any(_is_positive(lab_result_in(chart.catalogue, each)) for each in tests)
 
 
-def has_positive_test(catalogue: Catalogue, visit: ClinicVisit) -> bool:
+def has_positive_test(catalogue: ConceptCatalogue, visit: ClinicVisit) -> bool:
     """Whether a visit has a positive pregnancy test."""
-    return any(_is_positive(typed_result(catalogue, each.text)) for each in visit.tests)
+    return any(_is_positive(parse_lab_result(catalogue, each.text)) for each in visit.tests)
 
 
 def _is_open(opened: OpenedChart, chart: Chart) -> bool:

@@ -12,7 +12,7 @@ from typing import Final
 
 from p2pmed.medical.care.visits.measurements.danger_signs import THIN, Danger
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
-from p2pmed.medical.catalogue import Catalogue, Diagnosis, LabResult
+from p2pmed.medical.catalogue import ConceptCatalogue, Diagnosis, LabResult
 from p2pmed.medical.catalogue.choices import as_written, without_choice
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.fhir.display.parts import join_parts
@@ -51,7 +51,7 @@ def closed_and_open(
     signs: Sequence[str],
     medicines: Sequence[str],
     by_hand: Sequence[str],
-    catalogue: Catalogue | None = None,
+    catalogue: ConceptCatalogue | None = None,
     restricted: RestrictedWords = _NO_WORDS,
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """The texts of a visit that are closed, and those that are delicate and stay open."""

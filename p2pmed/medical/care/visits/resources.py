@@ -21,16 +21,16 @@ from p2pmed.medical.care.visits.privacy import flag_text, is_secret_sign
 from p2pmed.medical.care.visits.typed_texts import each_reason
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.catalogue import (
-    Catalogue,
     Certainty,
+    ConceptCatalogue,
     LabResult,
     shipped_catalogue,
     typed_diagnosis,
 )
-from p2pmed.medical.catalogue.diagnoses import REASON, Diagnosis
+from p2pmed.medical.catalogue.diagnoses import VISIT_REASON_CODE, Diagnosis
 from p2pmed.medical.catalogue.medicines import MedicineCodes, StoredCodes
-from p2pmed.medical.fhir.common_elements import time_of
-from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.common_elements import resource_time
+from p2pmed.medical.fhir.display.codes import concept_codes
 from p2pmed.medical.fhir.display.findings import typed_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.meals import meal_in
@@ -69,7 +69,7 @@ class VisitSubject(Redacted, kw_only=True):
     visit: str
     """The id of its Encounter."""
     at: str
-    catalogue: Catalogue = field(default_factory=shipped_catalogue)
+    catalogue: ConceptCatalogue = field(default_factory=shipped_catalogue)
     """By which its words are coded."""
     codes: MedicineCodes = field(default_factory=StoredCodes)
     """By which its medicines are."""
@@ -115,7 +115,7 @@ def _reason(about: VisitSubject, meant: Diagnosis) -> dict[str, Any]:
     return meant.as_reason(about.catalogue)
 
 
-def problems_in(catalogue: Catalogue, reasons: Iterable[str]) -> list[Diagnosis]:
+def problems_in(catalogue: ConceptCatalogue, reasons: Iterable[str]) -> list[Diagnosis]:
     """What each reason for a visit counts as."""
     texts = each_reason(catalogue, filter(str.strip, reasons))
     return [typed_diagnosis(catalogue, each) for each in texts]
@@ -144,7 +144,7 @@ def secret_reason(about: VisitSubject, text: str) -> bytes:
         resourceType="Observation",
         meta=_labelled(about, text, None),
         status="final",
-        code=codeable_concept(Coding(REASON, LOINC, "Reason for the visit")),
+        code=codeable_concept(Coding(VISIT_REASON_CODE, LOINC, "Reason for the visit")),
         subject=patient_reference(about.patient),
         encounter=about.encounter,
         effectiveDateTime=about.at,
@@ -181,7 +181,7 @@ def is_called_in(members: Mapping[str, Any]) -> bool:
     """Whether an Encounter is a check-in with ``taken_by``, and no other program's running stay."""
     staff = [each.get("individual") for each in json_objects(members.get("participant"))]
     has_only_a_name = [[*each] for each in json_objects(staff)] == [["display"]]
-    is_outpatient = next(codes_in(members.get("class")), "") == "AMB"
+    is_outpatient = next(concept_codes(members.get("class")), "") == "AMB"
     return members.get("status") == "in-progress" and is_outpatient and has_only_a_name
 
 
@@ -278,7 +278,7 @@ def about_of(members: Mapping[str, Any], patient: bytes) -> VisitSubject:
     visit = (
         text_or_empty(named.get("reference")).rpartition("/")[2] if isinstance(named, dict) else ""
     )
-    return VisitSubject(patient=patient, visit=visit, at=time_of(members))
+    return VisitSubject(patient=patient, visit=visit, at=resource_time(members))
 
 
 def condition(about: VisitSubject, meant: Diagnosis) -> bytes:

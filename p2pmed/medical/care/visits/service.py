@@ -16,11 +16,11 @@ import msgspec
 from p2pmed.errors import Conflict, Denied, Invalid, InvalidArgument, NotFound
 from p2pmed.functions.argument_types import Day, Patient, PatientRecord, Record, When
 from p2pmed.functions.calendars import DAY_ZERO
-from p2pmed.functions.function import Says, act, counts_as
+from p2pmed.functions.function import Says, act, counts_as_operation
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, CARE, FRONT_DESK_ROLES
+from p2pmed.functions.roles import ADMIN_ROLES, CARE, FRONT_DESK_ROLES
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.medical.care.inbox import is_pending
@@ -55,7 +55,7 @@ from p2pmed.medical.care.visits.corrections.double_entries import DoubledEntries
 from p2pmed.medical.care.visits.corrections.whole_visit import WholeVisits
 from p2pmed.medical.care.visits.day_lists.agenda import DAYS
 from p2pmed.medical.care.visits.day_lists.clinic_day import DayLists
-from p2pmed.medical.care.visits.day_lists.facts import SIGN, Fact, FactKind, when
+from p2pmed.medical.care.visits.day_lists.facts import SIGN, DayFact, DayFactKind, when
 from p2pmed.medical.care.visits.findings import Findings, read_test
 from p2pmed.medical.care.visits.follow_up import days_until_next, next_contact, offered
 from p2pmed.medical.care.visits.inherited_restrictions import restricted_at_door
@@ -113,9 +113,9 @@ from p2pmed.medical.care.visits.visit_draft import (
 )
 from p2pmed.medical.care.visits.visit_writer import as_measured, must_fit, verdicts_of
 from p2pmed.medical.care.visits.withheld_findings import VisitRecords, WithheldEntries
-from p2pmed.medical.catalogue import Certainty, is_test, result_in
+from p2pmed.medical.catalogue import Certainty, is_lab_test, lab_result_in
 from p2pmed.medical.clinic_time import clinic_today, local_time
-from p2pmed.medical.fhir.common_elements import own_codes
+from p2pmed.medical.fhir.common_elements import resource_codes
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.meals import Meal
 from p2pmed.medical.fhir.observations import observations_in
@@ -127,19 +127,25 @@ from p2pmed.medical.patient.chart import (
     OpenedChart,
     Pregnancy,
     chart_of,
-    origins_of,
+    chart_origins,
 )
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.late_answers import is_closed_by_no
-from p2pmed.medical.record.access.manual_restrictions import by_hand
+from p2pmed.medical.record.access.manual_restrictions import filing_as_chosen
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.access.record_batch import RecordBatch
-from p2pmed.medical.record.access.returned_records import going_back
+from p2pmed.medical.record.access.returned_records import referral_for_return
 from p2pmed.medical.record.attendance import with_attendance
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.medical.record.origins import EntryOrigin
 from p2pmed.medical.record.public_reasons import CareReason
-from p2pmed.medical.supply.medicines import Because, CheckedMedicine, Happened, Second, orders_from
+from p2pmed.medical.supply.medicines import (
+    AlreadyGiven,
+    CheckedMedicine,
+    OverrideReason,
+    SecondSigners,
+    orders_from,
+)
 from p2pmed.sentences import say
 from p2pmed.system.local_time import utc_at
 from p2pmed.values import asdict, replace
@@ -283,9 +289,9 @@ class Visits:
         """Internal: make the alarms follow readings that were just corrected or withdrawn."""
         await follow_readings(self._node, records)
 
-    def _last(self, facts: tuple[Fact, ...]) -> list[Measured]:
+    def _last(self, facts: tuple[DayFact, ...]) -> list[Measured]:
         """The newest of each measurement, in the order of the form."""
-        measured = [fact for fact in facts if fact.what is FactKind.MEASURED]
+        measured = [fact for fact in facts if fact.what is DayFactKind.MEASURED]
         # The records of one visit have the same times, so their entries' clocks decide.
         entries = filter(None, (self._node.find(fact.record) for fact in measured))
         written = {entry.id: entry.envelope.hlc for entry in entries}
@@ -315,7 +321,7 @@ class Visits:
         return entry.envelope.subject, await parse_record(opened[1])
 
     @act(FRONT_DESK_ROLES, example="3f2a 'May I take the tablets before food?'",
-         within=by_hand, partly=True, reads_to="decide")  # fmt: skip
+         within=filing_as_chosen, partly=True, reads_to="decide")  # fmt: skip
     async def question(
         self,
         patient: Patient,
@@ -328,7 +334,7 @@ class Visits:
         return await self._write_note(patient, words)
 
     @act(CARE, example="77c0 'Yes, with a glass of water.'",
-         within=by_hand, partly=True, reads_to="decide")  # fmt: skip
+         within=filing_as_chosen, partly=True, reads_to="decide")  # fmt: skip
     async def answer(
         self,
         question: Record,
@@ -408,7 +414,7 @@ class Visits:
             written.add(task(now.about, kind="call", result=CallResult.DIED.value))
         marked = await node.inbox.to_mark(items, patient)
         # Without the patient's key a Task would go back, as if it answered her referral.
-        is_keyless = going_back(node, patient, Category.GENERAL)
+        is_keyless = referral_for_return(node, patient, Category.GENERAL)
         if notes := node.opener.lent_records.seen_drafts(patient, marked) if is_keyless else []:
             if then is not Then.NOTHING:
                 raise Invalid.of("then", "only the patient’s own clinic can plan this next step")
@@ -447,7 +453,7 @@ class Visits:
     # --- the waiting list -------------------------------------------------------------------
 
     @act(FRONT_DESK_ROLES, example="3f2a --reason Fever --sign 'Breathes fast'",
-         within=by_hand, partly=True, reads_to="decide")  # fmt: skip
+         within=filing_as_chosen, partly=True, reads_to="decide")  # fmt: skip
     async def arrive(
         self,
         patient: Patient,
@@ -532,9 +538,9 @@ class Visits:
         One from an earlier day is closed with that day's date.
         """
         now = await patient_context_of(self._node, patient, None)
-        open_visits = [each for each in now.facts if each.what is FactKind.ARRIVED and each.mine]
+        open_visits = [each for each in now.facts if each.what is DayFactKind.ARRIVED and each.mine]
         if not open_visits:
-            if any(e.what is FactKind.VISIT and e.mine and e.day == now.day for e in now.facts):
+            if any(e.what is DayFactKind.VISIT and e.mine and e.day == now.day for e in now.facts):
                 raise Invalid("this patient's visit is saved already")
             raise Invalid("this patient has not been checked in", hint="`p2pmed visits today`")
         written = RecordBatch(self._node, patient)
@@ -584,7 +590,7 @@ class Visits:
         CARE,
         example="3f2a visit.json",
         words=formatters.recorded,
-        within=by_hand,
+        within=filing_as_chosen,
         partly=True,
         reads_to="show",
         turn=TurnMode.SHARED,
@@ -595,9 +601,9 @@ class Visits:
         visit: VisitValue,
         *,
         sure: Sure = False,
-        because: Because = "",
-        second: Second = (),
-        happened: Happened = False,
+        because: OverrideReason = "",
+        second: SecondSigners = (),
+        happened: AlreadyGiven = False,
         seen: Seen = None,
         more: More = None,
         follows: Follows = None,
@@ -687,7 +693,13 @@ class Visits:
         whole = self._whole(opened, self._whole_visits.newest(opened, record))
         return read_visit(self._node, opened, whole).answer
 
-    @act(CARE, example="77c0 visit.json", words=formatters.amended, within=by_hand, reads_to="show")
+    @act(
+        CARE,
+        example="77c0 visit.json",
+        words=formatters.amended,
+        within=filing_as_chosen,
+        reads_to="show",
+    )
     async def amend(
         self,
         record: Record,
@@ -695,9 +707,9 @@ class Visits:
         *,
         reason: CareReason = "typing-error",
         sure: Sure = False,
-        because: Because = "",
-        second: Second = (),
-        happened: Happened = False,
+        because: OverrideReason = "",
+        second: SecondSigners = (),
+        happened: AlreadyGiven = False,
         seen: Seen = None,
         close: OneOrMore[str] = (),
         leave_open: OneOrMore[str] = (),
@@ -713,7 +725,7 @@ class Visits:
             correction = await self._correction(record, visit, sure=sure)
             return await correction.write(Overrides(because, second, happened, seen), reason)
 
-    @counts_as("amend")
+    @counts_as_operation("amend")
     async def add_result(self, record: Record, result: GivenResult, *, test: str = "") -> Amended:
         """Give a pending test its result, which is then new to whoever ordered it.
 
@@ -723,13 +735,13 @@ class Visits:
         catalogue = self._node.codes.catalogue()
         with self._node.reader.once():
             opened = await self._whole_visits.record_of(record)
-            if is_test(members := opened.said.members.get(record, {})):
+            if is_lab_test(members := opened.said.members.get(record, {})):
                 if record not in dict(opened.records) or not is_pending(members):
                     raise Conflict(
                         "this test already has a result, or was not ordered", code="not-pending"
                     )
                 test = test_of(catalogue, members).name
-                record = origins_of(opened).event.get(record, record)
+                record = chart_origins(opened).event.get(record, record)
             stored = self._stored(opened, record)
         visit = with_result(catalogue, stored.visit, test, result)
         return await self.amend(stored.record, visit, reason="added-to")
@@ -772,7 +784,7 @@ class Visits:
         CARE,
         example="3f2a --upper 138 --lower 84 --give 'Amlodipine 5 mg, 30 tablets' --next 4w",
         words=formatters.recorded,
-        within=by_hand,
+        within=filing_as_chosen,
         partly=True,
         reads_to="show",
         turn=TurnMode.SHARED,
@@ -807,9 +819,9 @@ class Visits:
         next_visit: Annotated[AfterVisit, Says(name="next")] = None,
         done: Annotated[Ended | None, Says(help="what was done about a danger sign")] = None,
         sure: Sure = False,
-        because: Because = "",
-        second: Second = (),
-        happened: Happened = False,
+        because: OverrideReason = "",
+        second: SecondSigners = (),
+        happened: AlreadyGiven = False,
         orders: Annotated[Sequence[MedicationOrder], Says(hidden=True)] = (),
         seen: Seen = None,
         more: More = None,
@@ -872,7 +884,7 @@ class Visits:
         extra += [*(fhir.taken(now.about, text) for text in takes), *more(now.about)]
         return await self._node.medicines.judge(patient, orders, extra=extra)
 
-    @counts_as("amend")
+    @counts_as_operation("amend")
     async def _amend_measurement(
         self, record: Record, *, sure: Sure = False, **numbers: Unpack[Numbers]
     ) -> Corrected:
@@ -923,7 +935,7 @@ class Visits:
         now = replace(now, about=replace(now.about, visit=visit))
         found = [each for each in resources if each["resourceType"] == "Observation"]
         readings = [reading for each in found for reading in fhir.readings_of(each)]
-        reported = tuple(e["valueString"] for e in found if SIGN in own_codes(e))
+        reported = tuple(e["valueString"] for e in found if SIGN in resource_codes(e))
         pregnancy = await pregnancy_of(self._node, now, moved)
         danger = danger_of(replace(now, told=(*now.told, *reported)), pregnancy, (), readings)
         marked = " ".join(e["code"]["text"] for e in resources if e["resourceType"] == "Flag")
@@ -935,7 +947,7 @@ class Visits:
         )
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="growth",
         example="wflanthro.txt wfhanthro.txt",
         words=formatters.growth,
@@ -977,7 +989,7 @@ class Visits:
         with reads_to("select"):
             pregnancy = await pregnancy_of(self._node, now, made)
         catalogue, is_grave = now.about.catalogue, self._node.medicines.tables.is_grave
-        tests = [result_in(catalogue, each) for each in found]
+        tests = [lab_result_in(catalogue, each) for each in found]
         readings = [
             *dict.fromkeys(r for e in found for r in fhir.readings_of(e)),
             *measured_by(catalogue, tests),

@@ -19,28 +19,28 @@ from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.catalogue import Diagnosis
 from p2pmed.medical.clinic_time import clinic_today, clock_time, if_timed
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.codes import concept_sentence, concept_text
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects, member_text, text_or_empty
-from p2pmed.medical.fhir.display.record_status import is_empty, stands_in_summary
+from p2pmed.medical.fhir.display.record_status import belongs_in_summary, is_empty
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import (
-    GONE,
-    MEDICINE,
+    MEDICATION_FIELD,
+    WITHDRAWN_MARKS,
     ChartItem,
     FactState,
     Pregnancy,
     SourceRecord,
+    chart_origins,
     diagnoses_in,
-    is_stop,
-    moment_of,
-    origins_of,
+    is_medicine_stop,
+    resource_moment_ms,
 )
-from p2pmed.medical.record.origins import VISIT_ID, origin_event_in
+from p2pmed.medical.record.origins import VISIT_ID_PATTERN, origin_event_in
 from p2pmed.medical.supply.medicines import (
     is_dispense_done,
     is_from_its_order,
-    order_in,
+    medicine_order_in,
     stored_infusions,
 )
 from p2pmed.sentences import first_term, say, say_as
@@ -102,9 +102,11 @@ def own_visits(node: VisitsContext, opened: OpenedChart) -> list[TimelineItem]:
     found = (
         each
         for each in opened.items
-        if each.kind == "Encounter" and each.id in opened.said and GONE.isdisjoint(each.marks)
-        if status_of(members[each.id]) == "finished"
-        if VISIT_ID.fullmatch(text_or_empty(members[each.id].get("id")))
+        if each.kind == "Encounter"
+        and each.id in opened.said
+        and WITHDRAWN_MARKS.isdisjoint(each.marks)
+        if resource_status(members[each.id]) == "finished"
+        if VISIT_ID_PATTERN.fullmatch(text_or_empty(members[each.id].get("id")))
         if is_ours(each.author)
     )
     newest = {members[each.id]["id"]: each for each in found}  # two devices may have corrected it
@@ -134,7 +136,7 @@ def visit_sheet(
     ``record`` may be any version of the visit, or of a later treatment that follows it.
     ``with_closed`` is for the screen: it names restricted diagnoses too.
     """
-    visit_of, visits = origins_of(opened).visit, [each.id for each in own_visits(node, opened)]
+    visit_of, visits = chart_origins(opened).visit, [each.id for each in own_visits(node, opened)]
     record = record or next(reversed(visits), b"")
     if (record := visit_of.get(record, record)) not in visits:
         return None
@@ -164,7 +166,11 @@ def visit_sheet(
         events=tuple(_events(opened, (e for e in visits if visit_of[e] == record))),
         charges=tuple(_once_each(charges, parts)),
         formulas=tuple(_formulas([members for at, members in parts if is_open(at)])),
-        stopped=tuple(dict.fromkeys(concept_text(e[MEDICINE]) for e in resources if is_stop(e))),
+        stopped=tuple(
+            dict.fromkeys(
+                concept_text(e[MEDICATION_FIELD]) for e in resources if is_medicine_stop(e)
+            )
+        ),
     )
 
 
@@ -184,16 +190,16 @@ def _once_each(charges: Iterable[Charge], parts: Iterable[SourceRecord]) -> Iter
 
 def _doses(parts: Iterable[SourceRecord]) -> Iterator[tuple[bytes, int, str, str]]:
     doses = (each for each in parts if is_from_its_order(each[1]))
-    for record, each in sorted(doses, key=lambda each: moment_of(each[1])):
-        given = order_in(each)
-        yield record, if_timed(moment_of(each)), given.product, given.order.dose_words
+    for record, each in sorted(doses, key=lambda each: resource_moment_ms(each[1])):
+        given = medicine_order_in(each)
+        yield record, if_timed(resource_moment_ms(each)), given.product, given.order.dose_words
 
 
 def _events(opened: OpenedChart, records: Iterable[bytes]) -> Iterator[SheetEvent]:
     for record in records:
         members = opened.said.members[record]
         period = next(iter(json_objects([members.get("period")])), {})
-        at_ms = moment_of({"effectiveDateTime": period.get("end") or period.get("start")})
+        at_ms = resource_moment_ms({"effectiveDateTime": period.get("end") or period.get("start")})
         yield SheetEvent(record=record, encounter=origin_event_in(members), at_ms=at_ms)
 
 
@@ -209,7 +215,7 @@ async def pregnancy_at(
     found = (await node.charts._build(opened, day=DAY_ZERO + timedelta(day))).pregnancy
     if found.state is not FactState.KNOWN or found.weeks is None:
         return None
-    visit_of = origins_of(opened).visit
+    visit_of = chart_origins(opened).visit
     is_its_matter = any(visit_of.get(each, each) == sheet.record for each in found.records)
     return found if is_its_matter and opened.unrestricted.issuperset(found.records) else None
 
@@ -226,7 +232,7 @@ def _each_once(names: Iterable[str]) -> tuple[str, ...]:
 
 def _diagnoses(diagnoses: Sequence[tuple[ChartItem, Diagnosis]]) -> Iterator[str]:
     for item, _ in diagnoses:
-        if stands_in_summary(item.resource):
+        if belongs_in_summary(item.resource):
             name = concept_sentence(item.resource.get("code"), "complaint")
             says_doubt = name.endswith(("?", "？")) or is_suspected(name)
             yield name if item.state is FactState.KNOWN or says_doubt else say("{0}?", name)
@@ -254,16 +260,16 @@ def _measured(resources: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, str
     """
     taken = [(members, some) for members in resources if (some := readings_of(members))]
     firsts = [readings[0].name for _, readings in taken]
-    for members, readings in sorted(taken, key=lambda each: moment_of(each[0])):
-        time = clock_time(moment_of(members)) if firsts.count(readings[0].name) > 1 else ""
+    for members, readings in sorted(taken, key=lambda each: resource_moment_ms(each[0])):
+        time = clock_time(resource_moment_ms(members)) if firsts.count(readings[0].name) > 1 else ""
         beside = join_parts(", ", (readings[0].meal.words if readings[0].meal else "", time))
-        for label, text in _as_printed(readings, status_of(members)).items():
+        for label, text in _as_printed(readings, resource_status(members)).items():
             yield label, say("{0} ({1})", text, beside) if beside else text
 
 
 def line_of_given(node: VisitsContext, members: Mapping[str, Any]) -> PaperLine:
     """A medicine that was given, as papers print it."""
-    stored = order_in(members, row_of=node.medicines.row_of)
+    stored = medicine_order_in(members, row_of=node.medicines.row_of)
     item = stored.name if stored.is_in_words else stored.product
     line = line_of(node, item, stored.order, stored.amount)
     if stored.is_in_words:  # they say all that is known

@@ -11,10 +11,10 @@ from p2pmed.medical.catalogue import diagnosis_in
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import json_objects, member_text
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import Chart, FactState, origins_of
-from p2pmed.medical.record.origins import is_dose
+from p2pmed.medical.patient.chart import Chart, FactState, chart_origins
+from p2pmed.medical.record.origins import is_dose_under_order
 from p2pmed.medical.record.referrals import PRIORITIES
-from p2pmed.medical.supply.medicines import Route, order_in
+from p2pmed.medical.supply.medicines import Route, medicine_order_in
 from p2pmed.sentences import first_term
 from p2pmed.values import replace
 
@@ -78,9 +78,9 @@ def _are_known_illnesses(opened: OpenedChart, chart: Chart, sheet: VisitSheet) -
 def _diagnoses_of_courses(
     node: VisitsContext, opened: OpenedChart, sheet: VisitSheet
 ) -> Iterator[str]:
-    origins = origins_of(opened)
+    origins = chart_origins(opened)
     for record in _medicines(sheet):
-        if record in opened.unrestricted and is_dose(opened.said.members[record]):
+        if record in opened.unrestricted and is_dose_under_order(opened.said.members[record]):
             order = origins.order.get(record)
             first = visit_sheet(node, opened, order) if order else None
             if first and first.has_diagnosis:
@@ -98,7 +98,7 @@ def unnamed_medicines(opened: OpenedChart, chart: Chart, sheet: VisitSheet) -> s
         members = opened.said.members[record]
         dose = first_dose(orders[record]) if record in orders else None
         # By any other route, she may take the further doses herself.
-        needs_staff = order_in(members).order.likely_route in (Route.IM, Route.IV)
-        if is_dose(members) or (dose and (dose.total == 1 or needs_staff)):
+        needs_staff = medicine_order_in(members).order.likely_route in (Route.IM, Route.IV)
+        if is_dose_under_order(members) or (dose and (dose.total == 1 or needs_staff)):
             found.add(record)
     return found

@@ -17,11 +17,11 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.app.web.pages.rights import is_of_here, place_named
-from p2pmed.app.web.pages.square_codes import drawn, drawn_to_scale
+from p2pmed.app.web.pages.square_codes import draw_square_code, drawn_to_scale
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.columns import money_text
-from p2pmed.functions.roles import PRESCRIBER, StaffRole
+from p2pmed.functions.roles import PRESCRIBER_ROLES, StaffRole
 from p2pmed.functions.typed_lookups import day_number_of, day_text
 from p2pmed.medical.care.prescriptions import (
     Line,
@@ -59,13 +59,13 @@ from p2pmed.medical.care.visits.sheet_stops import (
 from p2pmed.medical.care.visits.withheld_findings import VisitRecords
 from p2pmed.medical.clinic_time import clock_time
 from p2pmed.medical.countries import country_of
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import second_person, staff_of
 from p2pmed.medical.pages.today import Saved, coming
-from p2pmed.medical.patient.chart import ChartItems, OpenedChart, origins_of, visit_before
+from p2pmed.medical.patient.chart import ChartItems, OpenedChart, chart_origins, visit_before
 from p2pmed.medical.record.origins import origin_event_in
 from p2pmed.values import replace
 
@@ -153,7 +153,7 @@ async def _sheet(page: FormPage, request: web.Request) -> web.StreamResponse:
         rules=rules,
         money=money_text,
         drawn=drawn_to_scale,
-        square=drawn,
+        square=draw_square_code,
         **written,
     )
 
@@ -220,7 +220,9 @@ def _sent_for(person: OpenedPatient, visit: VisitSheet) -> tuple[str, ...]:
     """The danger signs for which the patient was sent to hospital on a visit's day."""
     opened, day = person.opened, day_number_of(visit.day)
     ended = (
-        e for at, e in opened.records if at in opened.unrestricted and status_of(e) != "active"
+        e
+        for at, e in opened.records
+        if at in opened.unrestricted and resource_status(e) != "active"
     )
     return danger_signs(ended, DAY_ZERO + timedelta(day)) if day else ()
 
@@ -253,7 +255,7 @@ def _stopped_prescriptions(
 ) -> dict[bytes, Stop]:
     """One that was stopped before any was handed out is on no chart."""
     goes_on = {each.name for each in taken.items}
-    return stops_by_prescription(taken, origins_of(person.opened).order) | {
+    return stops_by_prescription(taken, chart_origins(person.opened).order) | {
         each.id: Stop.CHANGED if each.prescribed.medicine in goes_on else Stop.STOPPED
         for each in prescriptions_of(site.node, person.patient)
         if each.prescribed and any(end.reason == "medicine-stopped" for _, end in each.facts.ended)
@@ -262,7 +264,7 @@ def _stopped_prescriptions(
 
 def _refills(person: OpenedPatient, visit: VisitSheet, ended: Container[bytes]) -> set[bytes]:
     """The supplies that repeat a course above them: two directions would double its dose."""
-    order, directed, found = origins_of(person.opened).order, set[bytes](), set[bytes]()
+    order, directed, found = chart_origins(person.opened).order, set[bytes](), set[bytes]()
     courses = [e.record for e in visit.given if e.line.days > 1 and e.record not in ended]
     for record in courses:
         earlier = order.get(record, record)
@@ -275,7 +277,7 @@ def _refills(person: OpenedPatient, visit: VisitSheet, ended: Container[bytes]) 
 
 def _times(person: OpenedPatient, visit: VisitSheet) -> dict[bytes, str]:
     """By medicine, when it was given, if the sheet has several events."""
-    event_of = origins_of(person.opened).event
+    event_of = chart_origins(person.opened).event
     times = {each.record: clock_time(each.at_ms) for each in visit.events if each.at_ms}
     given = visit.given if visit.events[1:] else ()
     return {each.record: times.get(event_of.get(each.record, b""), "") for each in given}
@@ -285,7 +287,7 @@ def _own_papers(
     site: Site, person: OpenedPatient, visit: VisitSheet, ended: Container[bytes]
 ) -> Iterator[tuple[Paper, list[bytes]]]:
     """Yield the prescriptions for what was given here and goes on, each with its lines' records."""
-    event_of = origins_of(person.opened).event
+    event_of = chart_origins(person.opened).event
     for event in visit.events:
         given = [e for e in visit.given if event_of.get(e.record) == event.record]
         given = [each for each in given if each.record not in ended]
@@ -325,7 +327,7 @@ async def _prescriptions(
     One that names no standing visit is printed from the visit before it until the next.
     """
     node, patient, opened = site.node, person.patient, person.opened
-    visit_of, events = origins_of(opened).visit, own_visits(node, opened)
+    visit_of, events = chart_origins(opened).visit, own_visits(node, opened)
     visits = [each for each in events if visit_of[each.id] == each.id]
     times = [saved_versions(opened, each)[-1].recorded_ms for each in visits]
     current = [each.id for each in visits]
@@ -358,7 +360,7 @@ async def _prescriptions(
         "papers": papers,
         "past_lines": await _past_lines(site, person, visit, ended, papers),
         "stale": [*stale, *_still_owed(site, patient, ended)],
-        "signers": staff_of(site, PRESCRIBER),
+        "signers": staff_of(site, PRESCRIBER_ROLES),
     }
 
 
@@ -381,7 +383,7 @@ async def _past_lines(
 ) -> dict[bytes, PaperLine]:
     """The visit's prescriptions that get no paper, since they were filled or stopped."""
     on_paper = {e.issued.shown.prescription for paper in papers for e in paper.lines if e.issued}
-    node, visit_of, lines = site.node, origins_of(person.opened).visit, dict[bytes, PaperLine]()
+    node, visit_of, lines = site.node, chart_origins(person.opened).visit, dict[bytes, PaperLine]()
     for each in prescriptions_of(node, person.patient):
         is_past = each.facts.given or each.id in ended
         if is_past and visit_of.get(each.id) == visit.record and each.id not in on_paper:

@@ -39,33 +39,33 @@ from p2pmed.medical.care.visits.value import (
     exact_number,
 )
 from p2pmed.medical.catalogue import (
-    Catalogue,
+    ConceptCatalogue,
     LabResult,
     diagnosis_in,
-    is_test,
-    result_in,
-    result_of,
+    is_lab_test,
+    lab_result_in,
+    lab_result_of,
     shipped_catalogue,
     typed_diagnosis,
 )
-from p2pmed.medical.catalogue.diagnoses import REASON, Diagnosis, diagnosis_with
-from p2pmed.medical.catalogue.lookup import words_of
-from p2pmed.medical.fhir.common_elements import own_codes, status_of
-from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.catalogue.diagnoses import VISIT_REASON_CODE, Diagnosis, diagnosis_with
+from p2pmed.medical.catalogue.lookup import concept_wording
+from p2pmed.medical.fhir.common_elements import resource_codes, resource_status
+from p2pmed.medical.fhir.display.codes import concept_codes
 from p2pmed.medical.fhir.display.findings import typed_text
 from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record import flag_texts
 from p2pmed.medical.patient.chart import (
-    MEDICINE,
+    MEDICATION_FIELD,
     STATED,
     STATUS,
     SourceRecord,
-    is_stop,
-    moment_of,
+    is_medicine_stop,
     names_illness,
+    resource_moment_ms,
 )
-from p2pmed.medical.record.records import first_version
+from p2pmed.medical.record.records import first_record_version
 from p2pmed.medical.record.typed.fields import Quantity
 from p2pmed.sentences import first_term, terms_of
 from p2pmed.values import Redacted, replace
@@ -85,7 +85,7 @@ _FIELDS: Final = {
     "DetectedIssue": "warnings",
 }
 _OBSERVED: Final = {
-    REASON: "complaints",
+    VISIT_REASON_CODE: "complaints",
     SIGN: "danger_signs",
     LAST_PERIOD: "last_period",
     STATUS: "pregnancy_status",
@@ -130,10 +130,12 @@ def read_visit(node: VisitsContext, opened: OpenedChart, whole: Whole) -> VisitP
         measurements=_measurements([r for e in of["measurements"] for r in fhir.readings_of(e)]),
         diagnoses=tuple(diagnosis_of(catalogue, each) for each in of["diagnoses"]),
         tests=tuple(test_of(catalogue, each) for each in of["tests"]),
-        procedures=tuple(words_of(each.get("code")) for each in of["procedures"]),
+        procedures=tuple(concept_wording(each.get("code")) for each in of["procedures"]),
         orders=tuple(each.order for each in orders),
-        stopped=tuple(dict.fromkeys(words_of(each.get(MEDICINE)) for each in of["stopped"])),
-        takes=tuple(words_of(each.get(MEDICINE)) for each in of["takes"]),
+        stopped=tuple(
+            dict.fromkeys(concept_wording(each.get(MEDICATION_FIELD)) for each in of["stopped"])
+        ),
+        takes=tuple(concept_wording(each.get(MEDICATION_FIELD)) for each in of["takes"]),
         danger_handled=next(filter(None, map(_handled, of["flags"])), None),
         pregnant=any(each.get("valueString") == PREGNANT for each in of["danger_signs"]),
         pregnancy_status=next(map(_answer, of["pregnancy_status"]), None),
@@ -177,8 +179,8 @@ def _rivals(node: VisitsContext, parts: Mapping[str, Sequence[SourceRecord]]) ->
         return {}
     state = node.state()
     fields = (some for name, some in parts.items() if name != OTHER)
-    shown = {first_version(state, record): record for some in fields for record, _ in some}
-    firsts = ((record, first_version(state, record)) for record, _ in parts[OTHER])
+    shown = {first_record_version(state, record): record for some in fields for record, _ in some}
+    firsts = ((record, first_record_version(state, record)) for record, _ in parts[OTHER])
     return {record: shown[first] for record, first in firsts if first in shown}
 
 
@@ -202,7 +204,7 @@ def _by_field(records: Sequence[SourceRecord]) -> dict[str, list[SourceRecord]]:
 def _measured_again(readings: Iterable[SourceRecord]) -> set[bytes]:
     """The readings, such as a check-in's, of which a later one is the visit's measurement."""
     earlier, measured = set[bytes](), set[str]()
-    for record, members in sorted(readings, key=lambda each: moment_of(each[1]))[::-1]:
+    for record, members in sorted(readings, key=lambda each: resource_moment_ms(each[1]))[::-1]:
         names = {each.name for each in fhir.readings_of(members)}
         if not measured.isdisjoint(names):
             earlier.add(record)
@@ -211,9 +213,9 @@ def _measured_again(readings: Iterable[SourceRecord]) -> set[bytes]:
 
 
 def _field_of(members: Members) -> str:
-    kind, codes = text_or_empty(members.get("resourceType")), [*own_codes(members)]
+    kind, codes = text_or_empty(members.get("resourceType")), [*resource_codes(members)]
     if kind == STATED:
-        return "stopped" if is_stop(members) else "takes"
+        return "stopped" if is_medicine_stop(members) else "takes"
     if kind == "AllergyIntolerance":
         return "no_known_allergy" if NONE_KNOWN in codes else OTHER
     if kind != "Observation":
@@ -221,12 +223,12 @@ def _field_of(members: Members) -> str:
     if name := next(filter(None, map(_OBSERVED.get, codes)), ""):
         return name
     # A test of the same code is stored under its writer's words.
-    is_typed = is_test(members) and any(
+    is_typed = is_lab_test(members) and any(
         "text" in each for each in json_objects([members.get("code")])
     )
     if fhir.readings_of(members) and not is_typed:
         return "measurements"
-    return "tests" if is_test(members) else OTHER
+    return "tests" if is_lab_test(members) else OTHER
 
 
 def _measurements(readings: Sequence[MeasuredValue]) -> Measurements:
@@ -245,7 +247,7 @@ def _secret_reason(members: Members) -> Any:
     return members.get("valueCodeableConcept") or {"text": members.get("valueString")}
 
 
-def _says_it(catalogue: Catalogue, meant: Diagnosis) -> bool:
+def _says_it(catalogue: ConceptCatalogue, meant: Diagnosis) -> bool:
     """Whether its words alone mean the same row and codes."""
     named = typed_diagnosis(catalogue, meant.words)
     # A clinic's row may differ from the shipped one in other fields, such as its source.
@@ -253,7 +255,7 @@ def _says_it(catalogue: Catalogue, meant: Diagnosis) -> bool:
     return meant.waits or one == other
 
 
-def complaint_in(catalogue: Catalogue, concept: Any) -> str:
+def complaint_in(catalogue: ConceptCatalogue, concept: Any) -> str:
     """Convert a visit's stored complaint from a FHIR CodeableConcept back to editable text.
 
     Saving that text gives the same concept.
@@ -262,7 +264,7 @@ def complaint_in(catalogue: Catalogue, concept: Any) -> str:
     return meant.words if _says_it(catalogue, meant) else meant.choice
 
 
-def diagnosis_of(catalogue: Catalogue, condition: Members) -> VisitDiagnosis:
+def diagnosis_of(catalogue: ConceptCatalogue, condition: Members) -> VisitDiagnosis:
     """A stored Condition as a visit's diagnosis."""
     meant = diagnosis_in(catalogue, condition)
     if _says_it(catalogue, meant) and _says_it(shipped_catalogue(), meant):
@@ -275,10 +277,10 @@ def diagnosis_of(catalogue: Catalogue, condition: Members) -> VisitDiagnosis:
     return VisitDiagnosis(meant.words or code, code, meant.certainty)
 
 
-def test_of(catalogue: Catalogue, members: Members) -> LabTest:
+def test_of(catalogue: ConceptCatalogue, members: Members) -> LabTest:
     """Convert a stored FHIR Observation to a ``LabTest``, with its name and result."""
-    meant = result_in(catalogue, members)
-    is_named = meant.row is None or result_of(catalogue, meant.words).row == meant.row
+    meant = lab_result_in(catalogue, members)
+    is_named = meant.row is None or lab_result_of(catalogue, meant.words).row == meant.row
     name = meant.words if is_named or not meant.row else f"{meant.words} (#{meant.row.id})"
     labels = (
         e
@@ -288,8 +290,8 @@ def test_of(catalogue: Catalogue, members: Members) -> LabTest:
     is_restricted = any(each.get("code") == fhir.RESTRICTED.code for each in labels)
     if (number := _number_of(meant)) is not None:
         return LabTest(name, number, is_restricted)
-    said = words_of(members.get("valueCodeableConcept")) or meant.said
-    if meant.answer and result_of(catalogue, name, said).answer != meant.answer:
+    said = concept_wording(members.get("valueCodeableConcept")) or meant.said
+    if meant.answer and lab_result_of(catalogue, name, said).answer != meant.answer:
         said = f"{said} (#{meant.answer.id})"
     test = LabTest(name, said, is_restricted)
     is_line = not said and (read_test(catalogue, test).said or result_in_name(catalogue, test))
@@ -309,7 +311,10 @@ def _number_of(test: LabResult) -> Quantity | int | Decimal | None:
 
 
 def _signs(
-    catalogue: Catalogue, visit: ClinicVisit, reported: Sequence[Members], flags: Sequence[Members]
+    catalogue: ConceptCatalogue,
+    visit: ClinicVisit,
+    reported: Sequence[Members],
+    flags: Sequence[Members],
 ) -> Iterator[str]:
     """The danger signs that somebody entered, without those that follow from other fields."""
     reasons = [typed_diagnosis(catalogue, each) for each in visit.complaints]
@@ -325,12 +330,12 @@ def _signs(
 
 
 def _handled(flag: Members) -> Ended | None:
-    done = first_term(flag_texts(flag), "done") if status_of(flag) == "inactive" else ""
+    done = first_term(flag_texts(flag), "done") if resource_status(flag) == "inactive" else ""
     return next((each for each in Ended if each.words == done), None)
 
 
 def _answer(members: Members) -> bool | None:
-    codes = codes_in(members.get("valueCodeableConcept"))
+    codes = concept_codes(members.get("valueCodeableConcept"))
     return next((_ANSWERS[each] for each in codes if each in _ANSWERS), None)
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from p2pmed.errors import Invalid
-from p2pmed.medical.catalogue import Catalogue, Certainty, shipped_catalogue, typed_diagnosis
+from p2pmed.medical.catalogue import Certainty, ConceptCatalogue, shipped_catalogue, typed_diagnosis
 from p2pmed.sentences import say
 
 TEXTS_MAX: Final = 64
@@ -31,7 +31,7 @@ def must_be_few(*lists: tuple[str, ...], gives: tuple[str, ...] = ()) -> None:
         )
 
 
-def each_reason(catalogue: Catalogue, reasons: Iterable[str]) -> list[str]:
+def each_reason(catalogue: ConceptCatalogue, reasons: Iterable[str]) -> list[str]:
     """The day's lists join reasons by commas: exact names are parted again."""
     found = []
     for text in reasons:

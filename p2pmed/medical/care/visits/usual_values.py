@@ -16,7 +16,7 @@ import msgspec
 
 from p2pmed.medical.care.visits.measurements.units import Limits, Measurement
 from p2pmed.medical.catalogue import (
-    Catalogue,
+    ConceptCatalogue,
     Diagnosis,
     LabResult,
     shipped_catalogue,
@@ -158,7 +158,7 @@ class Usual(Value, kw_only=True):
         return next(each for each in self.measurements if each.name == name)
 
     def secret_of(
-        self, entry: str | Diagnosis | LabResult, catalogue: Catalogue | None = None
+        self, entry: str | Diagnosis | LabResult, catalogue: ConceptCatalogue | None = None
     ) -> str:
         """HL7's code for the kind of secret that an entry of a visit is; empty for all others.
 

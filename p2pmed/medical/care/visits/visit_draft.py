@@ -55,13 +55,13 @@ from p2pmed.medical.catalogue import Certainty, Diagnosis, LabResult, typed_diag
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import stripped
 from p2pmed.medical.fhir.meals import split_meal
-from p2pmed.medical.patient.chart import OpenedChart, Pregnancy, could_bear
+from p2pmed.medical.patient.chart import OpenedChart, Pregnancy, could_be_pregnant
 from p2pmed.medical.supply.medicines import (
     AssignedTests,
     ProductOrder,
     parts_in,
     read_ahead,
-    read_order,
+    read_medicine_order,
 )
 from p2pmed.medical.supply.medicines.skin_tests import (
     assigned,
@@ -238,7 +238,7 @@ def tested_products(node: VisitsContext, orders: Sequence[MedicationOrder]) -> l
     tested = (each.order for each in parts_in(orders) if each.order.skin_test)
     named = ((e.medicine or (e.pack and node.drugs.name_of(e.pack)), e.skin_test) for e in tested)
     bare = (MedicationOrder(medicine=name, skin_test=result) for name, result in named if name)
-    return [read_order(each, node.medicines.row_of) for each in bare]
+    return [read_medicine_order(each, node.medicines.row_of) for each in bare]
 
 
 def skin_results(
@@ -250,7 +250,7 @@ def skin_results(
 
 async def _read_rules(node: Records, now: PatientContext, visit: ClinicVisit) -> None:
     """Load the medicine rules off the loop, for the visits whose checks or chart need them."""
-    if visit.orders or visit.tests or visit.takes or could_bear(now.person.gender, now.age):
+    if visit.orders or visit.tests or visit.takes or could_be_pregnant(now.person.gender, now.age):
         await read_ahead(node.desk)
 
 

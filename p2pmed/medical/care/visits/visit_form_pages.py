@@ -14,7 +14,7 @@ from msgspec.structs import asdict
 
 from p2pmed.errors import INPUT_ERRORS, P2pmedError
 from p2pmed.functions.calendars import DAY_ZERO
-from p2pmed.functions.roles import PRESCRIBER
+from p2pmed.functions.roles import PRESCRIBER_ROLES
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.kinds.roles import Role
 from p2pmed.medical.care.inbox import is_result
@@ -42,11 +42,11 @@ from p2pmed.medical.care.visits.orders.medicine_fields import (
     ROW,
     Proposal,
     Row,
-    Typed,
+    TypedFieldTexts,
     proposals_in,
     rows_of,
     shown_rows,
-    texts_of,
+    typed_field_lines,
 )
 from p2pmed.medical.care.visits.orders.repeat_orders import (
     additives_in,
@@ -58,11 +58,11 @@ from p2pmed.medical.care.visits.pregnancy_questions import is_contact_due, is_on
 from p2pmed.medical.care.visits.sheet import line_of_given, visit_sheet
 from p2pmed.medical.care.visits.typed_texts import TEXTS_MAX
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
-from p2pmed.medical.catalogue import shipped_catalogue, typed_diagnosis, typed_result
+from p2pmed.medical.catalogue import parse_lab_result, shipped_catalogue, typed_diagnosis
 from p2pmed.medical.clinic_time import clinic_today, clock_time
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.record_status import is_empty
-from p2pmed.medical.fhir.repeats import remembering
+from p2pmed.medical.fhir.repeats import caching_by_resource
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.counts_as import box
@@ -75,20 +75,20 @@ from p2pmed.medical.patient.chart import (
     Chart,
     ChartItem,
     FactState,
-    could_bear,
+    chart_origins,
+    could_be_pregnant,
     is_refill_late,
     may_still_be_taken,
-    moment_of,
-    origins_of,
+    resource_moment_ms,
     treatments_by_day,
 )
 from p2pmed.medical.supply.medicines import (
     ADULT_GRAMS,
     CheckedMedicine,
     MedicationOrder,
+    MedicineLookup,
     MedicineOrder,
     ProductOrder,
-    RowOf,
     joined,
     planned,
     proposals,
@@ -96,7 +96,7 @@ from p2pmed.medical.supply.medicines import (
 )
 from p2pmed.medical.supply.medicines.dosing.bottles import in_whole_bottles
 from p2pmed.medical.supply.medicines.formulary import without_supplies
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 
@@ -153,10 +153,14 @@ async def before_visit(site: Site, person: OpenedPatient) -> BeforeVisit:
     return await site.node.visits._known_before(person.patient, (), chart=person.chart)
 
 
-def door_variables(person: OpenedPatient, before: BeforeVisit, typed: Typed) -> dict[str, Any]:
+def door_variables(
+    person: OpenedPatient, before: BeforeVisit, typed: TypedFieldTexts
+) -> dict[str, Any]:
     """Build the template variables shared by the patient check-in form and the visit form."""
     age = person.chart.age
-    bears = before.pregnant or (could_bear(person.gender, age) and age.may_be(*BEARING_MONTHS))
+    bears = before.pregnant or (
+        could_be_pregnant(person.gender, age) and age.may_be(*BEARING_MONTHS)
+    )
     return {
         "person": person,
         "before": before,
@@ -193,13 +197,13 @@ async def word_boxes(
     site: Site,
     request: web.Request,
     person: OpenedPatient,
-    typed: Typed,
+    typed: TypedFieldTexts,
     stored: StoredVisit | None,
 ) -> dict[tuple[str, str], dict[str, Any]]:
     """Build the boxes that show a clinical code beside each complaint, diagnosis and test."""
     texts = stored_texts(stored.visit if stored else NEW)
     language = site.language(request)
-    entered = {kind: texts_of(typed, kind) for kind in ("reason", "diagnosis")}
+    entered = {kind: typed_field_lines(typed, kind) for kind in ("reason", "diagnosis")}
     entered["test"] = tuple(each.text for each in typed_tests(typed))
     return {
         (kind, words): await box(
@@ -214,7 +218,7 @@ async def show_visit_form(
     site: Site,
     request: web.Request,
     person: OpenedPatient,
-    typed: Typed,
+    typed: TypedFieldTexts,
     *,
     stored: StoredVisit | None = None,
     fault: P2pmedError | None = None,
@@ -281,7 +285,7 @@ def trends_of(node: Node, person: OpenedPatient) -> list[Trend]:
     return [*trends(codes, person.opened.records, goal)]
 
 
-def _chosen_day(typed: Typed) -> str:
+def _chosen_day(typed: TypedFieldTexts) -> str:
     with suppress(*INPUT_ERRORS):  # the next antenatal contact has no date yet
         return day_text(day) if (day := picked_day(one_of(typed, "next"))) else ""
     return ""
@@ -307,15 +311,15 @@ def _barred(chart: Chart) -> list[str]:
 
 def given_lines(site: Site, items: Sequence[ChartItem]) -> list[tuple[str, PaperLine]]:
     """The time and the words of each medicine that was handed out or administered today."""
-    given = sorted(items, key=lambda each: moment_of(each.resource))
+    given = sorted(items, key=lambda each: resource_moment_ms(each.resource))
     return [
-        (clock_time(moment_of(e.resource)), line_of_given(site.node, e.resource))
+        (clock_time(resource_moment_ms(e.resource)), line_of_given(site.node, e.resource))
         for e in given
         if not is_empty(e.resource)
     ]
 
 
-def day_of(node: Node, typed: Typed) -> int:
+def day_of(node: Node, typed: TypedFieldTexts) -> int:
     """The day of the visit that a form describes."""
     with suppress(*INPUT_ERRORS):  # saving names the fault
         if 0 < (day := picked_day(one_of(typed, "at")[:10]) or 0) < node.desk.days.this_day():
@@ -324,7 +328,11 @@ def day_of(node: Node, typed: Typed) -> int:
 
 
 def medicine_variables(
-    site: Site, request: web.Request, person: OpenedPatient, typed: Typed, at_pharmacy: bool
+    site: Site,
+    request: web.Request,
+    person: OpenedPatient,
+    typed: TypedFieldTexts,
+    at_pharmacy: bool,
 ) -> dict[str, Any]:
     """Build the template variables for the form's medicine rows (``visit-medicines.html``).
 
@@ -337,7 +345,7 @@ def medicine_variables(
         proposed = "" if row["quantity"] else amount
         row |= {"quantity": row["quantity"] or amount, "proposed": proposed, "counted_in": unit}
     spare = dict.fromkeys(ROW, "") | {"elsewhere": "yes" * at_pharmacy}
-    names_pharmacy = at_pharmacy or texts_of(typed, "pharmacy", "phone")
+    names_pharmacy = at_pharmacy or typed_field_lines(typed, "pharmacy", "phone")
     return {
         "rows": [*({"counted_in": ""} | row for row in (*rows, *[spare] * SPARE_ROWS))],
         "first_spare": len(rows),
@@ -346,7 +354,7 @@ def medicine_variables(
         "checked": FormCheck(),
         "cards": (),
         "replacing": (),
-        "signers": staff_of(site, PRESCRIBER),
+        "signers": staff_of(site, PRESCRIBER_ROLES),
         "regimens": _regimens(site, request, person),
         "listed": without_supplies(
             node.medicines.find(language=site.language(request)), node.medicines.tables
@@ -354,7 +362,9 @@ def medicine_variables(
     }
 
 
-def shown_amounts(site: Site, request: web.Request, typed: Typed) -> list[tuple[str, str, bool]]:
+def shown_amounts(
+    site: Site, request: web.Request, typed: TypedFieldTexts
+) -> list[tuple[str, str, bool]]:
     """Return each medicine row's suggested quantity, its unit, and whether it is an infusion."""
     found, words = list[Proposal](), _clinic_language(site, request)
 
@@ -382,9 +392,9 @@ async def _taken(
     taken = {each.name: each for each in chart.medicines.items}
     by_day = treatments_by_day(chart.medicines)
     last = {each.name: each.record for each in by_day}
-    visit_of = origins_of(person.opened).visit if before.medicines and before.problems else {}
+    visit_of = chart_origins(person.opened).visit if before.medicines and before.problems else {}
     public = person.opened.unrestricted
-    with remembering():  # each of these reads the same few orders
+    with caching_by_resource():  # each of these reads the same few orders
         courses = courses_of(chart)
         names = (_card_name(chart, e) for e in (*before.medicines, *_with_doses_left(courses)))
         cards = {e: _again(chart, e, medicines.row_of) for e in names if e not in ordered}
@@ -443,7 +453,9 @@ async def _with_course(
     return replace(card, course=due[0], parts=parts)
 
 
-def _again(chart: Chart, name: str, row_of: RowOf) -> tuple[str, Sequence[MedicationOrder]]:
+def _again(
+    chart: Chart, name: str, row_of: MedicineLookup
+) -> tuple[str, Sequence[MedicationOrder]]:
     """The dosage that stays words, with an empty order; or else the repeat."""
     for part in (name, *additives_in(chart, name)):
         if sent := words_only(chart, part, row_of):
@@ -461,7 +473,7 @@ def _likely(site: Site, person: OpenedPatient, language: str) -> list[str]:
 
 
 async def regimens_by_weight(
-    site: Site, request: web.Request, typed: Typed
+    site: Site, request: web.Request, typed: TypedFieldTexts
 ) -> dict[str, dict[str, str]] | None:
     """The proposals for a light patient whose weight is typed into the form; else ``None``."""
     jin, said = country_of(site.node.desk).weighs_in_jin, {"weight": one_of(typed, "weight")}
@@ -497,22 +509,23 @@ def _regimens(
     }
 
 
-def tests_for(person: OpenedPatient, typed: Typed) -> Sequence[str]:
+def tests_for(person: OpenedPatient, typed: TypedFieldTexts) -> Sequence[str]:
     """The clinic's usual tests that fit the patient's sex and age, or have a result."""
     rows = {
-        name: typed_result(shipped_catalogue(), name).row for name in usual_clinic_values().tests
+        name: parse_lab_result(shipped_catalogue(), name).row
+        for name in usual_clinic_values().tests
     }
     return [
         name
         for name, row in rows.items()
-        if row is None or person.who.may_have(row.code) or texts_of(typed, f"test {name}")
+        if row is None or person.who.may_have(row.code) or typed_field_lines(typed, f"test {name}")
     ]
 
 
 def _pharmacies(node: Node) -> dict[str, str]:
     """Places with a pharmacy, and this one, which may hand out medicines itself."""
     here, found = node.desk.describe(node.key).place, dict[str, list[str]]()
-    for _, row in MEMBERS.scan(node.state()):
+    for _, row in MEMBER_TABLE.scan(node.state()):
         hands_out = Role.PHARMACY.value in row.roles or row.place == here
         if row.place and not row.revoked and hands_out:
             found.setdefault(row.place, []).append(row.name)

@@ -53,10 +53,15 @@ from p2pmed.medical.care.visits.value import ClinicVisit
 from p2pmed.medical.care.visits.visit_draft import VisitDraft, skin_results
 from p2pmed.medical.care.visits.withheld_findings import VisitRecords
 from p2pmed.medical.catalogue.choices import Meaning, as_written, meaning_in
-from p2pmed.medical.catalogue.suitability import Who
+from p2pmed.medical.catalogue.suitability import SexAndAge
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.patient.chart import MEDICINE, could_bear, is_stop, medicines_named
+from p2pmed.medical.patient.chart import (
+    MEDICATION_FIELD,
+    could_be_pregnant,
+    is_medicine_stop,
+    medicines_named,
+)
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.attendance import with_attendance
 from p2pmed.medical.record.origins import EntryOrigin, with_origin
@@ -67,7 +72,7 @@ from p2pmed.medical.supply.medicines import (
     CheckedMedicine,
     unread_gaps,
 )
-from p2pmed.medical.supply.medicines.lots.stock_deductions import Taken
+from p2pmed.medical.supply.medicines.lots.stock_deductions import StockDeductions
 from p2pmed.medical.supply.medicines.skin_tests import is_positive
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -122,7 +127,7 @@ async def opened_once(
     node: VisitsContext, now: PatientContext, visit: ClinicVisit
 ) -> OpenedChart | None:
     """The record for all steps of a new visit, if its medicines or a pregnancy need it."""
-    if not (visit.orders or could_bear(now.person.gender, now.age)):
+    if not (visit.orders or could_be_pregnant(now.person.gender, now.age)):
         return None
     with node.reader.nameless(), suppress(OutOfReach):  # only the checks go on with a part
         return await node.charts._open(now.about.patient)
@@ -281,7 +286,7 @@ def add_encounter(
 async def verdicts_of(
     node: VisitsContext,
     draft: VisitDraft,
-    returned: Taken | None = None,
+    returned: StockDeductions | None = None,
 ) -> list[OrderVerdict]:
     """Run the medication safety checks on an unsaved visit's orders, without writing anything."""
     about, orders = draft.now.about, draft.visit.orders
@@ -377,7 +382,7 @@ def _inherited(
         for each in written.filed
         if each.category in RESTRICTED_CATEGORIES
     ]
-    restricted = {concept_text(each.get(MEDICINE)) for each in filed}
+    restricted = {concept_text(each.get(MEDICATION_FIELD)) for each in filed}
     found = [each.ordered.medicine for each in given if each.text in restricted]
     has_note = any(each["resourceType"] == "ClinicalImpression" for each in filed)
     return (note, *found) if has_note else tuple(found)
@@ -399,7 +404,10 @@ def _is_open(written: VisitRecords, medicine: str) -> bool:
         for each in written.filed
         if each.category not in RESTRICTED_CATEGORIES
     )
-    return any(concept_text(e.get(MEDICINE)).startswith(medicine) and not is_stop(e) for e in filed)
+    return any(
+        concept_text(e.get(MEDICATION_FIELD)).startswith(medicine) and not is_medicine_stop(e)
+        for e in filed
+    )
 
 
 def _short(
@@ -431,7 +439,7 @@ async def meanings_of(
 ) -> tuple[Meaning, ...]:
     """Match a visit's complaints, diagnoses and tests to standard codes, or suggest a match."""
     catalogue, found = now.about.catalogue, []
-    who = Who(now.person.gender, now.age.youngest, now.age.oldest)
+    who = SexAndAge(now.person.gender, now.age.youngest, now.age.oldest)
     for kind, some in (
         ("reason", fhir.problems_in(catalogue, said.reasons)),
         ("diagnosis", said.diagnoses),

@@ -34,8 +34,8 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.patient.closing import StillRead
 from p2pmed.medical.patient.importing import restricting_after
-from p2pmed.medical.record.access.ended_access import has_ended
-from p2pmed.medical.record.access.patient_keys import at_hand
+from p2pmed.medical.record.access.ended_access import has_access_ended
+from p2pmed.medical.record.access.patient_keys import opened_by_card
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.origins import NO_ORIGIN, with_origin
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
@@ -182,7 +182,7 @@ class WithheldEntries:
         is_stolen = is_distrusted(desk.state(), desk.key)
         for owner, form in self.unfinished.forms(WITHHELD, patient or b""):
             found = _described(owner, self._kept(owner, form))
-            is_closed = is_stolen or has_ended(desk, owner)  # the card can still save them
+            is_closed = is_stolen or has_access_ended(desk, owner)  # the card can still save them
             entries += (replace(each, text=say("closed")) if is_closed else each for each in found)
         return AllWithheld(entries=tuple(entries))
 
@@ -201,7 +201,7 @@ class WithheldEntries:
         """
         forms, written = self._forms(patient), RecordBatch(self._node, patient)
         raws = [raw for form in forms for raw in self._kept(patient, form)]
-        with at_hand(self._node, patient, card):
+        with opened_by_card(self._node, patient, card):
             there = {item.resource for item in await self._node.timelines.held_items(patient)}
             for raw in raws:
                 if raw not in there:  # it is, if the power failed last time

@@ -24,13 +24,13 @@ from p2pmed.errors import DecodeError
 from p2pmed.identity.credentials import place_covers
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.exchange.couriers.labels import LISTINGS, Label, Route
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.places import listed
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.county_sync.copies.copy_messages import ExtractsFrom
 from p2pmed.replica.county_sync.copies.need_mode import listings_thing
 from p2pmed.replica.county_sync.scope import VILLAGE_ROLES
-from p2pmed.replica.events import FromDrive
+from p2pmed.replica.events import RunDriveStep
 from p2pmed.values import Value
 from p2pmed.wire import codec
 from p2pmed.wire.codec import TimeMs, Wire
@@ -87,7 +87,7 @@ async def first_annex(node: FilesOperatorPort, place: str, route: Route, space: 
 
 def _is_unknown_neighbour(node: OperatorPort, place: str, route: Route) -> bool:
     """Whether this village syncs by need, and has had no parcel of that other one."""
-    there = (row for _, row in MEMBERS.scan(node.state()) if row.place == place)
+    there = (row for _, row in MEMBER_TABLE.scan(node.state()) if row.place == place)
     is_first = node.desk.syncs_by_need and route.last is None
     return is_first and all(VILLAGE_ROLES.issuperset(each.roles) for each in there)
 
@@ -155,7 +155,7 @@ async def own_part_for(
     """What a village lacks of its own part, in about ``space`` bytes."""
     desk = node.desk
     note = partial(desk.shared_logs.note_for_drive, present=[reader.place])
-    await node.inner.ask(partial(FromDrive, take=note))
+    await node.inner.ask(partial(RunDriveStep, take=note))
     received_ms = desk.sync_times.received_ms
     files = await list_files(node, reader.part, requested)
     part_list = parts.PartList(node, [reader], Quota(space // 2))
@@ -202,5 +202,5 @@ async def take_own_part(node: OperatorPort, label: Label, annex: Annex) -> bool:
     times = node.desk.sync_times
     if part.is_whole and part.is_vouched and label.ledger in times.counties():
         note = partial(times.note, time_ms=annex.received_ms)
-        await node.inner.ask(partial(FromDrive, take=note))
+        await node.inner.ask(partial(RunDriveStep, take=note))
     return part.is_whole

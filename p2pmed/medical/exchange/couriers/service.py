@@ -27,7 +27,7 @@ from p2pmed.app.drives.space import SHARE_MAX, SPARE
 from p2pmed.errors import INPUT_ERRORS, Conflict, CredentialError, Invalid, NotFound
 from p2pmed.functions.argument_types import Facility
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, FRONT_DESK_ROLES
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, FRONT_DESK_ROLES
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.fields import DAY_MS
@@ -73,9 +73,9 @@ from p2pmed.medical.exchange.couriers.own_parts import (
 from p2pmed.medical.record.access.case_texts import facility_parties
 from p2pmed.medical.record.erasure_rules import shreds
 from p2pmed.medical.record.facilities import facility_of_key
-from p2pmed.medical.record.referrals import REFERRALS
-from p2pmed.mesh.files import FILES
-from p2pmed.mesh.membership import MEMBERS, is_revoked, member
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
+from p2pmed.mesh.files import FILE_TABLE
+from p2pmed.mesh.membership import MEMBER_TABLE, is_revoked, member
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 from p2pmed.replica.county_sync.scope import EVERYWHERE, is_for_all
@@ -116,7 +116,7 @@ class Couriers:
     # --- packing ------------------------------------------------------------------------------
 
     @act(
-        FRONT_DESK_ROLES | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMIN_ROLES,
         example="shan/county /media/stick",
         words=formatters.packed,
         does="Make the records file",
@@ -253,7 +253,7 @@ class Couriers:
         node = self._node
         known = [
             row
-            for key, row in MEMBERS.scan(node.state())
+            for key, row in MEMBER_TABLE.scan(node.state())
             if row.place == place and not row.revoked and key != node.key
         ]
         there = [row for row in known if takes_parcels(row)]
@@ -293,7 +293,7 @@ class Couriers:
         ]
         if not ours or any(place_covers(each, place) for each in ours):
             return False
-        offices = (row.place for _, row in MEMBERS.scan(node.state()) if "county" in row.roles)
+        offices = (row.place for _, row in MEMBER_TABLE.scan(node.state()) if "county" in row.roles)
         return any(place_covers(each, place) and not place_covers(each, here) for each in offices)
 
     async def _anchored(self, ledger: bytes) -> None:
@@ -347,7 +347,7 @@ class Couriers:
         received = {self._node.key, *(each.author for each in theirs.logs)}
         return any(
             row.place == place and takes_parcels(row) and key not in received
-            for key, row in MEMBERS.scan(self._node.state())
+            for key, row in MEMBER_TABLE.scan(self._node.state())
         )
 
     def _label(
@@ -380,7 +380,7 @@ class Couriers:
     # --- taking in ----------------------------------------------------------------------------
 
     @act(
-        FRONT_DESK_ROLES | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMIN_ROLES,
         example="/media/stick",
         words=formatters.taken,
         good="whole",
@@ -571,7 +571,7 @@ class Couriers:
             if entry.envelope.subject
         }
         state = desk.state()
-        return sum(any(r.to == place for _, r in REFERRALS.scan(state, e)) for e in patients)
+        return sum(any(r.to == place for _, r in REFERRAL_TABLE.scan(state, e)) for e in patients)
 
     def _is_anchored(self, place: str, parcel: Packed) -> bool:
         """Whether a county that sits there has anchored what was written here, by whatever way."""
@@ -659,7 +659,7 @@ async def staying(
     node: FilesOperatorPort, to: str, there: Mapping[LogKey, int]
 ) -> tuple[frozenset[LogKey], frozenset[bytes]]:
     """The logs and attachments that do not go to ``to``, whose logs reach as far as ``there``."""
-    members = dict(MEMBERS.scan(node.state()))
+    members = dict(MEMBER_TABLE.scan(node.state()))
     homes = {key: row.place for key, row in members.items()}
     homes |= {public_key_id(row.box_key): row.place for row in members.values()}
     places, ending = await _concerned(node, to, there, homes)
@@ -680,7 +680,9 @@ async def staying(
         frozenset(
             log_key for log_key in author_logs if is_anchor_log(log_key) or not goes(log_key)
         ),
-        frozenset(e for e in files if all(r.place not in places for _, r in FILES.scan(state, e))),
+        frozenset(
+            e for e in files if all(r.place not in places for _, r in FILE_TABLE.scan(state, e))
+        ),
     )
 
 

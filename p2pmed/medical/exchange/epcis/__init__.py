@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import GOODS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import GOODS_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Switch
 
 if TYPE_CHECKING:  # what other functions may import
@@ -28,7 +28,7 @@ if TYPE_CHECKING:  # what other functions may import
         query_document,
         read_document,
     )
-    from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault
+    from p2pmed.medical.exchange.epcis.members import JSON_LD_CONTEXT, EpcisFieldError
     from p2pmed.medical.exchange.epcis.query_language import (
         Condition,
         Query,
@@ -39,19 +39,19 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.exchange.epcis.subscription_request import Wanted, read_subscription
     from p2pmed.medical.exchange.epcis.tally import Tally
     from p2pmed.medical.exchange.epcis.terms import normalised_value
-    from p2pmed.medical.exchange.epcis.times import written
+    from p2pmed.medical.exchange.epcis.times import epcis_time_text
     from p2pmed.medical.exchange.epcis.to_xml import xml_document
 
 __all__ = [
-    "CONTEXT",
     "EVENTS_MAX",
     "FILE_BYTES_MAX",
     "FUNCTION",
     "GS1_CONTEXT",
+    "JSON_LD_CONTEXT",
     "Condition",
     "Document",
     "Doubled",
-    "Fault",
+    "EpcisFieldError",
     "Query",
     "QueryFault",
     "Tally",
@@ -59,6 +59,7 @@ __all__ = [
     "Wanted",
     "as_json",
     "as_links",
+    "epcis_time_text",
     "events_of",
     "from_json",
     "normalised_value",
@@ -66,11 +67,10 @@ __all__ = [
     "read_document",
     "read_query",
     "read_subscription",
-    "written",
     "xml_document",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="epcis",
@@ -78,7 +78,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.exchange.epcis.service:Epcis",
     attribute="epcis",
     public=True,
-    places=GOODS,
+    places=GOODS_DEVICE_ROLES,
     context="records",
     kinds=("p2pmed.medical.exchange.epcis.rules",),
     switch=Switch(used="epcis_event"),

@@ -33,11 +33,11 @@ from p2pmed.medical.exchange.epcis.identifiers import (
 )
 from p2pmed.medical.exchange.epcis.rules import ACTS_MAX, location_of
 from p2pmed.medical.exchange.epcis.tally import ALREADY_BOOKED, WITHDRAWN, Tally
-from p2pmed.medical.exchange.epcis.times import moment_ms
+from p2pmed.medical.exchange.epcis.times import parse_epcis_time
 from p2pmed.medical.exchange.epcis.vocabulary import word
 from p2pmed.medical.supply.drugs import (
-    UNITS,
-    UNITS_MAX,
+    PACK_TABLE,
+    PACKS_PER_ENTRY_MAX,
     Commission,
     DestroyPacks,
     Pack,
@@ -46,8 +46,8 @@ from p2pmed.medical.supply.drugs import (
     Receive,
     Ship,
     UnpackBox,
+    devices_sharing_shelf,
     pack_key,
-    shelf_of,
     under_way,
 )
 from p2pmed.medical.transaction_types import medical_registry
@@ -94,7 +94,7 @@ def in_time(event: Event) -> tuple[bool, int, int]:
     Many programs give all events of a file one time.
     """
     step = {"commissioning": 0, "shipping": 2}.get(event.get("bizStep", ""), 1)
-    return "errorDeclaration" not in event, moment_ms(event["eventTime"]) or 0, step
+    return "errorDeclaration" not in event, parse_epcis_time(event["eventTime"]) or 0, step
 
 
 def addressee(view: Readable, event: Event) -> bytes | None:
@@ -125,7 +125,7 @@ class Movements:
         self._numbers = count(1)
         self._held: dict[str, dict[str, None]] = {}
         """Contents of containers, as changed by these events."""
-        self._shelf = shelf_of(self._view, desk.key)
+        self._shelf = devices_sharing_shelf(self._view, desk.key)
         known = member(self._view, desk.key)
         self._is_maker = known is not None and Role.MANUFACTURER.value in known.roles
         self._has_number = any(location_of(self._view, each) for each in self._shelf)
@@ -243,7 +243,7 @@ class Movements:
             self._tally.note_stayed(packs, ELSEWHERE)
 
     def _warn_of_other_lot(self, packs: Iterable[Pack], said: Lot | None) -> None:
-        rows = (UNITS.get(self._view, pack_key(each.gtin, each.serial)) for each in packs)
+        rows = (PACK_TABLE.get(self._view, pack_key(each.gtin, each.serial)) for each in packs)
         for lot, number in Counter((row.lot, row.expiry) for row in rows if row).items():
             if said and lot != said:
                 self._tally.other_lots[lot, said] += number
@@ -277,8 +277,8 @@ class Movements:
             self._tally.note_stayed(packs, why)
         else:
             packs = self._known_of(packs)
-            for at in range(0, len(packs), UNITS_MAX):
-                units = tuple(packs[at : at + UNITS_MAX])
+            for at in range(0, len(packs), PACKS_PER_ENTRY_MAX):
+                units = tuple(packs[at : at + PACKS_PER_ENTRY_MAX])
                 yield Ship(units=units, to=to), units, "shipped"
 
     def _destroyed(self, event: Event) -> Iterator[Step]:
@@ -308,7 +308,7 @@ class Movements:
     # --- what is known ------------------------------------------------------------------------
 
     def _is_known(self, pack: Pack) -> bool:
-        return UNITS.get(self._view, pack_key(pack.gtin, pack.serial)) is not None
+        return PACK_TABLE.get(self._view, pack_key(pack.gtin, pack.serial)) is not None
 
     def _known_of(self, packs: Sequence[Pack]) -> list[Pack]:
         self._tally.note_stayed(packs, say("they were never taken in"))
@@ -390,7 +390,7 @@ def _slices[T](packs: Sequence[T], of: int) -> Iterator[tuple[T, ...]]:
     """Packs for one transaction each: few, unless their event, ``of`` so many packs, could not
     name all these transactions.
     """
-    size = PACKS_AT_ONCE if of <= PACKS_AT_ONCE * ACTS_MAX // 2 else UNITS_MAX
+    size = PACKS_AT_ONCE if of <= PACKS_AT_ONCE * ACTS_MAX // 2 else PACKS_PER_ENTRY_MAX
     return (tuple(packs[at : at + size]) for at in range(0, len(packs), size))
 
 

@@ -15,7 +15,7 @@ from urllib.parse import quote
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.exchange.epcis.contexts import expanded, prefixes
 from p2pmed.medical.exchange.epcis.identifiers import gln_uri
-from p2pmed.medical.exchange.epcis.members import CONTEXT, is_uri
+from p2pmed.medical.exchange.epcis.members import JSON_LD_CONTEXT, is_uri
 from p2pmed.medical.exchange.epcis.schema import FIELDS
 from p2pmed.medical.exchange.epcis.vocabulary import FAMILIES
 from p2pmed.medical.supply.drugs import expiry_day
@@ -63,8 +63,8 @@ def respell(event: Any, *, is_xml: bool) -> None:
             if event["type"] == "ObjectEvent" and event.get("action") != "ADD":
                 is_extended = _prefix_names(event, ["ilmd"])  # some repeat it in every event
     if is_extended:
-        own = event.get(CONTEXT, [])
-        event[CONTEXT] = [*(own if isinstance(own, list) else [own]), {PREFIX: NAMESPACE}]
+        own = event.get(JSON_LD_CONTEXT, [])
+        event[JSON_LD_CONTEXT] = [*(own if isinstance(own, list) else [own]), {PREFIX: NAMESPACE}]
 
 
 def _makers_names(event: Mapping[str, Any]) -> list[str]:
@@ -126,7 +126,7 @@ def lot_of(event: Mapping[str, Any]) -> Lot | None:
     """Lot and last day of use of what an event commissions, if it says both."""
     if event.get("action") != "ADD":
         return None
-    known = prefixes(event.get(CONTEXT))
+    known = prefixes(event.get(JSON_LD_CONTEXT))
     extensions = {name: value for name, value in event.items() if ":" in name}
     said = dict(_texts([extensions, event.get("ilmd", {})], "", known))  # the later one counts
     lot = next((said[name] for name in LOT_NAMES if name in said), "")

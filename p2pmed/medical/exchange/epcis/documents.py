@@ -18,7 +18,7 @@ from p2pmed.medical.exchange.epcis.dialects import add_zone, respell
 from p2pmed.medical.exchange.epcis.event_hash import event_hash
 from p2pmed.medical.exchange.epcis.from_xml import document_from_xml
 from p2pmed.medical.exchange.epcis.identifiers import canonical
-from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault, uri
+from p2pmed.medical.exchange.epcis.members import JSON_LD_CONTEXT, EpcisFieldError, uri
 from p2pmed.medical.exchange.epcis.schema import check_document, check_event, check_master_data
 from p2pmed.medical.exchange.epcis.vocabulary import EVENT_TYPES, word
 from p2pmed.sentences import say
@@ -37,7 +37,7 @@ _ENCODER: Final = msgspec.json.Encoder(decimal_format="number")
 _DECODER: Final = msgspec.json.Decoder(float_hook=Decimal)
 
 
-class TooLarge(Fault):
+class TooLarge(EpcisFieldError):
     """A document is beyond a bound."""
 
 
@@ -46,7 +46,7 @@ class Document(Value, kw_only=True):
 
     events: tuple[Mapping[str, Any], ...]
     """Those that are as they should be, each with its context."""
-    faults: tuple[Fault, ...] = ()
+    faults: tuple[EpcisFieldError, ...] = ()
     """Of the others."""
     vocabularies: list[Any] = field(default_factory=list)
     """Master data of places and products."""
@@ -58,17 +58,19 @@ def as_json(value: Any) -> bytes:
 
 
 def from_json(raw: bytes) -> Any:
-    """The value. Raises ``Fault``."""
+    """The value. Raises ``EpcisFieldError``."""
     try:
         return _DECODER.decode(raw)
     except (msgspec.DecodeError, ValueError, RecursionError, ArithmeticError) as error:
         said = str(error).partition(" (")[0].removeprefix("JSON is ")
-        raise Fault(say("JSON: {0}", said), hint="a document in XML begins with <") from None
+        raise EpcisFieldError(
+            say("JSON: {0}", said), hint="a document in XML begins with <"
+        ) from None
 
 
 def read_document(raw: bytes, *, xml: bool = False) -> Document:
-    """What a program sent: a document, or one event by itself. Raises ``Fault`` if it is neither;
-    events of a document that are not as they should be are told beside the others.
+    """What a program sent: a document, or one event by itself. Raises ``EpcisFieldError`` if it is
+    neither; events of a document that are not as they should be are told beside the others.
     """
     if not xml and count_values(raw) > VALUES_MAX:
         raise TooLarge(say("more than {0} values", VALUES_MAX), hint="send it in parts")
@@ -91,15 +93,15 @@ def read_document(raw: bytes, *, xml: bool = False) -> Document:
         vocabularies = body
     if len(body["eventList"]) > EVENTS_MAX:
         raise TooLarge(say("more than {0} events", EVENTS_MAX), hint="send them in parts")
-    if len(as_json(document.get(CONTEXT))) > CONTEXT_BYTES_MAX:
-        raise TooLarge(say("more than {0} bytes", CONTEXT_BYTES_MAX), hint=CONTEXT)
+    if len(as_json(document.get(JSON_LD_CONTEXT))) > CONTEXT_BYTES_MAX:
+        raise TooLarge(say("more than {0} bytes", CONTEXT_BYTES_MAX), hint=JSON_LD_CONTEXT)
     events, faults = [], []
     for number, event in enumerate(body["eventList"]):
         try:
             respell(event, is_xml=xml)
             check_event(event, f"{at}[{number}]")
-            events.append(as_single_document(event, document.get(CONTEXT)))
-        except Fault as fault:
+            events.append(as_single_document(event, document.get(JSON_LD_CONTEXT)))
+        except EpcisFieldError as fault:
             faults.append(fault)
     return Document(
         events=tuple(events),
@@ -111,7 +113,7 @@ def read_document(raw: bytes, *, xml: bool = False) -> Document:
 def read_kept(raw: bytes) -> dict[str, Any]:
     """An event or master data as the ledger has it: any member's program may have written it.
 
-    Raises ``Fault``.
+    Raises ``EpcisFieldError``.
     """
     kept = from_json(raw)
     if isinstance(kept, dict | list):
@@ -130,7 +132,7 @@ def _is_event(document: Mapping[str, Any]) -> bool:
 
 def _check_depth(value: Any, depth: int = 0) -> None:
     if depth > DEPTH_MAX:
-        raise Fault.of("document", "objects lie too deep within each other")
+        raise EpcisFieldError.of("document", "objects lie too deep within each other")
     for each in value.values() if isinstance(value, dict) else value:
         if isinstance(each, dict | list):
             _check_depth(each, depth + 1)
@@ -138,10 +140,10 @@ def _check_depth(value: Any, depth: int = 0) -> None:
 
 def as_single_document(event: Mapping[str, Any], context: Any) -> dict[str, Any]:
     """An event with the context of its document, and an id."""
-    whole, _ = merged([event.get(CONTEXT), context])
+    whole, _ = merged([event.get(JSON_LD_CONTEXT), context])
     alone = {
-        CONTEXT: whole,
-        **{name: _with_json_terms(each) for name, each in event.items() if name != CONTEXT},
+        JSON_LD_CONTEXT: whole,
+        **{name: _with_json_terms(each) for name, each in event.items() if name != JSON_LD_CONTEXT},
     }
     return alone if "eventID" in alone else {**alone, "eventID": event_hash(alone)}
 
@@ -158,9 +160,9 @@ def _with_json_terms(value: Any) -> Any:
 
 
 def master_data(vocabularies: list[Any]) -> dict[str, Any]:
-    """Vocabularies, to be kept like an event. Raises ``Fault``."""
+    """Vocabularies, to be kept like an event. Raises ``EpcisFieldError``."""
     check_master_data(vocabularies, "vocabularyList")
-    return {CONTEXT: [GS1_CONTEXT], "type": MASTER_DATA, "vocabularyList": vocabularies}
+    return {JSON_LD_CONTEXT: [GS1_CONTEXT], "type": MASTER_DATA, "vocabularyList": vocabularies}
 
 
 # --- giving out ----------------------------------------------------------------------------
@@ -170,14 +172,14 @@ def query_document(
     events: Sequence[Mapping[str, Any]], *, created: str, query: str, subscription: str = ""
 ) -> dict[str, Any]:
     """The answer to a query. Contexts stand at its head, or at each event where two disagree."""
-    context, agree = merged(event.get(CONTEXT) for event in events)
+    context, agree = merged(event.get(JSON_LD_CONTEXT) for event in events)
     listed = list(map(dict, events))
     if agree:
         listed = [_without_context(event) for event in events]
     else:
         context = [GS1_CONTEXT]
     return {
-        CONTEXT: context,
+        JSON_LD_CONTEXT: context,
         "type": "EPCISQueryDocument",
         "schemaVersion": "2.0",
         "creationDate": created,
@@ -199,7 +201,7 @@ def events_of(document: Mapping[str, Any]) -> Sequence[Mapping[str, Any]]:
 
 
 def _without_context(event: Mapping[str, Any]) -> dict[str, Any]:
-    return {name: value for name, value in event.items() if name != CONTEXT}
+    return {name: value for name, value in event.items() if name != JSON_LD_CONTEXT}
 
 
 def as_links(value: Any) -> Any:

@@ -15,8 +15,8 @@ from p2pmed.medical.exchange.epcis.dialects import Lot, lot_of
 from p2pmed.medical.exchange.epcis.identifiers import canonical, pack_uri
 from p2pmed.medical.exchange.epcis.index import CODES_AT_ONCE, Index
 from p2pmed.medical.exchange.epcis.query_language import read_query
-from p2pmed.medical.exchange.epcis.times import written
-from p2pmed.medical.supply.drugs import UNITS, Pack, pack_key, shelf_of
+from p2pmed.medical.exchange.epcis.times import epcis_time_text
+from p2pmed.medical.supply.drugs import PACK_TABLE, Pack, devices_sharing_shelf, pack_key
 
 EXPECTED_MS: Final = 180 * 86_400_000
 """For how long after its capture an announcement is looked at."""
@@ -69,7 +69,7 @@ def codes_of(events: Iterable[Event]) -> list[str]:
 async def receipts_before(desk: Desk, index: Index, events: Iterable[Event]) -> list[Event]:
     """This shelf's receipts and destructions of what these events commission or pack."""
     codes = codes_of(each for each in events if each.get("action") == "ADD")
-    numbers, shelf = set[int](), shelf_of(desk.state(), desk.key)
+    numbers, shelf = set[int](), devices_sharing_shelf(desk.state(), desk.key)
     for at in range(0, len(codes), CODES_AT_ONCE):
         await yield_to_loop()
         some = [*map(canonical, codes[at : at + CODES_AT_ONCE])]
@@ -80,7 +80,7 @@ async def receipts_before(desk: Desk, index: Index, events: Iterable[Event]) -> 
 
 
 async def _recent_shipments(desk: Desk, index: Index) -> list[dict[str, Any]]:
-    since = written(desk.now_ms() - EXPECTED_MS)
+    since = epcis_time_text(desk.now_ms() - EXPECTED_MS)
     requested = {"EQ_bizStep": "shipping|void_shipping", "GE_recordTime": since}
     numbers = index.find(read_query(requested, index.prefixes))
     events = [await index.read(each) for each in numbers if index.captured(each)[0]]
@@ -92,14 +92,14 @@ async def expected_lots(desk: Desk, index: Index) -> list[ExpectedLot]:
     """Packs whose last shipment is to this shelf, and which the ledger does not have yet."""
     events = await _recent_shipments(desk, index)
     earlier = EarlierEvents(index, await index.contents(codes_of(events)))
-    shelf, is_for_us = shelf_of(desk.state(), desk.key), dict[Pack, bool]()
+    shelf, is_for_us = devices_sharing_shelf(desk.state(), desk.key), dict[Pack, bool]()
     for event in events:
         is_ours = event["bizStep"] == "shipping" and addressee(desk.state(), event) in shelf
         packs = await in_thread(packs_in, event.get("epcList", ()), earlier.inside)
         is_for_us |= dict.fromkeys(packs, is_ours)
     lots = Counter[tuple[str, str]]()
     async for pack in desk.paced((pack for pack, is_ours in is_for_us.items() if is_ours), 32):
-        if UNITS.get(desk.state(), pack_key(pack.gtin, pack.serial)) is None:
+        if PACK_TABLE.get(desk.state(), pack_key(pack.gtin, pack.serial)) is None:
             lot = earlier.lot(canonical(pack_uri(pack.gtin, pack.serial)))
             lots[pack.gtin, lot[0] if lot else ""] += 1
     return [

@@ -14,8 +14,8 @@ from typing import Any, Final
 
 from p2pmed.medical.exchange.epcis.contexts import expanded, prefixes
 from p2pmed.medical.exchange.epcis.identifiers import canonical
-from p2pmed.medical.exchange.epcis.members import CONTEXT
-from p2pmed.medical.exchange.epcis.times import moment_ms, written
+from p2pmed.medical.exchange.epcis.members import JSON_LD_CONTEXT
+from p2pmed.medical.exchange.epcis.times import epcis_time_text, parse_epcis_time
 from p2pmed.medical.exchange.epcis.vocabulary import web_uri
 
 ORDER: Final = (
@@ -65,7 +65,15 @@ TEXT: Final = "#text"
 """Of an element of XML that has attributes, too."""
 TIMES: Final = frozenset({"eventTime", "time", "startTime", "endTime"})
 LEFT_OUT: Final = frozenset(
-    {CONTEXT, "type", "recordTime", "eventID", "errorDeclaration", "rdfs:comment", "comment"}
+    {
+        JSON_LD_CONTEXT,
+        "type",
+        "recordTime",
+        "eventID",
+        "errorDeclaration",
+        "rdfs:comment",
+        "comment",
+    }
 )
 ITEMS_AT_ONCE: Final = 500
 
@@ -79,12 +87,12 @@ def event_hash(event: Mapping[str, Any], ignored: Collection[str] = ()) -> str:
 
 def pre_hash(event: Mapping[str, Any], ignored: Collection[str] = ()) -> str:
     """What is hashed."""
-    return _pre_hash(event, ignored, _EventEncoder(prefixes(event.get(CONTEXT))))
+    return _pre_hash(event, ignored, _EventEncoder(prefixes(event.get(JSON_LD_CONTEXT))))
 
 
 def pre_hash_in_steps(event: Mapping[str, Any]) -> Generator[tuple[()], None, str]:
     """Returns the same; pauses before each slice of a long list, with a view's empty row."""
-    encoder = _EventEncoder(prefixes(event.get(CONTEXT)))
+    encoder = _EventEncoder(prefixes(event.get(JSON_LD_CONTEXT)))
     for name in ITEMS:
         items = event.get(name)
         if isinstance(items, list) and len(items) > ITEMS_AT_ONCE:
@@ -150,8 +158,8 @@ class _EventEncoder:
             return str(value).lower()
         text = str(value).strip()
         if name in TIMES:
-            moment = moment_ms(text)
-            return text if moment is None else written(moment)
+            moment = parse_epcis_time(text)
+            return text if moment is None else epcis_time_text(moment)
         family = FAMILIES.get((within, name))
         if family is not None:
             text = web_uri(text, family)

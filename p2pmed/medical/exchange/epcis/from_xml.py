@@ -13,7 +13,7 @@ from xml.etree import ElementTree
 from xml.parsers import expat
 
 from p2pmed.medical.exchange.epcis.contexts import GS1_CONTEXT, PREFIXES
-from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault
+from p2pmed.medical.exchange.epcis.members import JSON_LD_CONTEXT, EpcisFieldError
 from p2pmed.medical.exchange.epcis.vocabulary import EVENT_TYPES, word
 from p2pmed.sentences import say
 
@@ -68,7 +68,7 @@ class _Builder(ElementTree.TreeBuilder):
     def start(self, tag: str, attributes: dict[str, str], /) -> ElementTree.Element:
         name = tag.rpartition("}")[2]
         if len(self._open) >= DEPTH_MAX or (name in SEARCHED and name in self._open):
-            raise Fault("XML: elements lie too deep within each other")
+            raise EpcisFieldError("XML: elements lie too deep within each other")
         self._open.append(name)
         return super().start(tag, attributes)
 
@@ -78,7 +78,7 @@ class _Builder(ElementTree.TreeBuilder):
 
 
 def document_from_xml(raw: bytes) -> dict[str, Any]:
-    """Raises ``Fault`` if it is no XML, or no document of EPCIS."""
+    """Raises ``EpcisFieldError`` if it is no XML, or no document of EPCIS."""
     builder = _Builder()
     parser = ElementTree.XMLParser(target=builder)  # noqa: S314 (without entities)
     try:
@@ -88,17 +88,17 @@ def document_from_xml(raw: bytes) -> dict[str, Any]:
     except (expat.ExpatError, ElementTree.ParseError) as error:
         line = error.lineno if isinstance(error, expat.ExpatError) else error.position[0]
         said = say("XML: not well formed at line {0}", line)
-        raise Fault(say("{0}: {1}", said, expat.ErrorString(error.code))) from None
+        raise EpcisFieldError(say("{0}: {1}", said, expat.ErrorString(error.code))) from None
     except (LookupError, ValueError) as error:
-        if isinstance(error, Fault):
+        if isinstance(error, EpcisFieldError):
             raise
-        raise Fault(say("XML: not well formed at line {0}", 1)) from None
+        raise EpcisFieldError(say("XML: not well formed at line {0}", 1)) from None
     if _local(root) not in DOCUMENTS:
-        raise Fault("XML: neither EPCISDocument nor EPCISQueryDocument")
+        raise EpcisFieldError("XML: neither EPCISDocument nor EPCISQueryDocument")
     try:
         return _Reader(builder.prefixes).document(root)
     except RecursionError:
-        raise Fault("XML: elements lie too deep within each other") from None
+        raise EpcisFieldError("XML: elements lie too deep within each other") from None
 
 
 def _check_bounds(raw: bytes) -> None:
@@ -108,7 +108,7 @@ def _check_bounds(raw: bytes) -> None:
     parts = 0
 
     def declared(*declaration: Any) -> None:
-        raise Fault("XML: entities are not taken")
+        raise EpcisFieldError("XML: entities are not taken")
 
     def begun(name: str, attributes: dict[str, str]) -> None:
         nonlocal parts
@@ -117,7 +117,7 @@ def _check_bounds(raw: bytes) -> None:
             raise _too_many()
         for key, value in attributes.items():
             if key.startswith("xmlns") and max(len(key), len(value)) > NAMESPACE_CHARS_MAX:
-                raise Fault(
+                raise EpcisFieldError(
                     say("XML: a namespace of more than {0} characters", NAMESPACE_CHARS_MAX)
                 )
 
@@ -127,8 +127,10 @@ def _check_bounds(raw: bytes) -> None:
     parser.Parse(raw, True)
 
 
-def _too_many() -> Fault:
-    return Fault(f"XML: more than {PARTS_MAX} elements and attributes", hint="send it in parts")
+def _too_many() -> EpcisFieldError:
+    return EpcisFieldError(
+        f"XML: more than {PARTS_MAX} elements and attributes", hint="send it in parts"
+    )
 
 
 def _local(element: ElementTree.Element) -> str:
@@ -160,7 +162,7 @@ class _Reader:
         vocabularies = [_vocabulary(each) for each in root.iter("Vocabulary")]
         header = {"epcisHeader": {"epcisMasterData": {"vocabularyList": vocabularies}}}
         return {
-            CONTEXT: [GS1_CONTEXT, *([self._used] if self._used else [])],
+            JSON_LD_CONTEXT: [GS1_CONTEXT, *([self._used] if self._used else [])],
             "type": "EPCISDocument",
             "schemaVersion": root.get("schemaVersion", ""),
             "creationDate": root.get("creationDate", ""),
@@ -174,7 +176,9 @@ class _Reader:
             kind = self._name(str(element.tag))
         elif kind not in EVENT_TYPES:
             hint = say("one of {0}", ", ".join(EVENT_TYPES))
-            raise Fault(say("EventList: {0}: no type of events in XML", kind[:64]), hint=hint)
+            raise EpcisFieldError(
+                say("EventList: {0}: no type of events in XML", kind[:64]), hint=hint
+            )
         return {"type": kind, **self._members(element)}
 
     def _members(self, element: ElementTree.Element) -> dict[str, Any]:

@@ -17,12 +17,12 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.exchange.epcis.contexts import GS1_CONTEXT
 from p2pmed.medical.exchange.epcis.identifiers import box_uri, gln_of, gln_uri, pack_uri
-from p2pmed.medical.exchange.epcis.members import CONTEXT
+from p2pmed.medical.exchange.epcis.members import JSON_LD_CONTEXT
 from p2pmed.medical.exchange.epcis.rules import devices_at, location_of
-from p2pmed.medical.exchange.epcis.times import written
+from p2pmed.medical.exchange.epcis.times import epcis_time_text
 from p2pmed.medical.supply.drugs import (
-    LOTS,
-    SHIPMENTS,
+    LOT_TABLE,
+    SHIPMENT_TABLE,
     Commission,
     DestroyPacks,
     Dispense,
@@ -39,7 +39,7 @@ from p2pmed.medical.supply.drugs import (
     UnpackBox,
     lot_key,
 )
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 
 PLACE: Final = "urn:p2pmed:place:"
 DEVICE: Final = "urn:p2pmed:device:"
@@ -64,7 +64,7 @@ def device_at(state: Readable, uri: str) -> Iterator[bytes]:
     elif uri.startswith(PLACE):
         place = unquote(uri.removeprefix(PLACE))
         yield from (
-            key for key, row in MEMBERS.scan(state) if row.place == place and not row.revoked
+            key for key, row in MEMBER_TABLE.scan(state) if row.place == place and not row.revoked
         )
     elif re.match(rf"\A{DEVICE}[0-9a-f]{{64}}\Z", uri):
         yield bytes.fromhex(uri.removeprefix(DEVICE))
@@ -80,7 +80,7 @@ def _seen(packs: Iterable[Pack], step: str, disposition: str) -> dict[str, Any]:
 
 
 def _commissioned(body: Commission, state: Readable, entry: Entry) -> dict[str, Any]:
-    lot = LOTS.get(state, lot_key(body.gtin, body.lot))
+    lot = LOT_TABLE.get(state, lot_key(body.gtin, body.lot))
     expiry = lot.expiry if lot is not None and lot.maker else body.expiry  # it may be corrected
     return {
         "action": "ADD",
@@ -109,7 +109,7 @@ def _shipped(body: Ship, state: Readable, entry: Entry) -> dict[str, Any]:
 def _received(
     body: Receive | PartialReceive, state: Readable, entry: Entry
 ) -> dict[str, Any] | None:
-    shipment = SHIPMENTS.get(state, body.shipment)
+    shipment = SHIPMENT_TABLE.get(state, body.shipment)
     packs = body.units if isinstance(body, PartialReceive) else shipment.units if shipment else ()
     if not packs:
         return None
@@ -200,10 +200,10 @@ def event_of(desk: Desk, entry: Entry) -> dict[str, Any] | None:
     if said is None:
         return None
     return {
-        CONTEXT: [GS1_CONTEXT],
+        JSON_LD_CONTEXT: [GS1_CONTEXT],
         "type": "ObjectEvent",
         "eventID": EVENT + entry.id.hex(),
-        "eventTime": written(entry.envelope.wall),
+        "eventTime": epcis_time_text(entry.envelope.wall),
         "eventTimeZoneOffset": "+00:00",
         "readPoint": {"id": place_uri(state, entry.author)},
         **said,

@@ -23,12 +23,12 @@ from p2pmed.medical.exchange.epcis.documents import MASTER_DATA, as_json, read_k
 from p2pmed.medical.exchange.epcis.event_hash import pre_hash, pre_hash_in_steps
 from p2pmed.medical.exchange.epcis.history import HISTORY, event_of
 from p2pmed.medical.exchange.epcis.identifiers import SITE, canonical
-from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault
+from p2pmed.medical.exchange.epcis.members import JSON_LD_CONTEXT, EpcisFieldError
 from p2pmed.medical.exchange.epcis.query_language import Query, question
 from p2pmed.medical.exchange.epcis.rules import Captured, location_of, unpacked
 from p2pmed.medical.exchange.epcis.terms import normalised_value, terms
-from p2pmed.medical.exchange.epcis.times import moment_ms, written
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.medical.exchange.epcis.times import epcis_time_text, parse_epcis_time
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.values import Value, replace
 
 if TYPE_CHECKING:
@@ -77,12 +77,12 @@ def _read(desk: Desk, entry: Entry) -> dict[str, Any] | None:
 def _kept(whole: bytes) -> dict[str, Any] | None:
     try:
         return read_kept(whole)
-    except Fault:
+    except EpcisFieldError:
         return None
 
 
 def _recorded(event: dict[str, Any] | None, entry: Entry) -> dict[str, Any] | None:
-    return event and {**event, "recordTime": written(entry.envelope.hlc >> 16)}
+    return event and {**event, "recordTime": epcis_time_text(entry.envelope.hlc >> 16)}
 
 
 def _rows(desk: Desk, entry: Entry) -> Iterator[Row]:
@@ -98,13 +98,13 @@ def _rows(desk: Desk, entry: Entry) -> Iterator[Row]:
         _mark(event, (yield from pre_hash_in_steps(event))) if entry.kind == CAPTURE else entry.id
     )
     said = str(event["eventID"]), "errorDeclaration" in event, mark
-    yield "epcis_event", None, entry.author, *said, moment_ms(event["eventTime"]), hlc >> 16
+    yield "epcis_event", None, entry.author, *said, parse_epcis_time(event["eventTime"]), hlc >> 16
     seen = set()
     for term in terms(event):  # one by one: the rows of a pallet are inserted in slices
         if term not in seen:
             seen.add(term)
             yield "epcis_term", *term
-    for prefix, space in prefixes(event.get(CONTEXT)).items():
+    for prefix, space in prefixes(event.get(JSON_LD_CONTEXT)).items():
         if prefix not in PREFIXES:
             yield "epcis_prefix", prefix, space, hlc
 
@@ -194,7 +194,7 @@ class Index:
         view is built again at the next start.
         """
         state, desk = self._node.state(), self._desk
-        numbers = [gln for key, _ in MEMBERS.scan(state) if (gln := location_of(state, key))]
+        numbers = [gln for key, _ in MEMBER_TABLE.scan(state) if (gln := location_of(state, key))]
         said = (
             EVENTS.version,
             numbers,

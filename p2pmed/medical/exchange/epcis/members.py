@@ -1,7 +1,7 @@
 """What a member of an EPCIS document may be: addresses, moments, GS1's words, lists and objects.
 
-Rule of this file: each of these looks at a value and the place at which it stands, and a ``Fault``
-begins with that place.
+Rule of this file: each of these looks at a value and the place at which it stands, and an
+``EpcisFieldError`` begins with that place.
 """
 
 from __future__ import annotations
@@ -11,11 +11,11 @@ from collections.abc import Callable, Collection, Mapping
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.exchange.epcis.times import moment_ms
+from p2pmed.medical.exchange.epcis.times import parse_epcis_time
 from p2pmed.medical.exchange.epcis.vocabulary import word
 from p2pmed.sentences import say
 
-CONTEXT: Final = "@context"
+JSON_LD_CONTEXT: Final = "@context"
 WORDS_TOLD: Final = 12
 _URI: Final = re.compile(
     r"\A[A-Za-z][A-Za-z0-9+.-]*:(?:[A-Za-z0-9._~:/?@!$&'()*+,;=-]|%[0-9A-Fa-f]{2})*"
@@ -27,12 +27,12 @@ _HOST: Final = re.compile(
 _BRACKETS: Final = re.compile(r"\A([^:]+://(?:[^/?#@\[\]]*@)?)\[[0-9A-Fa-f:.]+\]")
 
 
-class Fault(InvalidTransaction):
+class EpcisFieldError(InvalidTransaction):
     """A member is not what the standard says; the message begins with its place."""
 
 
 Rule: TypeAlias = Callable[[Any, str], None]
-"""Raises ``Fault`` if a value is not what may stand at a place."""
+"""Raises ``EpcisFieldError`` if a value is not what may stand at a place."""
 
 
 def is_uri(value: Any) -> bool:
@@ -47,31 +47,31 @@ def is_uri(value: Any) -> bool:
 def uri(value: Any, at: str) -> None:
     """An absolute address."""
     if not is_uri(value):
-        raise Fault(say("{0}: not an address such as urn:... or https://...", at))
+        raise EpcisFieldError(say("{0}: not an address such as urn:... or https://...", at))
 
 
 def time(value: Any, at: str) -> None:
     """A moment with its zone."""
-    if not isinstance(value, str) or moment_ms(value) is None:
-        raise Fault(say("{0}: not a moment such as 2026-07-22T06:45:00+02:00", at))
+    if not isinstance(value, str) or parse_epcis_time(value) is None:
+        raise EpcisFieldError(say("{0}: not a moment such as 2026-07-22T06:45:00+02:00", at))
 
 
 def text(value: Any, at: str) -> None:
     """Any text."""
     if not isinstance(value, str):
-        raise Fault(say("{0}: not a text", at))
+        raise EpcisFieldError(say("{0}: not a text", at))
 
 
 def number(value: Any, at: str) -> None:
     """A number."""
     if isinstance(value, bool | str) or not hasattr(value, "__abs__"):
-        raise Fault(say("{0}: not a number", at))
+        raise EpcisFieldError(say("{0}: not a number", at))
 
 
 def truth(value: Any, at: str) -> None:
     """True or false."""
     if not isinstance(value, bool):
-        raise Fault(say("{0}: neither true nor false", at))
+        raise EpcisFieldError(say("{0}: neither true nor false", at))
 
 
 def matching(expression: str, what: str) -> Rule:
@@ -80,7 +80,7 @@ def matching(expression: str, what: str) -> Rule:
 
     def check(value: Any, at: str) -> None:
         if not isinstance(value, str) or not compiled.match(value):
-            raise Fault(say("{0}: not {1}", at, what))
+            raise EpcisFieldError(say("{0}: not {1}", at, what))
 
     return check
 
@@ -99,7 +99,9 @@ def one_of(words: Collection[str], ours: re.Pattern[str] | None = None) -> Rule:
             ", ..." if len(words) > WORDS_TOLD else ""
         )
         extra = "; a word of your own has a prefix" if ours else ""
-        raise Fault(say("{0}: none of GS1's words", at), hint=say("one of {0}{1}", reported, extra))
+        raise EpcisFieldError(
+            say("{0}: none of GS1's words", at), hint=say("one of {0}{1}", reported, extra)
+        )
 
     return check
 
@@ -109,13 +111,13 @@ def listed(item: Rule, *, least: int = 0, unique: bool = False) -> Rule:
 
     def check(value: Any, at: str) -> None:
         if not isinstance(value, list):
-            raise Fault(say("{0}: not a list", at))
+            raise EpcisFieldError(say("{0}: not a list", at))
         if len(value) < least:
-            raise Fault(say("{0}: it is empty", at))
+            raise EpcisFieldError(say("{0}: it is empty", at))
         for number, each in enumerate(value):
             item(each, f"{at}[{number}]")
         if unique and len(set(map(repr, value))) < len(value):
-            raise Fault(say("{0}: one of them stands there twice", at))
+            raise EpcisFieldError(say("{0}: one of them stands there twice", at))
 
     return check
 
@@ -138,16 +140,16 @@ def record(
 
     def check(value: Any, at: str) -> None:
         if not isinstance(value, dict):
-            raise Fault(say("{0}: not an object", at or "document"))
+            raise EpcisFieldError(say("{0}: not an object", at or "document"))
         for name in needed:
             if name not in value:
-                raise Fault(say("{0}: it is missing", within(at, name)))
+                raise EpcisFieldError(say("{0}: it is missing", within(at, name)))
         for name, each in value.items():
             if rule := members.get(name):
                 rule(each, within(at, name))
             elif names == "none" or (names == "extended" and not is_uri(name)):
                 hint = "" if names == "none" else "an extension's name has a prefix: example:field"
-                raise Fault(say("{0}: no such field", within(at, name[:64])), hint=hint)
+                raise EpcisFieldError(say("{0}: no such field", within(at, name[:64])), hint=hint)
 
     return check
 
@@ -161,4 +163,4 @@ def context(value: Any, at: str) -> None:
     """A context of JSON-LD: addresses, or objects that name prefixes."""
     for each in value if isinstance(value, list) else [value]:
         if not isinstance(each, dict) and not is_uri(each):
-            raise Fault(say("{0}: neither an address nor an object", at))
+            raise EpcisFieldError(say("{0}: neither an address nor an object", at))

@@ -15,9 +15,9 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.exchange.epcis import vocabulary as cbv
 from p2pmed.medical.exchange.epcis.contexts import prefixes
 from p2pmed.medical.exchange.epcis.identifiers import pattern
-from p2pmed.medical.exchange.epcis.members import CONTEXT, is_uri
+from p2pmed.medical.exchange.epcis.members import JSON_LD_CONTEXT, is_uri
 from p2pmed.medical.exchange.epcis.terms import extension, normalised_value, number_of
-from p2pmed.medical.exchange.epcis.times import moment_ms
+from p2pmed.medical.exchange.epcis.times import parse_epcis_time
 from p2pmed.sentences import say
 from p2pmed.values import Value
 
@@ -88,12 +88,12 @@ def read_query(requested: Mapping[str, Any], spaces: Mapping[str, str] | None = 
     """Parameters by name; a value is a text, a number, or a list of them. ``spaces`` are namespaces
     by prefix, beside those of an ``@context`` within. Raises ``QueryFault``.
     """
-    known = {**prefixes(requested.get(CONTEXT)), **(spaces or {})}
+    known = {**prefixes(requested.get(JSON_LD_CONTEXT)), **(spaces or {})}
     conditions, reported = [], {}
     for name, value in requested.items():
         if name in ("orderBy", "orderDirection", "eventCountLimit", "maxEventCount"):
             reported[name] = value
-        elif name != CONTEXT:
+        elif name != JSON_LD_CONTEXT:
             conditions.append(_condition(name, value, known))
     if "eventCountLimit" in reported and "maxEventCount" in reported:
         raise QueryFault.of("maxEventCount", "not together with eventCountLimit")
@@ -257,7 +257,7 @@ def _existing(name: str, field: str, value: Any, known: Mapping[str, str]) -> Co
 
 
 def _timed(name: str, operator: str, field: str, value: Any) -> Condition:
-    moment = moment_ms(str(value).replace(" ", "+"))  # a plus sign that was not encoded
+    moment = parse_epcis_time(str(value).replace(" ", "+"))  # a plus sign that was not encoded
     if moment is None:
         raise QueryFault(say("{0}: not a moment such as 2026-07-22T06:45:00+02:00", name))
     if field in ("eventTime", "recordTime"):

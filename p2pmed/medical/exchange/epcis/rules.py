@@ -13,7 +13,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.fields import FieldFault, gtin_check_digit
@@ -110,7 +110,7 @@ def _fine(act: Act[Captured], view: View) -> None:
     _fine,
     ordered=False,
     prunable=True,
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
     traits=(NotSealed.PUBLIC,),
 )
 def _keep(act: Act[Captured], view: View) -> None:

@@ -21,8 +21,8 @@ from typing import Any, Final
 
 from p2pmed.medical.exchange.epcis import vocabulary as cbv
 from p2pmed.medical.exchange.epcis.members import (
-    CONTEXT,
-    Fault,
+    JSON_LD_CONTEXT,
+    EpcisFieldError,
     Rule,
     context,
     either,
@@ -70,9 +70,11 @@ _NUMBERS: Final[Mapping[str, Rule]] = dict.fromkeys(
 
 def _measured(value: Any, at: str) -> None:
     if not is_uri(value) and not (isinstance(value, str) and _QUANTITY.match(value)):
-        raise Fault(say("{0}: no quantity such as Temperature, and no address", at))
+        raise EpcisFieldError(say("{0}: no quantity such as Temperature, and no address", at))
     if _VOC.match(value):
-        raise Fault(say("{0}: write it without its address", at), hint="such as Temperature")
+        raise EpcisFieldError(
+            say("{0}: write it without its address", at), hint="such as Temperature"
+        )
 
 
 _REPORT: Final = record(
@@ -98,7 +100,7 @@ _REPORT: Final = record(
 def _report(value: Any, at: str) -> None:
     _REPORT(value, at)
     if "type" not in value and "exception" not in value:
-        raise Fault(say("{0}.type: it is missing", at))
+        raise EpcisFieldError(say("{0}.type: it is missing", at))
 
 
 _SENSORS: Final = listed(
@@ -118,14 +120,14 @@ _SENSORS: Final = listed(
 def _persistent(value: Any, at: str) -> None:
     record({"set": _SOME, "unset": _SOME}, names="none")(value, at)
     if not value:
-        raise Fault(say("{0}: neither set nor unset", at))
+        raise EpcisFieldError(say("{0}: neither set nor unset", at))
 
 
 # --- events --------------------------------------------------------------------------------
 
 
 _EVERY: Final[Mapping[str, Rule]] = {
-    CONTEXT: context,
+    JSON_LD_CONTEXT: context,
     "type": text,
     "eventTime": time,
     "recordTime": time,
@@ -231,16 +233,16 @@ FIELDS: Final = frozenset(
 
 
 def check_event(event: Any, at: str = "") -> None:
-    """Raises ``Fault`` unless it is an event of EPCIS 2.0, or of a type with a prefix."""
+    """Raises ``EpcisFieldError`` unless it is an event of EPCIS 2.0, or of a type with a prefix."""
     if not isinstance(event, dict):
-        raise Fault(say("{0}: not an object", at or "event"))
+        raise EpcisFieldError(say("{0}: not an object", at or "event"))
     kind = event.get("type")
     if not is_uri(kind) and (not isinstance(kind, str) or kind not in EVENTS):
         hint = say("one of {0}", ", ".join(cbv.EVENT_TYPES))
-        raise Fault(say("{0}: no type of events", within(at, "type")), hint=hint)
+        raise EpcisFieldError(say("{0}: no type of events", within(at, "type")), hint=hint)
     EVENTS.get(str(kind), _OTHER)(event, at)
     for fault in _beside(event):
-        raise Fault(say("{0}", within(at, fault)))
+        raise EpcisFieldError(say("{0}", within(at, fault)))
 
 
 def _beside(event: Mapping[str, Any]) -> Iterator[str]:
@@ -289,7 +291,7 @@ _VOCABULARIES: Final = listed(
 )
 _MASTER: Final = record({"vocabularyList": _VOCABULARIES}, names="any")
 _HEAD: Final[Mapping[str, Rule]] = {
-    CONTEXT: context,
+    JSON_LD_CONTEXT: context,
     "id": uri,
     "type": text,
     "schemaVersion": matching(r"\A\d+(?:\.\d+)*\Z", "a version such as 2.0"),
@@ -311,7 +313,7 @@ DOCUMENTS: Final[Mapping[str, Rule]] = {
             "epcisHeader": record({"epcisMasterData": _MASTER}),
             "epcisBody": record({"eventList": listed(_any)}, ["eventList"], names="any"),
         },
-        [CONTEXT, "schemaVersion", "creationDate", "epcisBody"],
+        [JSON_LD_CONTEXT, "schemaVersion", "creationDate", "epcisBody"],
     ),
     "EPCISQueryDocument": record(
         {
@@ -333,20 +335,20 @@ DOCUMENTS: Final[Mapping[str, Rule]] = {
                 ["queryResults"],
             ),
         },
-        [CONTEXT, "epcisBody"],
+        [JSON_LD_CONTEXT, "epcisBody"],
     ),
 }
 
 
 def check_document(document: Any) -> None:
-    """Raises ``Fault`` unless it is a document of EPCIS 2.0. Its events are ``check_event``'s."""
+    """Raises ``EpcisFieldError`` unless it is an EPCIS 2.0 document. Events: ``check_event``."""
     kind = document.get("type") if isinstance(document, dict) else None
     rule = DOCUMENTS.get(kind) if isinstance(kind, str) else None
     if rule is None:
-        raise Fault.of("type", "neither EPCISDocument nor EPCISQueryDocument")
+        raise EpcisFieldError.of("type", "neither EPCISDocument nor EPCISQueryDocument")
     rule(document, "")
 
 
 def check_master_data(vocabularies: Any, at: str) -> None:
-    """Raises ``Fault`` unless it is a list of vocabularies."""
+    """Raises ``EpcisFieldError`` unless it is a list of vocabularies."""
     _VOCABULARIES(vocabularies, at)

@@ -16,7 +16,7 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.aio.threads import OnLoop, in_thread, in_thread_if_large
 from p2pmed.aio.write_locks import WorkLock
 from p2pmed.functions.answers import Written
-from p2pmed.functions.function import Says, act, counts_as
+from p2pmed.functions.function import Says, act, counts_as_operation
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.references import references
 from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
@@ -40,7 +40,7 @@ from p2pmed.medical.exchange.epcis.earlier_events import (
     receipts_before,
 )
 from p2pmed.medical.exchange.epcis.index import Index, mark_of
-from p2pmed.medical.exchange.epcis.members import Fault
+from p2pmed.medical.exchange.epcis.members import EpcisFieldError
 from p2pmed.medical.exchange.epcis.query_language import read_query
 from p2pmed.medical.exchange.epcis.rules import (
     ACTS_MAX,
@@ -74,7 +74,7 @@ Body: TypeAlias = Wire | Callable[[Sequence[bytes]], Wire]
 """Of a transaction, or what makes it from the ids of those before it."""
 
 
-class Doubled(Fault):
+class Doubled(EpcisFieldError):
     """An event of this id is here, and says something else."""
 
 
@@ -171,10 +171,10 @@ class Epcis:
 
     # --- for the HTTP interface ---------------------------------------------------------------
 
-    @counts_as("capture", turn=TurnMode.NONE)
+    @counts_as_operation("capture", turn=TurnMode.NONE)
     async def keep(
         self, document: Document, *, proceed: bool, tally: Tally | None = None
-    ) -> list[Fault]:
+    ) -> list[EpcisFieldError]:
         """Store an EPCIS document's events durably, and return the errors of invalid ones.
 
         If there are any, nothing is stored unless ``proceed``. Known events are left unchanged.
@@ -193,10 +193,12 @@ class Epcis:
             if document.vocabularies:
                 whole = as_json(master_data(document.vocabularies))
                 if _is_too_long(whole, raw := packed(whole)):
-                    raise Fault.of("vocabularyList", "too long; say it in several documents")
+                    raise EpcisFieldError.of(
+                        "vocabularyList", "too long; say it in several documents"
+                    )
                 bodies.append(Captured(event=raw))
             if len(bodies) > STEPS_AT_ONCE_MAX:
-                raise Fault.of(
+                raise EpcisFieldError.of(
                     "eventList", "it moves too many packs at once", hint="send it in parts"
                 )
             if bodies:
@@ -206,11 +208,11 @@ class Epcis:
 
     async def _new(
         self, events: Sequence[Mapping[str, Any]]
-    ) -> tuple[list[tuple[Mapping[str, Any], bytes]], list[Fault]]:
+    ) -> tuple[list[tuple[Mapping[str, Any], bytes]], list[EpcisFieldError]]:
         """Events that are not here, with their bytes; faults of those that cannot be."""
         found: dict[bytes, tuple[Mapping[str, Any], bytes]] = {}
         names: dict[str, bytes] = {}
-        faults: list[Fault] = []
+        faults: list[EpcisFieldError] = []
         for number, event in enumerate(events):
             if number % A_SLICE == 0:
                 await yield_to_loop()
@@ -222,7 +224,9 @@ class Epcis:
             if mark in marks or mark in found:
                 continue
             if _is_too_long(whole, raw):
-                faults.append(Fault(f"eventList[{number}]: too long; say it in several events"))
+                faults.append(
+                    EpcisFieldError(f"eventList[{number}]: too long; say it in several events")
+                )
             elif marks and not declared:
                 faults.append(Doubled(f"eventList[{number}].eventID: another event has it"))
             else:
@@ -239,7 +243,7 @@ class Epcis:
         async for at in self._desk.paced(order, A_SLICE):
             (event, raw), movements_made = events[at], next(movements)
             if len(movements_made) > ACTS_MAX:
-                raise Fault.of(
+                raise EpcisFieldError.of(
                     "eventList",
                     "{0} moves packs of more than {1} shipments or lots",
                     str(event["eventID"])[:128],

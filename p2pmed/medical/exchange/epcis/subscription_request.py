@@ -8,7 +8,7 @@ from datetime import timedelta
 from typing import Any, Final
 
 from p2pmed.medical.exchange.epcis.query_language import QueryFault
-from p2pmed.medical.exchange.epcis.times import moment_ms
+from p2pmed.medical.exchange.epcis.times import parse_epcis_time
 from p2pmed.sentences import say
 from p2pmed.system.local_time import utc_at
 from p2pmed.values import Redacted, Value
@@ -82,7 +82,7 @@ def read_subscription(body: Any) -> Wanted:
     if requested is not None and "stream" in body:
         raise QueryFault.of("schedule", "not together with stream")
     since = body.get("initialRecordTime")
-    since_ms = moment_ms(str(since)) if since is not None else None
+    since_ms = parse_epcis_time(str(since)) if since is not None else None
     if since is not None and since_ms is None:
         raise QueryFault.of("initialRecordTime", "not a moment such as 2026-07-22T06:45:00+02:00")
     return Wanted(

@@ -11,8 +11,8 @@ from typing import Any, Final, TypeAlias
 
 from p2pmed.medical.exchange.epcis.contexts import expanded, prefixes
 from p2pmed.medical.exchange.epcis.identifiers import canonical
-from p2pmed.medical.exchange.epcis.members import CONTEXT
-from p2pmed.medical.exchange.epcis.times import moment_ms
+from p2pmed.medical.exchange.epcis.members import JSON_LD_CONTEXT
+from p2pmed.medical.exchange.epcis.times import parse_epcis_time
 from p2pmed.medical.exchange.epcis.vocabulary import word
 
 Term: TypeAlias = tuple[str, str, float | None]
@@ -54,7 +54,7 @@ def number_of(value: Any) -> float | None:
     if isinstance(value, bool):
         return None
     text = str(value)
-    moment = moment_ms(text)
+    moment = parse_epcis_time(text)
     if moment is not None:
         return float(moment)
     try:
@@ -75,7 +75,7 @@ def _term(name: str, value: Any) -> Term:
 
 def terms(event: Mapping[str, Any]) -> Iterator[Term]:
     """All of an event that has its context; one may come twice."""
-    known = prefixes(event.get(CONTEXT))
+    known = prefixes(event.get(JSON_LD_CONTEXT))
     yield _term("eventType", event["type"])
     for name in TEXT_FIELDS:
         if name in event:

@@ -16,7 +16,7 @@ _TIME: Final = re.compile(
 )
 
 
-def moment_ms(text: str) -> int | None:
+def parse_epcis_time(text: str) -> int | None:
     """Milliseconds since 1970 (UTC), rounded; ``None`` if it is no moment.
 
     >>> moment_ms("1970-01-01T01:00:01.0005+01:00")
@@ -40,7 +40,7 @@ def moment_ms(text: str) -> int | None:
     return seconds * 1_000 + round(int(part) / 1_000)
 
 
-def written(ms: int) -> str:
+def epcis_time_text(ms: int) -> str:
     """A moment in UTC, with milliseconds.
 
     >>> written(1000)

@@ -14,7 +14,7 @@ from xml.sax.saxutils import escape, quoteattr
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.exchange.epcis.contexts import expanded, prefixes
 from p2pmed.medical.exchange.epcis.from_xml import ITEMS
-from p2pmed.medical.exchange.epcis.members import CONTEXT
+from p2pmed.medical.exchange.epcis.members import JSON_LD_CONTEXT
 from p2pmed.medical.exchange.epcis.vocabulary import EVENT_TYPES, MEASUREMENTS, SENSOR_ALERTS, urn
 from p2pmed.sentences import say
 
@@ -71,7 +71,7 @@ def xml_document(document: Mapping[str, Any]) -> bytes:
     """A query document in XML. Raises ``InvalidTransaction`` for what XML cannot say."""
     results = document["epcisBody"]["queryResults"]
     events = results["resultsBody"]["eventList"]
-    reported = "".join(_event(each, document[CONTEXT]) for each in events)
+    reported = "".join(_event(each, document[JSON_LD_CONTEXT]) for each in events)
     subscription = results.get("subscriptionID", "")
     name = f"<subscriptionID>{escape(subscription)}</subscriptionID>" if subscription else ""
     return (
@@ -90,9 +90,9 @@ def _event(event: Mapping[str, Any], context: Any) -> str:
         raise InvalidTransaction(
             say("{0}: XML has no such type of events", kind), hint="ask for JSON"
         )
-    known = prefixes(event.get(CONTEXT, context))
+    known = prefixes(event.get(JSON_LD_CONTEXT, context))
     order = (*HEAD, "certificationInfo", *ORDER[kind], *TAIL)
-    inner = "".join(_members(event, order, known, {CONTEXT, "type"}))
+    inner = "".join(_members(event, order, known, {JSON_LD_CONTEXT, "type"}))
     used = dict.fromkeys(_PREFIX.findall(inner))
     spaces = "".join(f" xmlns:{each}={quoteattr(known[each])}" for each in used if each in known)
     return f"<{kind}{spaces}>{inner}</{kind}>"

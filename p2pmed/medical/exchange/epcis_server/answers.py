@@ -127,7 +127,7 @@ async def read_body(request: web.Request) -> bytes:
 
 
 def json_of(call: EpcisRequest) -> Any:
-    """The body, where it is JSON. Raises ``EpcisError`` or ``Fault``."""
+    """The body, where it is JSON. Raises ``EpcisError`` or ``EpcisFieldError``."""
     if not call.body or not call.request.content_type.endswith("json"):
         raise EpcisError(415, "this is sent as JSON", hint=say("Content-Type: {0}", JSON))
     return from_json(call.body)

@@ -15,12 +15,12 @@ from p2pmed.medical.exchange.epcis import (
     QueryFault,
     as_json,
     as_links,
+    epcis_time_text,
     events_of,
     from_json,
     normalised_value,
     query_document,
     read_query,
-    written,
     xml_document,
 )
 from p2pmed.medical.exchange.epcis import vocabulary as cbv
@@ -106,7 +106,7 @@ class EventQueries:
         events = [event for number in numbers if (event := await index.read(number))]
         return query_document(
             await asyncio.to_thread(as_links, events) if links else events,
-            created=written(self._node.desk.clock.wall_ms()),
+            created=epcis_time_text(self._node.desk.clock.wall_ms()),
             query=name,
             subscription=subscription,
         )

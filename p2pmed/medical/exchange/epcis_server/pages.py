@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlencode
 
-from p2pmed.medical.exchange.epcis import QueryFault, written
+from p2pmed.medical.exchange.epcis import QueryFault, epcis_time_text
 from p2pmed.medical.exchange.epcis_server.answers import EpcisError, EpcisRequest
 from p2pmed.values import Value
 
@@ -102,6 +102,6 @@ class Pages:
         here = str(call.request.url.with_query(None))
         headers = {
             "Link": f'<{here}?{query}>; rel="next"',
-            "GS1-Next-Page-Token-Expires": written(until),
+            "GS1-Next-Page-Token-Expires": epcis_time_text(until),
         }
         return Page(items[:count], headers, items, size)

@@ -17,13 +17,13 @@ from p2pmed.app.web.guard import bearer
 from p2pmed.app.web.idempotency import Idempotent
 from p2pmed.errors import P2pmedError
 from p2pmed.medical.exchange.epcis import (
-    CONTEXT,
+    JSON_LD_CONTEXT,
     Document,
-    Fault,
+    EpcisFieldError,
     Tally,
     TooLarge,
+    epcis_time_text,
     read_document,
-    written,
 )
 from p2pmed.medical.exchange.epcis_server import ROOT
 from p2pmed.medical.exchange.epcis_server.answers import (
@@ -295,7 +295,7 @@ class Capturing:
         if document.faults:
             raise document.faults[0]
         if len(document.events) != 1:
-            raise Fault.of("event", "one is kept here", hint="documents go to /capture")
+            raise EpcisFieldError.of("event", "one is kept here", hint="documents go to /capture")
         (event,) = document.events
         name, declared = str(event["eventID"]), "errorDeclaration" in event
         index = self._node.epcis.index
@@ -305,7 +305,9 @@ class Capturing:
         for fault in await self._node.epcis.keep(document, proceed=False):
             raise fault
         headers = {"Location": address(call.base, "events", name)}
-        return json_answer({CONTEXT: event[CONTEXT], **event}, status=201, headers=headers)
+        return json_answer(
+            {JSON_LD_CONTEXT: event[JSON_LD_CONTEXT], **event}, status=201, headers=headers
+        )
 
     def _now(self) -> str:
-        return written(self._node.desk.clock.wall_ms())
+        return epcis_time_text(self._node.desk.clock.wall_ms())

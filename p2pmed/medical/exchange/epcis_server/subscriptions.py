@@ -24,11 +24,11 @@ from p2pmed.medical.exchange.epcis import (
     Query,
     Wanted,
     as_json,
+    epcis_time_text,
     events_of,
     from_json,
     read_query,
     read_subscription,
-    written,
 )
 from p2pmed.medical.exchange.epcis_server import KIND
 from p2pmed.medical.exchange.epcis_server.answers import (
@@ -183,7 +183,7 @@ class Subscriptions:
             links=call.links,
             wanted=wanted,
             reader=call.reader,
-            created=written(self._node.desk.clock.wall_ms()),
+            created=epcis_time_text(self._node.desk.clock.wall_ms()),
             after=index.last if wanted.since_ms is None else 0,
             frontier=dict(self._node.desk.logs.readable_ends()) if wanted.since_ms is None else {},
         )
@@ -257,7 +257,7 @@ class Subscriptions:
                         await asyncio.sleep(AGAIN_S)
                         continue
                     subscription.after = max([subscription.after, *some])
-                    subscription.last = written(self._node.desk.clock.wall_ms())
+                    subscription.last = epcis_time_text(self._node.desk.clock.wall_ms())
                     found = found[len(some) :]
                     if not found:
                         subscription.frontier = ends

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.exchange.fhir_files.file_import import Importer, Refused
@@ -18,4 +18,4 @@ if TYPE_CHECKING:  # what other functions may import
 
 __all__ = ["Counts", "Importer", "Refused", "finish_follow_ups"]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())

@@ -17,13 +17,13 @@ from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.notes import NotedAnswer
-from p2pmed.functions.roles import ADMINISTRATOR, CARE
+from p2pmed.functions.roles import ADMIN_ROLES, CARE
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.medical.exchange.fhir_files.file_export import Exporter
 from p2pmed.medical.exchange.fhir_files.file_import import Importer, Refused
 from p2pmed.medical.exchange.fhir_files.sources import find_files
 from p2pmed.medical.exchange.health_cards import TakenCard, check_card, keep_card
-from p2pmed.medical.patient.importing import Answers
+from p2pmed.medical.patient.importing import ImportAnswers
 from p2pmed.node.status.progress import Report, report_figures, silent
 from p2pmed.storage.named_files import local_path
 from p2pmed.values import asdict
@@ -124,7 +124,7 @@ class Imports:
         self._node = node
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example="patients/",
         words=formatters.imported,
         good="complete",
@@ -171,7 +171,7 @@ class Imports:
         if not paths:
             raise Invalid.of("paths", "at least one file or folder is needed")
         found = await in_thread(lambda: find_files(list(paths)))
-        answers = Answers(patient=patient or b"", new=new, server=server, own=own)
+        answers = ImportAnswers(patient=patient or b"", new=new, server=server, own=own)
         importer = Importer(self._node, lambda reported: report_figures(report, reported), answers)
         importer.on_question = partial(self._node.intake.hold, answers)
         await importer.run(found.files)
@@ -230,9 +230,7 @@ class Exports:
     def __init__(self, node: ExportsContext) -> None:
         self._node = node
 
-    @act(
-        ADMINISTRATOR, example="out/", words=formatters.exported, progress="report", reads_to="show"
-    )
+    @act(ADMIN_ROLES, example="out/", words=formatters.exported, progress="report", reads_to="show")
     async def fhir(
         self,
         folder: Annotated[

@@ -48,7 +48,7 @@ from p2pmed.medical.exchange.fhir_files.references import ReferenceTargets, name
 from p2pmed.medical.exchange.fhir_files.sources import ENDINGS
 from p2pmed.medical.exchange.resources import directory_of, known_to_ledger
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.fhir.labels import KEPT, kept_as
+from p2pmed.medical.fhir.labels import KEPT, with_category_label
 from p2pmed.medical.fhir.meals import with_fasting_status
 from p2pmed.medical.fhir.references import is_everywhere, made_up_url
 from p2pmed.medical.fhir.resources import SKELETON_TYPE, join_bundle, read_skeleton
@@ -61,9 +61,9 @@ from p2pmed.medical.record.access.returned_records import without_withdrawn
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.records import all_versions, first_version, record_row
+from p2pmed.medical.record.records import all_record_versions, first_record_version, record_row
 from p2pmed.medical.record.subject import led_to
-from p2pmed.medical.record.unlinkable_notes import NOTE
+from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.sentences import say
 from p2pmed.storage.files import disk_error, raising_disk_errors
 from p2pmed.system.files import FOLDER_MODE, PartFile, make_private
@@ -273,7 +273,7 @@ class Exporter:
         named = self._named.setdefault(subject, {})
         firsts = {}
         async for record in self._node.desk.paced(resources, RECORDS_A_SLICE):
-            firsts[record] = first_version(self._node.state(), record)
+            firsts[record] = first_record_version(self._node.state(), record)
         size = sum(map(len, (*resources.values(), *skeletons.values())))
         named |= await self._node.desk.by_size(size, names_of_records, firsts, resources, skeletons)
 
@@ -384,7 +384,7 @@ class Exporter:
     def _current(self, record: bytes) -> bytes:
         """The version of a record that holds; empty if none does."""
         state = self._node.state()
-        versions = all_versions(state, record) if len(record) == 32 else []
+        versions = all_record_versions(state, record) if len(record) == 32 else []
         return next((each for each in reversed(versions) if not _is_changed(state, each)), b"")
 
     async def _address_of(self, patient: bytes, subject: bytes) -> Target:
@@ -404,7 +404,7 @@ class Exporter:
     def _apart_entries(self, subject: bytes) -> list[Entry]:
         known = [
             # A note under the pseudonym is a referral's addendum, and no record.
-            *(each for each in self._node.patients.about(subject) if each.kind != NOTE),
+            *(each for each in self._node.patients.about(subject) if each.kind != RECORD_NOTE_TYPE),
             *self._node.timelines.apart.entries(subject),
         ]
         return [*{e.id: e for e in known if e.kind in self._node.timelines.apart.kinds}.values()]
@@ -514,7 +514,7 @@ def _labelled(resource: bytes, category: Category | None) -> bytes:
     if category is None or category not in KEPT:
         return resource
     members = parse_json(resource, "resource")
-    made = kept_as(members, category)
+    made = with_category_label(members, category)
     return resource if made == members else encode_json(made)
 
 

@@ -36,12 +36,12 @@ from p2pmed.medical.fhir.bundle_slices import refusal_with_hint
 from p2pmed.medical.fhir.resources import read_skeleton
 from p2pmed.medical.patient.importing import (
     THINGS,
-    Answers,
     Document,
+    ImportAnswers,
     ImportJournal,
     Memory,
     Persons,
-    Question,
+    UnclearIdentity,
     UnknownPatient,
     from_own_system,
     journal_key,
@@ -108,21 +108,21 @@ class Importer:
         self,
         node: _ImportingContext,
         report: Report,
-        answers: Answers | None = None,
+        answers: ImportAnswers | None = None,
         memory: Memory | None = None,
     ) -> None:
         self.counts = Counts()
-        self.on_question: Callable[[str, bytes, Question], Awaitable[object]] = _pass_over
+        self.on_question: Callable[[str, bytes, UnclearIdentity], Awaitable[object]] = _pass_over
         """Is given the name and contents of a refused file on which a person can decide."""
         self.refused: list[Refused] = []
         self.left_out: list[Refused] = []
         """Lines and resources of files that were taken in without them."""
         self.misdated: list[Refused] = []
         self.other_patients: dict[bytes, None] = {}
-        """The patients whom files were about besides ``Answers.patient``, if that is given."""
+        """The patients whom files were about besides ``ImportAnswers.patient``, if given."""
         self._node = node
         self._report = report
-        self._answers = answers or Answers()
+        self._answers = answers or ImportAnswers()
         self._journal = ImportJournal(node.desk.disk, journal_key(node.keys.signing_seed))
         self._persons = Persons(node, self._journal, self._answers, memory)
         self._writer = Writer(node, self._journal, self._persons, self.counts)
@@ -173,7 +173,7 @@ class Importer:
         await self._take(_ReadAhead(file=file, more=False, raw=raw, key=key, document=document))
 
     async def who(self, raw: bytes) -> bytes | None:
-        """The known patient whom a FHIR Patient means, if any. Raises ``Question``."""
+        """The known patient whom a FHIR Patient means, if any. Raises ``UnclearIdentity``."""
         document = await in_thread_if_large(len(raw), self._documents.read, raw)
         await self._node.catch_up()
         self._persons.look_again()
@@ -246,7 +246,7 @@ class Importer:
                     raise
                 except P2pmedError as error:
                     self.refused.append(Refused(file.name, refusal_with_hint(error)))
-                    if isinstance(error, Question) and error.candidates:
+                    if isinstance(error, UnclearIdentity) and error.candidates:
                         await self.on_question(file.name, read.raw, error)
                 self._done += 1
                 self._report_progress()
@@ -356,7 +356,7 @@ class Importer:
         self.counts.bytes_in += len(read.raw)
 
 
-async def _pass_over(name: str, raw: bytes, question: Question) -> None:
+async def _pass_over(name: str, raw: bytes, question: UnclearIdentity) -> None:
     """The file is only listed as refused."""
 
 

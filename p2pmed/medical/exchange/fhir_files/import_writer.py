@@ -29,23 +29,23 @@ from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.patient.importing import (
     IMPORTED,
     ImportJournal,
+    ImportJournalRow,
     Persons,
     Plan,
     Planner,
-    Row,
     Things,
     following_up,
 )
 from p2pmed.medical.patient.importing.file_record import FileName, file_record
-from p2pmed.medical.record.access.record_category import as_chosen, record_sealer
+from p2pmed.medical.record.access.record_category import record_sealer, with_chosen_category
 from p2pmed.medical.record.access.returned_records import (
     CORRECTED,
-    going_back,
+    referral_for_return,
     result_drafts,
     returned_entry,
     sealed_result,
 )
-from p2pmed.medical.record.arriving_resources import Arriving
+from p2pmed.medical.record.arriving_resources import ArrivingResource
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import RecordDraft
@@ -243,13 +243,15 @@ class Writer:
     async def _decide(self, plan: Plan) -> None:
         """Give each resource its final category, before anything is written in the open."""
         new = {plan.subjects[index] for index in plan.new}
-        entries, found = plan.document.bundle.entries, dict[bytes, list[Arriving]]()
+        entries, found = plan.document.bundle.entries, dict[bytes, list[ArrivingResource]]()
         async for at in self._node.desk.paced(plan.places):
             patient, resource = plan.subjects[at], plan.resources[at]
-            arriving = Arriving(
+            arriving = ArrivingResource(
                 place=at,
                 # Of a new patient, the file is all the context that there is.
-                resource=as_chosen(resource, resource.category) if patient in new else resource,
+                resource=with_chosen_category(resource, resource.category)
+                if patient in new
+                else resource,
                 url=entries[at].full_url or "",
                 supersedes=plan.steps[at].supersedes,
             )
@@ -298,7 +300,7 @@ class Writer:
     def _goes_back(self, plan: Plan, index: int) -> bool:
         """Whether a resource is sealed under a referral's key, or replaces one that is."""
         subject, category = plan.subjects[index], plan.resources[index].category
-        lacks_key = subject in plan.frameless and going_back(self._node, subject, category)
+        lacks_key = subject in plan.frameless and referral_for_return(self._node, subject, category)
         return bool(lacks_key or returned_entry(self._node, plan.steps[index].supersedes))
 
     async def _result(self, plan: Plan, index: int, before: int) -> list[Draft]:
@@ -348,7 +350,7 @@ class Writer:
                     subject, notes[subject], plan.rings[subject], before=len(drafts)
                 )
 
-        def local(ids: Sequence[bytes]) -> list[Row]:
+        def local(ids: Sequence[bytes]) -> list[ImportJournalRow]:
             done = {index: ids[end] for index, end in ends.items()}
             plan.ids.update(done)
             return self.planner.written(plan, done)
@@ -406,7 +408,7 @@ class Writer:
         self.things.meet(plan.document, file.folder, plan.ids.items())
         named = self.things.rows(plan, file.folder)
 
-        def local(made: Sequence[bytes]) -> list[Row]:
+        def local(made: Sequence[bytes]) -> list[ImportJournalRow]:
             return [*self.planner.complete(plan, made[names - 1 :]), *named]
 
         await self._submit([*drafts, Draft(body=name, subject=home, refs=refs)], local)

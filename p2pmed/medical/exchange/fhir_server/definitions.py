@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 
 import msgspec
 
-from p2pmed.medical.care.terminology import Work, works
+from p2pmed.medical.care.terminology import TerminologyRow, loaded_terminologies
 from p2pmed.medical.exchange.fhir_server.requests import (
     READS,
     Answer,
@@ -28,7 +28,7 @@ from p2pmed.medical.fhir.rest.search_parser import COUNT, COUNT_MAX
 from p2pmed.medical.fhir.rest.served_resources import Version, given
 from p2pmed.medical.fhir.rest.terms import folded
 from p2pmed.sentences import say
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.node_types import Node
@@ -64,14 +64,14 @@ class Definitions:
     async def _all(self, kind: str) -> list[Given]:
         """The newest version of each, in the order of their ids."""
         found = await self._node.desk.library.read(
-            lambda rows: tuple(works(rows, "type = ? AND newest", (kind,)))
+            lambda rows: tuple(loaded_terminologies(rows, "type = ? AND newest", (kind,)))
         )
         return sorted(map(_given, found), key=lambda each: each.id)
 
 
-def _given(work: Work) -> Given:
-    name = digest("p2pmed library", f"{work.type} {work.url}".encode()).hex()
-    version = digest("p2pmed version", work.body.encode()).hex()
+def _given(work: TerminologyRow) -> Given:
+    name = labelled_digest("p2pmed library", f"{work.type} {work.url}".encode()).hex()
+    version = labelled_digest("p2pmed version", work.body.encode()).hex()
     result = Version(type=work.type, id=name, version=version, updated_ms=work.loaded)
     return Given(
         type=work.type,

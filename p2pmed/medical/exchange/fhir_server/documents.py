@@ -16,14 +16,14 @@ from p2pmed.medical.fhir.bundle_slices import split_bundle
 from p2pmed.medical.fhir.rest.changes import BUNDLE_VALUES_MAX, check_size
 from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
 from p2pmed.medical.fhir.rest.served_resources import led_to, references
-from p2pmed.medical.patient.importing import Answers, Question, UnknownPatient
+from p2pmed.medical.patient.importing import ImportAnswers, UnclearIdentity, UnknownPatient
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
     from p2pmed.medical.node_types import Node
 
 WHOLE: Final = ("document", "collection", "message")
-OWN: Final = Answers(own=True)
+OWN: Final = ImportAnswers(own=True)
 """A program with a token is this facility's own system."""
 
 
@@ -59,7 +59,7 @@ async def take_document(node: Node, call: FhirRequest) -> Answer:
     raw = await node.desk.by_size(len(call.body), relative, call.body)
     try:
         counts = await node.intake.take(raw, FHIR_DOOR, OWN)
-    except Question as question:
+    except UnclearIdentity as question:
         return await waits(node, raw, question)
     except UnknownPatient as error:
         hint = "put the Patient into the Bundle, or refer to one of this server"
@@ -69,7 +69,7 @@ async def take_document(node: Node, call: FhirRequest) -> Answer:
     return json_answer(msgspec.json.encode(result), status=201 if counts.resources else 200)
 
 
-async def waits(node: Node, raw: bytes, question: Question, status: int = 202) -> Answer:
+async def waits(node: Node, raw: bytes, question: UnclearIdentity, status: int = 202) -> Answer:
     """Keep a request until a person has said who its patient is, and tell the client so."""
     if not question.candidates:
         raise question

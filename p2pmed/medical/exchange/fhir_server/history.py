@@ -13,7 +13,7 @@ from urllib.parse import urlencode
 from p2pmed.medical.exchange.fhir_server.requests import FhirRequest, version_entry
 from p2pmed.medical.exchange.fhir_server.search_results import PAGE_MIB_MAX, number_in
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Given, Store, is_given
-from p2pmed.medical.exchange.resources import How, Position, Row
+from p2pmed.medical.exchange.resources import Position, ResourceIndexRow, ResourceState
 from p2pmed.medical.fhir.rest import sets
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.rest.parameters import resource_types
@@ -46,7 +46,7 @@ async def feed(store: Store, call: FhirRequest) -> bytes:
     given = {(each.type, each.id): each for each in await store.open(rows)}
     entries = []
     for row in rows:
-        if row.how is How.DELETED and is_given(row.patient, row.type):
+        if row.how is ResourceState.DELETED and is_given(row.patient, row.type):
             gone = Given(
                 type=row.type, id=row.id, version=row.version, updated_ms=row.updated_ms, raw=b""
             )
@@ -70,7 +70,7 @@ def _position(text: str | None) -> Position | None:
     return int(found[1]), found[2], found[3]
 
 
-def _fitting(store: Store, rows: Sequence[Row]) -> Sequence[Row]:
+def _fitting(store: Store, rows: Sequence[ResourceIndexRow]) -> Sequence[ResourceIndexRow]:
     space = PAGE_MIB_MAX << 20
     for count, row in enumerate(rows):
         if (space := space - store.size(row)) < 0:

@@ -23,9 +23,21 @@ from p2pmed.medical.exchange.fhir_server.requests import version_of
 from p2pmed.medical.exchange.fhir_server.search_results import Searching
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Given, Store, is_given
 from p2pmed.medical.exchange.fhir_server.tasks import change_task, check_task
-from p2pmed.medical.exchange.resources import AND_DELETED, DELETED, REDACTED, How, Row, directory_of
+from p2pmed.medical.exchange.resources import (
+    AND_DELETED,
+    DELETED,
+    REDACTED,
+    ResourceIndexRow,
+    ResourceState,
+    directory_of,
+)
 from p2pmed.medical.fhir.json import canonical_json, encode_json, parse_json
-from p2pmed.medical.fhir.references import is_uuid, names_of, read_pointer, read_search
+from p2pmed.medical.fhir.references import (
+    is_uuid,
+    parse_fhir_reference,
+    read_search,
+    reference_spellings,
+)
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.fhir.rest.changes import check_size
 from p2pmed.medical.fhir.rest.outcomes import RestError
@@ -64,9 +76,9 @@ from p2pmed.medical.patient.importing import (
 )
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.opener import parse_record
-from p2pmed.medical.record.access.record_category import as_chosen, decide
+from p2pmed.medical.record.access.record_category import decide_categories, with_chosen_category
 from p2pmed.medical.record.access.returned_records import CORRECTED, returned_entry
-from p2pmed.medical.record.records import RecordRetract, all_versions, record_row
+from p2pmed.medical.record.records import RecordRetract, all_record_versions, record_row
 from p2pmed.medical.record.retractions import amendment, retraction, sealed_ahead
 from p2pmed.medical.supply.medicines.imported_orders import REVIEWED
 from p2pmed.mesh.membership import member
@@ -132,10 +144,10 @@ class Writing:
 
     async def known(
         self, resource: Resource, *, is_change: bool, patient: bytes | None = None
-    ) -> Row | None:
+    ) -> ResourceIndexRow | None:
         """The referred patient whom a Patient means, or what another resource repeats or corrects.
 
-        Raises ``Question`` if a person must say who the patient is.
+        Raises ``UnclearIdentity`` if a person must say who the patient is.
         """
         if resource.type == PATIENT:
             found = await self._node.intake.referred(resource.raw)
@@ -149,7 +161,7 @@ class Writing:
         earlier = self.way_back.earlier(said, is_change=is_change)
         return await self._row_of(patient, resource.type, earlier) if earlier else None
 
-    async def is_newer(self, row: Row, resource: Resource) -> bool:
+    async def is_newer(self, row: ResourceIndexRow, resource: Resource) -> bool:
         """Whether a resource that is ``known`` says something new."""
         if resource.type == PATIENT:
             return False
@@ -157,25 +169,25 @@ class Writing:
         earlier = self.way_back.earlier(said)
         return earlier is not None and not earlier.is_current
 
-    async def _row_of(self, patient: bytes, kind: str, earlier: Earlier) -> Row | None:
+    async def _row_of(self, patient: bytes, kind: str, earlier: Earlier) -> ResourceIndexRow | None:
         """The row of what was written here, also if it has closed since; none if it is deleted."""
         await self._store.index.whole([patient])
         if row := self._store.index.table.row(kind, earlier.first.hex()):
-            return None if row.how is How.DELETED else row
+            return None if row.how is ResourceState.DELETED else row
         if (entry := self._node.find(earlier.newest)) is None or entry.is_blank:
             return None
-        return Row(
+        return ResourceIndexRow(
             type=kind,
             id=earlier.first.hex(),
             patient=patient,
             record=entry.id,
             version=entry.id.hex(),
             updated_ms=entry.envelope.hlc >> 16,
-            how=How.HOLDS,
+            how=ResourceState.HOLDS,
             marks=(),
         )
 
-    async def _own_row(self, kind: str, name: str) -> Row:
+    async def _own_row(self, kind: str, name: str) -> ResourceIndexRow:
         """As ``Store.row``, and also what this device wrote under a referral that has ended."""
         try:
             return await self._store.row(kind, name)
@@ -191,11 +203,13 @@ class Writing:
                 return row
             raise
 
-    async def _went_back(self, patient: bytes, resource: Resource, row: Row | None) -> Receipt:
+    async def _went_back(
+        self, patient: bytes, resource: Resource, row: ResourceIndexRow | None
+    ) -> Receipt:
         """Write a resource about a referred patient, in the place of ``row`` or as a new one."""
         node, said = self._node, await self.way_back.said(patient, resource)
         await check_record(node, patient, resource, {}, amends=row is not None)
-        [resource] = await decide(node, patient, [resource])
+        [resource] = await decide_categories(node, patient, [resource])
         earlier = Earlier(first=bytes.fromhex(row.id), newest=row.record) if row else None
         with following_up(node.desk, {patient: ()}):
             receipt = await self.way_back.write(resource, said, earlier)
@@ -222,7 +236,7 @@ class Writing:
 
     async def only(
         self, kind: str, requested: str, base: str, *, withdrawn: bool = True
-    ) -> Row | None:
+    ) -> ResourceIndexRow | None:
         """The one resource that a search finds, if any. Raises ``RestError`` if there are more.
 
         What was entered in error counts: else a message that is sent again would bring it back.
@@ -298,7 +312,7 @@ class Writing:
 
     async def _thing(self, reference: str) -> bytes | None:
         """The drug or device of this server that a reference means, even if it was deleted."""
-        pointer = read_pointer(reference)
+        pointer = parse_fhir_reference(reference)
         if pointer is None or pointer.base or pointer.type not in THINGS:
             return None
         try:
@@ -340,14 +354,16 @@ class Writing:
         if not named or named[0].type not in ("", PATIENT):
             return None
         one = named[0]
-        pointer = read_pointer(one.reference)
+        pointer = parse_fhir_reference(one.reference)
         found = pointer and not pointer.base and self._store.owner(PATIENT, pointer.id)
         if found:
             return found
         journal = ImportJournal(
             self._node.inner.world.disk, journal_key(self._node.keys.signing_seed)
         )
-        people = {who for name in names_of(one.reference) for who in journal.referred(name)}
+        people = {
+            who for name in reference_spellings(one.reference) for who in journal.referred(name)
+        }
         if not people and one.number:
             system, _, value = one.number.partition("|")
             number = urlencode({"identifier": f"{escaped(system)}|{escaped(value)}"})
@@ -417,12 +433,12 @@ class Writing:
             )
         return await self._store.read(kind, name)
 
-    def _is_closed(self, row: Row) -> bool:
+    def _is_closed(self, row: ResourceIndexRow) -> bool:
         return self._store.index.table.row(row.type, row.id) is None and self.way_back.is_referred(
             row.patient
         )
 
-    async def task_changed(self, row: Row, resource: Resource) -> Receipt | None:
+    async def task_changed(self, row: ResourceIndexRow, resource: Resource) -> Receipt | None:
         """Accept or answer the referral whose Task ``row`` is."""
         check_task(self._node, row, resource.raw)
         before = await self._store.read(row.type, row.id)
@@ -448,7 +464,7 @@ class Writing:
         if kind == PATIENT:
             return await self._node.patients._secret_details.correct(row.patient, said.raw)
         if row.patient == directory_of(self._node):  # it is compared with no patient
-            said = as_chosen(said, said.category)
+            said = with_chosen_category(said, said.category)
             sealed = await sealed_ahead(self._node, row.record, said, row.patient)
             drafts = amendment(
                 self._node, row.record, said, row.patient, reason=CHANGED, sealed=sealed
@@ -466,7 +482,7 @@ class Writing:
             await self._node.medicines.review_stored(patient, [resource], {receipt.id})
         return receipt
 
-    async def patched(self, row: Row, raw: bytes) -> bytes:
+    async def patched(self, row: ResourceIndexRow, raw: bytes) -> bytes:
         """What holds, with a patch applied. Raises ``InvalidTransaction``."""
         check_size(raw)
         patch, before = parse_json(raw, "document"), await self._store.read(row.type, row.id)
@@ -479,7 +495,7 @@ class Writing:
         )  # as its client knows it
         return await asyncio.to_thread(lambda: encode_json(apply(known, patch)))
 
-    async def found(self, kind: str, asked: str, base: str, match: str) -> Row | None:
+    async def found(self, kind: str, asked: str, base: str, match: str) -> ResourceIndexRow | None:
         """The one resource that a change by a search is for. Raises ``RestError`` (412) if there
         are more, or if there is none though ``match`` names a version.
         """
@@ -497,7 +513,7 @@ class Writing:
         if name and not can_be_chosen(name) and self._store.owner(kind, name) is not None:
             raise RestError(409, f"{kind}.id: this one exists, and the search does not find it")
 
-    async def changed(self, row: Row, resource: Resource) -> Resource | None:
+    async def changed(self, row: ResourceIndexRow, resource: Resource) -> Resource | None:
         """What ``resource`` would put in the place of what holds; ``None`` if it says the same."""
         if self._is_closed(row):
             said_now = await self.way_back.said(row.patient, resource)
@@ -518,7 +534,7 @@ class Writing:
         by_size = self._node.desk.by_size
         return await by_size(len(said), lambda: read_resource(with_chosen(taken(said), tags)))
 
-    def _must_keep_orders(self, row: Row) -> None:
+    def _must_keep_orders(self, row: ResourceIndexRow) -> None:
         """Raise ``Denied`` unless the user may change orders: they refer to a stored Medication."""
         if row.type == "Medication":
             self._node.desk.require("prescription.issue")
@@ -554,7 +570,7 @@ class Writing:
             receipt = await self._updated(kind, row.id, raw, base, match, patch=patch)
             return await self._now(kind, row.id, receipt), False
 
-    async def is_stale(self, row: Row, resource: Resource) -> bool:
+    async def is_stale(self, row: ResourceIndexRow, resource: Resource) -> bool:
         """Whether a change by a search only sends again what a referred patient's resource said."""
         if row.type == PATIENT or not self.way_back.is_referred(row.patient):
             return False
@@ -579,7 +595,7 @@ class Writing:
 
     async def deletable(
         self, kind: str, name: str, match: str, requested: str, base: str
-    ) -> Row | None:
+    ) -> ResourceIndexRow | None:
         """The row of a resource to be deleted, by its id or else by the search ``requested``;
         ``None`` if it was deleted, or the search finds none. Raises ``RestError``.
         """
@@ -592,11 +608,11 @@ class Writing:
         row = await (
             self._own_row(kind, name) if name else self.found(kind, requested, base, match)
         )
-        if row is None or row.how is How.DELETED:
+        if row is None or row.how is ResourceState.DELETED:
             return None
         return await self.changeable(kind, row.id, match)
 
-    async def deletion(self, row: Row) -> list[Draft]:
+    async def deletion(self, row: ResourceIndexRow) -> list[Draft]:
         """Drafts that retract every version of a resource: else an older one would hold again. A
         certificate is withdrawn, too.
         """
@@ -615,11 +631,11 @@ class Writing:
                 subject=row.patient,
                 refs=refs(row.patient, record),
             )
-            for record in all_versions(state, bytes.fromhex(row.id))
+            for record in all_record_versions(state, bytes.fromhex(row.id))
             if (kept := record_row(state, record)) and not kept.retracted
         ]
 
-    async def changeable(self, kind: str, name: str, match: str) -> Row:
+    async def changeable(self, kind: str, name: str, match: str) -> ResourceIndexRow:
         """The row of a resource that may be changed from here. Raises ``RestError``."""
         if can_be_chosen(name):
             raise RestError(412 if match else 404, f"{kind}: there is none that fits")
@@ -628,7 +644,7 @@ class Writing:
                 405, f"{kind}.id: ids are given here", hint=say("POST {0} writes a new one", kind)
             )
         row = await self._own_row(kind, name)
-        if row.how is How.DELETED:
+        if row.how is ResourceState.DELETED:
             raise RestError(410, f"{kind}: this was deleted")
         if match and not _matches(match, row.version):
             raise RestError(412, f"{kind}: another version holds now", hint="read it again")
@@ -727,7 +743,7 @@ class ChosenIds:
     async def links(self, raw: bytes, base: str) -> dict[str, str]:
         """References by chosen ids, each with what it is stored as."""
         names = await in_thread_if_large(len(raw), references, raw)
-        written = {name: read_pointer(name.removeprefix(base)) for name in names}
+        written = {name: parse_fhir_reference(name.removeprefix(base)) for name in names}
         found: dict[str, str] = {}
         for name, to in written.items():
             if to and not to.base:
@@ -753,7 +769,7 @@ class ChosenIds:
         known = parameters(kind).get(name.partition(":")[0]) if "." not in name else None
         if known is not None and known.kind != "reference" and known.name != "_id":
             return value
-        if to := read_pointer(value):
+        if to := parse_fhir_reference(value):
             return f"{to.base}{to.type}/{await self._referred(to.type, to.id)}"
         if known is None or not can_be_chosen(value):
             return value

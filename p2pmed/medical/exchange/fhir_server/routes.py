@@ -26,7 +26,7 @@ from p2pmed.app.web.idempotency import Idempotent
 from p2pmed.errors import P2pmedError
 from p2pmed.exports import running_version
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import ALL_STAFF, CARE, COUNTER, StaffRoles
+from p2pmed.functions.roles import ALL_STAFF, CARE, DISPENSING_ROLES, StaffRoles
 from p2pmed.medical.exchange.fhir_server.definitions import Definitions
 from p2pmed.medical.exchange.fhir_server.documents import (
     is_document,
@@ -75,7 +75,7 @@ from p2pmed.medical.fhir.rest.parameters import resource_types
 from p2pmed.medical.fhir.rest.search_parser import HARMLESS, pairs_of
 from p2pmed.medical.fhir.rest.served_resources import instant
 from p2pmed.medical.fhir.schema import is_resource_type
-from p2pmed.medical.patient.importing import Question
+from p2pmed.medical.patient.importing import UnclearIdentity
 from p2pmed.node.requests import counting_as
 from p2pmed.node.roles import require, require_role
 from p2pmed.sentences import say
@@ -126,7 +126,7 @@ def _readers(call: FhirRequest, method: str, path: tuple[str, ...]) -> StaffRole
     is_new = method == "POST" and len(path) == 1 and path[0] != SUBSCRIPTION
     if path[0] in FOR_ANYBODY or (is_new and not pairs):
         return ALL_STAFF
-    return COUNTER if path[0].startswith(("Medication", "Allergy")) else CARE
+    return DISPENSING_ROLES if path[0].startswith(("Medication", "Allergy")) else CARE
 
 
 def _must_heed_conditions(call: FhirRequest, *unknown: str) -> None:
@@ -432,7 +432,7 @@ class Server:
         try:
             with reads_to("select"), self._node.closing.collecting() as stay:
                 found, new = await change
-        except Question as question:  # the client needs an id, so it must ask again
+        except UnclearIdentity as question:  # the client needs an id, so it must ask again
             return await waits(self._node, question.person, question, status=409)
         if not new and wants_resource(call) and not found.is_echo:
             # For the audit only: another request may have written a newer version by now.
@@ -466,7 +466,7 @@ class Server:
                 async with counting_as(self._node, WRITES_AS) if writes else nullcontext():
                     with reads_to("select"):  # its answer shows no resource
                         written = await self._transactions.carry_out(changes, call.base)
-            except Question as question:
+            except UnclearIdentity as question:
                 return await waits(self._node, call.body, question)
             responses = {number: {"response": result} for number, result in written.items()}
         space = ANSWER_MIB_MAX * 2**20

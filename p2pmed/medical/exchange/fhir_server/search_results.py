@@ -25,7 +25,7 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import StaffRole
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Given, Store, limit
-from p2pmed.medical.exchange.resources import Row
+from p2pmed.medical.exchange.resources import ResourceIndexRow
 from p2pmed.medical.fhir.rest import sets
 from p2pmed.medical.fhir.rest.latest import Candidate, latest
 from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
@@ -96,7 +96,7 @@ class Searching:
 
     async def find(
         self, kind: str, requested: str, base: str = "", *, withdrawn: bool = False
-    ) -> list[Row]:
+    ) -> list[ResourceIndexRow]:
         """What a change's condition finds; with ``withdrawn``, also what was entered in error."""
         search = read_condition(kind, requested, withdrawn=withdrawn)
         if not search.conditions:
@@ -374,7 +374,7 @@ class Searching:
             paced = self._node.desk.paced(latest)
             patients = {row.patient async for each in paced if (row := self._row(each))} - {b""}
             await self._store.index.whole(sorted(patients))
-            rows: list[Row] = []
+            rows: list[ResourceIndexRow] = []
             for given in latest if requested else ():
                 members = await self._node.desk.by_size(
                     len(given.raw), msgspec.json.decode, given.raw
@@ -396,10 +396,10 @@ class Searching:
                 return every, True
         return every, False
 
-    def _row(self, given: Given) -> Row | None:
+    def _row(self, given: Given) -> ResourceIndexRow | None:
         return self._store.index.table.row(given.type, given.id)
 
-    def _referred(self, include: Include, source: str, members: Any) -> Iterable[Row]:
+    def _referred(self, include: Include, source: str, members: Any) -> Iterable[ResourceIndexRow]:
         for parameter in _references(source, include.parameter):
             for path in parameter.paths:
                 for value in values_at(members, path):
@@ -409,7 +409,9 @@ class Searching:
                     if row and include.target in ("", kind):
                         yield row
 
-    def _referring(self, requested: Sequence[Include], targets: Iterable[Given]) -> Iterable[Row]:
+    def _referring(
+        self, requested: Sequence[Include], targets: Iterable[Given]
+    ) -> Iterable[ResourceIndexRow]:
         for target in targets:
             name = f"{target.type}/{target.id}"
             for include in requested:

@@ -15,7 +15,13 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.purposes import reads_to
 from p2pmed.limits import SEALED_PART_BYTES_MAX
-from p2pmed.medical.exchange.resources import How, Row, chains, marks_of, referral_behind
+from p2pmed.medical.exchange.resources import (
+    ResourceIndexRow,
+    ResourceState,
+    chains,
+    marks_of,
+    referral_behind,
+)
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.rest.parameters import parameters, resource_types
@@ -31,10 +37,10 @@ from p2pmed.medical.fhir.rest.served_resources import (
 from p2pmed.medical.fhir.rest.tables import Limit
 from p2pmed.medical.fhir.statuses import as_written, with_status
 from p2pmed.medical.patient.importing import with_numbers
-from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.access.people import entries_of_histories
 from p2pmed.medical.record.access.refiled_categories import current_category, filing_of
-from p2pmed.medical.record.access.returned_records import SENT_BACK, returned_entry
-from p2pmed.medical.record.records import all_versions, record_row
+from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE, returned_entry
+from p2pmed.medical.record.records import all_record_versions, record_row
 from p2pmed.mesh.successors import acts_as_device
 from p2pmed.request import changed_request, current_request
 from p2pmed.values import Redacted, replace
@@ -84,7 +90,7 @@ class Store:
             entry = referral_behind(self._node, key)
         return entry.envelope.subject or None if entry else None
 
-    async def row(self, kind: str, name: str) -> Row:
+    async def row(self, kind: str, name: str) -> ResourceIndexRow:
         """Where a resource is kept. Raises ``RestError`` if there is none, or it is gone."""
         patient = self.owner(kind, name)
         if patient and not is_given(patient, kind):
@@ -97,7 +103,7 @@ class Store:
             raise RestError(404, f"{kind}: there is none of this id that you may read")
         return found
 
-    async def rows(self, names: Iterable[tuple[str, str]]) -> list[Row]:
+    async def rows(self, names: Iterable[tuple[str, str]]) -> list[ResourceIndexRow]:
         """Where resources are now that were found before, by type and id: what was written since
         counts, and what is gone is left out.
         """
@@ -106,7 +112,7 @@ class Store:
         await self.index.follow(filter(None, owners))
         return [row async for name in paced(names) if (row := self.index.table.row(*name))]
 
-    def size(self, row: Row) -> int:
+    def size(self, row: ResourceIndexRow) -> int:
         """About how many bytes a resource has, without opening it."""
         if row.type != PATIENT:
             return row.size
@@ -129,14 +135,14 @@ class Store:
     async def read(self, kind: str, name: str) -> Given:
         """The version that holds. Raises ``RestError``."""
         row = await self.row(kind, name)
-        if row.how is How.DELETED:
+        if row.how is ResourceState.DELETED:
             raise RestError(410, f"{kind}: this was deleted")
         found = await self.open([row])
         if not found:  # a permission ended in between
             raise RestError(404, f"{kind}: there is none of this id that you may read")
         return found[0]
 
-    async def _restated(self, rows: Sequence[Row]) -> Sequence[Row]:
+    async def _restated(self, rows: Sequence[ResourceIndexRow]) -> Sequence[ResourceIndexRow]:
         """The rows with today's statuses, without those that have gone meanwhile."""
         if not (patients := {row.patient: None for row in rows if row.status is not None}):
             return rows
@@ -145,7 +151,7 @@ class Store:
         now = (row if row.status is None else table.row(row.type, row.id) for row in rows)
         return [*filter(None, now)]
 
-    async def without_status(self, row: Row, changed: bytes, served: bytes) -> bytes:
+    async def without_status(self, row: ResourceIndexRow, changed: bytes, served: bytes) -> bytes:
         """A client's ``changed`` copy of what was ``served``, without the status of the chart."""
         if not is_restated(changed) or not (stored := await self.open([replace(row, status=None)])):
             return changed
@@ -153,14 +159,18 @@ class Store:
             len(changed), as_written, changed, served, stored[0].raw
         )
 
-    async def open(self, rows: Sequence[Row], *, found: bool = True) -> list[Given]:
+    async def open(self, rows: Sequence[ResourceIndexRow], *, found: bool = True) -> list[Given]:
         """What is in ``rows``, as far as it can be opened now and was not deleted.
 
         What was ``found`` among several patients is announced as a search is, which names none of
         them to other members; else each patient is told of the reading.
         """
         rows = await self._restated(
-            [row for row in rows if is_given(row.patient, row.type) and row.how is not How.DELETED]
+            [
+                row
+                for row in rows
+                if is_given(row.patient, row.type) and row.how is not ResourceState.DELETED
+            ]
         )
         patients = list(dict.fromkeys(row.patient for row in rows if row.patient))
         histories = self._node.people.lives(row.patient for row in rows if row.type == PATIENT)
@@ -180,7 +190,7 @@ class Store:
         opened = []
         with reads_to("list" if is_list else "show"):
             async with reader.reading(
-                [*entries_in(histories), *(e for e in entries if e.id not in apart)]
+                [*entries_of_histories(histories), *(e for e in entries if e.id not in apart)]
             ):
                 for number, row in enumerate(rows, 1):
                     if number % ROWS_A_SLICE == 0:
@@ -200,7 +210,7 @@ class Store:
                         opened.append(await self._given(row, raw))
         return opened
 
-    async def _derived(self, rows: Sequence[Row]) -> dict[str, bytes]:
+    async def _derived(self, rows: Sequence[ResourceIndexRow]) -> dict[str, bytes]:
         """By version, what the index derived from referrals; their letters are audited as read."""
         table, some = self.index.table, [row for row in rows if row.type in DERIVED]
         found = [(row, raw) for row in some if (raw := table.derived(row))]
@@ -212,11 +222,11 @@ class Store:
         table = self.index.table
         return {row.version: raw for row, raw in found if table.derived(row)}
 
-    def is_derived(self, row: Row) -> bool:
+    def is_derived(self, row: ResourceIndexRow) -> bool:
         """Whether no record has a resource, as with a referral's Task."""
         return row.type in DERIVED and self.index.table.derived(row) is not None
 
-    def _closed(self, row: Row, names: Iterable[str]) -> set[str]:
+    def _closed(self, row: ResourceIndexRow, names: Iterable[str]) -> set[str]:
         """Those references that lead to something of the same record which does not open here."""
         found = set()
         for name in (each for each in names if is_own(each) or VISIT.fullmatch(each)):
@@ -229,9 +239,9 @@ class Store:
         opened = await self._node.reader.open(self._node.find(record))
         return opened.resource if opened else None
 
-    async def _given(self, row: Row, raw: bytes) -> Given:
+    async def _given(self, row: ResourceIndexRow, raw: bytes) -> Given:
         by_size, led = self._node.desk.by_size, self.index.table.led(row.type, row.id)
-        if row.how is How.WITHDRAWN:
+        if row.how is ResourceState.WITHDRAWN:
             withdrawn = await by_size(len(raw), as_withdrawn, raw, row.type)
             raw = withdrawn or raw
         raw = await by_size(len(raw), with_status, raw, row.type, row.status or "")
@@ -254,7 +264,7 @@ class Store:
             raw=await by_size(len(raw), given, await self._as_sent(row, raw), version, led),
         )
 
-    def _category(self, row: Row) -> Category | None:
+    def _category(self, row: ResourceIndexRow) -> Category | None:
         """Under which keys a resource is kept now; the system that gets it must learn a secret."""
         entry = self._node.find(row.record) if row.patient and row.type != PATIENT else None
         if entry is None or self.is_derived(row):
@@ -264,7 +274,7 @@ class Store:
         filing = filing_of(self._node, row.patient, entry)
         return filing.category if filing else None
 
-    async def _as_sent(self, row: Row, raw: bytes) -> bytes:
+    async def _as_sent(self, row: ResourceIndexRow, raw: bytes) -> bytes:
         """Without the names that this node added; elsewhere nothing else says what is meant."""
         bare = await self._node.desk.by_size(len(raw), without_names, raw)
         kept = record_row(self._node.state(), row.record) if bare is not raw else None
@@ -281,9 +291,11 @@ class Store:
             return await self.open([row])
         if kind == PATIENT:
             return await self._persons(row)
-        records = all_versions(self._node.state(), bytes.fromhex(name))
+        records = all_record_versions(self._node.state(), bytes.fromhex(name))
         if returned_entry(self._node, row.record):  # its versions are other results
-            records += [e.id for e in self._node.desk.about(row.patient) if e.kind == SENT_BACK]
+            records += [
+                e.id for e in self._node.desk.about(row.patient) if e.kind == RESULT_RETURN_TYPE
+            ]
         items = await self._node.timelines.held_items(row.patient, only=records)
         versions = chains(self._node, items).get(bytes.fromhex(name), [])
         result = [
@@ -292,7 +304,7 @@ class Store:
         ]
         if row.version not in [version for version, *_ in result]:  # it was taken back
             last: bytes | None = None
-            if row.how is How.WITHDRAWN:
+            if row.how is ResourceState.WITHDRAWN:
                 last = await self._node.desk.by_size(
                     len(result[-1][2]), as_withdrawn, result[-1][2], kind
                 )
@@ -322,7 +334,7 @@ class Store:
         if kind == PATIENT:
             entries = [entry for _, entry in node.people.versions(row.patient)]
         else:
-            records = all_versions(node.state(), bytes.fromhex(name)) if row.patient else ()
+            records = all_record_versions(node.state(), bytes.fromhex(name)) if row.patient else ()
             entries = list(filter(None, map(node.find, records)))
         is_apart = self.is_derived(row) or returned_entry(node, row.record)
         if not entries or is_apart or any(e.kind in node.timelines.apart.kinds for e in entries):
@@ -331,7 +343,7 @@ class Store:
         async with node.reader.reading(entries):
             return
 
-    async def _persons(self, row: Row) -> list[Given]:
+    async def _persons(self, row: ResourceIndexRow) -> list[Given]:
         """A Patient after its registration and after each correction, the newest first."""
         history = self._node.people.versions(row.patient)
         name, found = row.id, []

@@ -26,7 +26,7 @@ from p2pmed.functions.roles import CARE
 from p2pmed.medical.exchange.fhir_server import KIND
 from p2pmed.medical.exchange.fhir_server.requests import Answer, FhirRequest, json_answer
 from p2pmed.medical.exchange.fhir_server.search_results import singles_out
-from p2pmed.medical.exchange.resources import IndexTable, Row
+from p2pmed.medical.exchange.resources import IndexTable, ResourceIndexRow
 from p2pmed.medical.fhir.rest import sets
 from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
 from p2pmed.medical.fhir.rest.parameters import parameters
@@ -314,7 +314,9 @@ class Subscriptions:
             subscription.add(f"{row.type}/{row.id}" for row in found)
             await self._keep(subscription)
 
-    def _matching(self, table: IndexTable, search: Search, new: Sequence[Row]) -> Iterator[Row]:
+    def _matching(
+        self, table: IndexTable, search: Search, new: Sequence[ResourceIndexRow]
+    ) -> Iterator[ResourceIndexRow]:
         """Those among ``new`` that are waited for."""
         for at in range(0, len(new), IDS_AT_ONCE):
             ids = tuple(row.id for row in new[at : at + IDS_AT_ONCE])
@@ -405,7 +407,7 @@ class Subscriptions:
         return response
 
 
-def _mark(row: Row) -> str:
+def _mark(row: ResourceIndexRow) -> str:
     return f"{row.id[:16]}{row.id[-2:]} {row.version[:16]} {row.updated_ms}"
 
 

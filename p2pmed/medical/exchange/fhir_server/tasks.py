@@ -9,7 +9,13 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.receipts import Receipt
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.exchange.resources import ANSWERED, ENDS, Row, answer_task, note_progress
+from p2pmed.medical.exchange.resources import (
+    ANSWERED,
+    ENDS,
+    ResourceIndexRow,
+    answer_task,
+    note_progress,
+)
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.rest.outcomes import RestError
@@ -22,7 +28,7 @@ UNDER_WAY: Final = ("received", "accepted", "ready", "in-progress")
 """The statuses of an open Task. ``received`` decides nothing, and accepts nothing in the ledger."""
 
 
-def check_task(node: Node, row: Row, raw: bytes) -> None:
+def check_task(node: Node, row: ResourceIndexRow, raw: bytes) -> None:
     """Raise ``RestError`` unless this facility may change a Task as ``raw`` says."""
     referral = node.referrals._by_id(row.record) if row.type == "Task" else None
     if referral is None or not is_own_place(node.desk, referral.row.to):
@@ -34,7 +40,9 @@ def check_task(node: Node, row: Row, raw: bytes) -> None:
     node.desk.require("refer.accept")
 
 
-async def change_task(node: Node, row: Row, before: bytes, raw: bytes) -> list[Receipt]:
+async def change_task(
+    node: Node, row: ResourceIndexRow, before: bytes, raw: bytes
+) -> list[Receipt]:
     """Write what the Task ``raw`` says more than the one ``before``. Raises ``RestError``."""
     referral = node.referrals._by_id(row.record)
     assert referral is not None  # ``check_task`` has looked

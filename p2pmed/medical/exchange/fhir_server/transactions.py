@@ -24,7 +24,7 @@ from p2pmed.medical.exchange.fhir_server.requests import moved_outcome, still_pr
 from p2pmed.medical.exchange.fhir_server.resource_writes import CHANGED, Writing, can_be_chosen
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Store
 from p2pmed.medical.exchange.fhir_server.tasks import check_task
-from p2pmed.medical.exchange.resources import Row, directory_of
+from p2pmed.medical.exchange.resources import ResourceIndexRow, directory_of
 from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.references import Links, Place, read_search
 from p2pmed.medical.fhir.resources import Bundle, BundleEntry, Resource
@@ -49,8 +49,12 @@ from p2pmed.medical.patient.importing import (
     subject_numbers,
 )
 from p2pmed.medical.record.access.record_category import decide_each, record_sealer
-from p2pmed.medical.record.access.returned_records import going_back, result_drafts, sealed_result
-from p2pmed.medical.record.arriving_resources import Arriving
+from p2pmed.medical.record.access.returned_records import (
+    referral_for_return,
+    result_drafts,
+    sealed_result,
+)
+from p2pmed.medical.record.arriving_resources import ArrivingResource
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keys.keyring import KeyRing
 from p2pmed.medical.record.records import RecordAdd, RecordDraft
@@ -74,7 +78,7 @@ class Step(Redacted, kw_only=True):
     change: Change
     resource: Resource | None = None
     """What is written."""
-    row: Row | None = None
+    row: ResourceIndexRow | None = None
     """What is there already."""
     subject: bytes = b""
     task: Resource | None = None
@@ -439,10 +443,10 @@ class Transactions:
         written = {number: step for number, step in plan.steps.items() if step.resource}
         pairs = [(step.subject, step.resource) for step in written.values() if step.resource]
         decided = await decide_each(self._node, pairs, _links(written).find)
-        found: dict[bytes, list[Arriving]] = {}
+        found: dict[bytes, list[ArrivingResource]] = {}
         for (number, step), resource in zip(written.items(), decided, strict=True):
             old = step.row.record if step.row else b""
-            each = Arriving(place=number, resource=resource, supersedes=old)
+            each = ArrivingResource(place=number, resource=resource, supersedes=old)
             found.setdefault(step.subject, []).append(each)
         async for patient, some in self._node.desk.paced(found.items(), 16):
             filed = await self._node.closing.with_pregnancy_ends(
@@ -566,7 +570,7 @@ class Transactions:
         )
         if resource is None or patient not in plan.frameless:
             return False
-        if referral := going_back(node, patient, resource.category):
+        if referral := referral_for_return(node, patient, resource.category):
             ahead, at = await sealed_result(node, patient, referral, resource), len(plan.drafts)
             plan.drafts += result_drafts(node, patient, referral, resource, before=at, ahead=ahead)
             plan.ends[number] = len(plan.drafts) - 1

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 from p2pmed.medical.exchange.health_cards.card import ForeignCard, read_card
 from p2pmed.medical.exchange.health_cards.issuers import (
     Issuers,
@@ -32,4 +32,4 @@ __all__ = [
     "read_jwks",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())

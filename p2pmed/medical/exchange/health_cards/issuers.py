@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.errors import INPUT_ERRORS, Invalid
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
-from p2pmed.wire.saved_text import saved_text
+from p2pmed.wire.saved_text import decode_text_file
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
@@ -87,7 +87,7 @@ def read_jwks(raw: bytes, *, name: str = "", issuer: str = "") -> list[IssuerKey
             say("a key file of {0} bytes where {1} are allowed", len(raw), ISSUER_BYTES_MAX)
         )
     try:
-        keys = json.loads(saved_text(raw, "the key set"))["keys"]
+        keys = json.loads(decode_text_file(raw, "the key set"))["keys"]
         if not isinstance(keys, list):
             raise TypeError
     except ValueError, KeyError, TypeError, RecursionError:
@@ -145,7 +145,7 @@ def read_certificates(raw: bytes) -> list[IssuerKey]:
     try:
         if raw.startswith(DER_SEQUENCE):
             return [_certified(x509.load_der_x509_certificate(raw))]
-        pem = saved_text(raw, "the certificate").encode()
+        pem = decode_text_file(raw, "the certificate").encode()
         return [_certified(each) for each in x509.load_pem_x509_certificates(pem)]
     except (*INPUT_ERRORS, ValueError, TypeError):
         raise Invalid("not an X.509 certificate with a usable key") from None

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.exchange.hl7.fhir_mapping import Part, part_of, source_system
@@ -68,4 +68,4 @@ __all__ = [
     "source_system",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())

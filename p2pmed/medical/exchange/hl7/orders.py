@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from p2pmed.medical.catalogue import result_in, shipped_catalogue
+from p2pmed.medical.catalogue import lab_result_in, shipped_catalogue
 from p2pmed.medical.exchange.hl7.fields import (
     CANCELLATIONS,
     FIELDS,
@@ -336,7 +336,9 @@ class OrderReader:
         # A bare local code may stand for an HIV test, and no word would tell.
         if (
             is_bare
-            and not result_in(shipped_catalogue(), {"code": {"text": code["text"]}, **value}).row
+            and not lab_result_in(
+                shipped_catalogue(), {"code": {"text": code["text"]}, **value}
+            ).row
         ):
             found["meta"] = RESTRICTED
         return found

@@ -17,7 +17,7 @@ from p2pmed.medical.fhir.display.record import resource_description
 from p2pmed.medical.fhir.display.record_status import EARLIER
 from p2pmed.medical.fhir.json import encode_json, json_members_of
 from p2pmed.medical.fhir.labels import category_meta
-from p2pmed.medical.fhir.secrecy import secret_in
+from p2pmed.medical.fhir.secrecy import restricted_category_in
 from p2pmed.medical.fhir.whole_reports import ENTRY_NAMES, NOT_REPEATED, WHOLE_REPORT, is_earlier
 from p2pmed.medical.record.typed.fields import HL7_CODE_SYSTEMS, without_empty
 from p2pmed.values import Redacted, replace
@@ -238,7 +238,7 @@ def listing(lines: Sequence[ReportEntry], time: str = "") -> tuple[list[Members]
         meta = (
             meta
             or members.get("meta")
-            or category_meta(secret_in(members) if is_diagnosis else None)
+            or category_meta(restricted_category_in(members) if is_diagnosis else None)
         )
         listed.append(
             {

@@ -11,7 +11,7 @@ from typing import Any, Final
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.exchange.hl7.message import Segment, time_of
 from p2pmed.medical.fhir.display.specimens import specimen_name
-from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.fhir.json import JsonNumber
 from p2pmed.medical.record.typed.fields import HL7_CODE_SYSTEMS, ICD_10, LOINC, without_empty
 from p2pmed.values import Value, field
 
@@ -153,7 +153,7 @@ def _specimen(parts: Sequence[str]) -> str:
 def _quantity(text: str, obx: Segment) -> dict[str, Any]:
     if not (found := _QUANTITY.fullmatch(text)):
         return {}
-    number = Number(f"{found[2].strip('+')}{found[3] or 0}{found[4] or ''}")
+    number = JsonNumber(f"{found[2].strip('+')}{found[3] or 0}{found[4] or ''}")
     return without_empty(value=number, comparator=found[1].lstrip("="), **_unit(obx))
 
 

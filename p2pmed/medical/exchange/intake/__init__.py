@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 from p2pmed.functions.function import Function
 
 if TYPE_CHECKING:  # what other functions may import
@@ -18,7 +18,7 @@ if TYPE_CHECKING:  # what other functions may import
 
 __all__ = ["FHIR_DOOR", "FUNCTION"]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="import",
@@ -41,7 +41,7 @@ FUNCTION: Final = Function(
         "p2pmed.medical.exchange.intake.rows:SOURCES",
         "p2pmed.medical.exchange.intake.rows:QUEUE",
         "p2pmed.medical.patient.importing.follow_ups:FOLLOW_UPS",
-        "p2pmed.medical.record.referrals:REFERRALS",
+        "p2pmed.medical.record.referrals:REFERRAL_TABLE",
     ),
     local=(
         "p2pmed.medical.exchange.intake.rows",

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.notes import NotedAnswer
-from p2pmed.medical.care.inbox import Gravity
+from p2pmed.medical.care.inbox import InboxUrgency
 from p2pmed.medical.exchange.fhir_files import Refused
 from p2pmed.medical.exchange.intake.store import Source
 from p2pmed.medical.patient.registration import PatientRow
@@ -60,7 +60,7 @@ class WaitingMessage(Redacted, kw_only=True):
     """When it came."""
     why: str
     """Why it waits."""
-    gravity: Gravity
+    gravity: InboxUrgency
     """How grave its content is."""
     lines: tuple[str, ...]
     """What it says, the gravest first; a restricted entry is ``***``."""
@@ -174,7 +174,7 @@ def waiting(answer: Told) -> list[str]:
             f"  {each['why']}",
         ]
         said = "; ".join(each["lines"])
-        is_first = Gravity(each["gravity"]).level
+        is_first = InboxUrgency(each["gravity"]).level
         lines += [say_check("CAREFUL: {0}", said) if is_first else f"  {said}"] if said else []
         lines += (
             f"  --patient {one['patient'][:8]}  {one['name']}  {one['birth_date']}"

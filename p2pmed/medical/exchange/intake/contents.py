@@ -7,8 +7,8 @@ from contextlib import suppress
 from typing import Any, Final
 
 from p2pmed.errors import P2pmedError
-from p2pmed.medical.care.inbox import Gravity, ranked, reported_first
-from p2pmed.medical.catalogue import Catalogue
+from p2pmed.medical.care.inbox import InboxUrgency, ranked, reported_first
+from p2pmed.medical.catalogue import ConceptCatalogue
 from p2pmed.medical.exchange.intake.message_import import part_in
 from p2pmed.medical.exchange.intake.store import Message, Source
 from p2pmed.medical.fhir.category import Category
@@ -28,9 +28,9 @@ def contents(
     message: Message,
     source: Source,
     rules: RuleBook,
-    catalogue: Catalogue,
+    catalogue: ConceptCatalogue,
     filed: Sequence[bytes] = (),
-) -> tuple[Gravity, tuple[str, ...]]:
+) -> tuple[InboxUrgency, tuple[str, ...]]:
     """The gravity of a message, and a line for each of its gravest entries.
 
     ``filed`` are further resources that are ranked with them.
@@ -49,8 +49,8 @@ def contents(
         found.sort(key=lambda each: each[0].rank)
         lines = [_line(members, category) for _, members, category in found[:LINES_MAX]]
         more = ["…"] * (len(found) > LINES_MAX)
-        return found[0][0] if found else Gravity.OTHER, (*lines, *more)
-    return Gravity.UNCOMPARED, ()
+        return found[0][0] if found else InboxUrgency.OTHER, (*lines, *more)
+    return InboxUrgency.UNCOMPARED, ()
 
 
 def _resources(message: Message, source: Source) -> Iterator[tuple[dict[str, Any], Category]]:

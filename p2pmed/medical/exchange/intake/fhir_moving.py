@@ -14,7 +14,7 @@ from p2pmed.functions.local import put_rows
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.json import encode_json, json_members_of
-from p2pmed.medical.fhir.labels import kept_as
+from p2pmed.medical.fhir.labels import with_category_label
 from p2pmed.medical.fhir.references import is_everywhere
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.fhir.rest.parameters import resource_types
@@ -24,7 +24,7 @@ from p2pmed.medical.fhir.whole_reports import entry_name
 from p2pmed.medical.patient.importing import (
     Imported,
     ImportJournal,
-    Row,
+    ImportJournalRow,
     WayBack,
     Withdrawals,
     own_name,
@@ -39,7 +39,7 @@ from p2pmed.medical.patient.importing.filed_records import (
 from p2pmed.medical.patient.timelines import AMENDED, TimelineItem
 from p2pmed.medical.record.access.refiled_categories import as_refiled, current_category
 from p2pmed.medical.record.access.returned_records import returned_entry
-from p2pmed.medical.record.records import all_versions, record_row
+from p2pmed.medical.record.records import all_record_versions, record_row
 from p2pmed.medical.record.retractions import retraction
 from p2pmed.medical.record.subject import led_to as about
 from p2pmed.sentences import say
@@ -154,11 +154,15 @@ class FhirMover:
     def _newest(self, patient: bytes, filed: FiledRecord) -> bytes:
         node, written = self._node, self._way_back.written(patient, filed.type, filed.first)
         record = as_refiled(node, written.newest if written else filed.first)
-        return record if returned_entry(node, record) else all_versions(node.state(), record)[-1]
+        return (
+            record
+            if returned_entry(node, record)
+            else all_record_versions(node.state(), record)[-1]
+        )
 
     def _labelled(self, record: bytes, raw: bytes) -> bytes:
         category = current_category(self._node, record)
-        return encode_json(kept_as(json_members_of(raw), category)) if category else raw
+        return encode_json(with_category_label(json_members_of(raw), category)) if category else raw
 
     def forget_names(self, patient: bytes, notes: Iterable[FiledRecord]) -> None:
         """Unlink the sending system's FHIR Patient references from a local patient.
@@ -198,7 +202,7 @@ class FhirMover:
 
     def _leaving(self, source: bytes, one: FiledResource) -> Withdrawals:
         node, state, journal = self._node, self._node.state(), self._journal
-        rows = ((each, record_row(state, each)) for each in all_versions(state, one.record))
+        rows = ((each, record_row(state, each)) for each in all_record_versions(state, one.record))
         versions = [each for each, row in rows if row and not row.retracted] or [one.record]
         places = [
             e
@@ -232,7 +236,7 @@ class FhirMover:
         by_id = filed.is_imported and not address
         said = await self._way_back.said(to, resource, address, by_id=by_id)
 
-        def noted(record: bytes) -> list[Row]:
+        def noted(record: bytes) -> list[ImportJournalRow]:
             version = [(sent[0], replace(sent[1], record=record).pack())] if sent else []
             names = journal.added((*journal.leads(filed.names, to), *version)).items()
             return [*filed_rows(self._node, [(to, replace(filed, first=record))]), *names]
@@ -240,7 +244,7 @@ class FhirMover:
         return (await self._way_back.write(resource, said, None, leaving=leaving, noted=noted)).id
 
 
-def _rows(leaving: Withdrawals, _: Sequence[bytes]) -> list[Row]:
+def _rows(leaving: Withdrawals, _: Sequence[bytes]) -> list[ImportJournalRow]:
     return [*leaving.rows]
 
 

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from p2pmed.errors import InvalidTransaction, P2pmedError
-from p2pmed.medical.care.inbox import Gravity
+from p2pmed.medical.care.inbox import InboxUrgency
 from p2pmed.medical.exchange.hl7 import MESSAGE_BYTES_MAX, CutOff, Unwanted, by_person
 from p2pmed.medical.exchange.intake.contents import contents
 from p2pmed.medical.exchange.intake.message_import import person_in
 from p2pmed.medical.exchange.intake.sealed_files import RefusedFile, seal_file
 from p2pmed.medical.exchange.intake.store import Header, Message, Source, Store
-from p2pmed.medical.patient.importing import Question, divided, read_document
+from p2pmed.medical.patient.importing import UnclearIdentity, divided, read_document
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -55,7 +55,7 @@ class MessageHolder:
             return
         sealed = self._store.held(self._store.id_of(message))
         before = self._store.opened(sealed) if sealed else None
-        requested = error if isinstance(error, Question) else Question(str(error))
+        requested = error if isinstance(error, UnclearIdentity) else UnclearIdentity(str(error))
         why, person = str(error), requested.person or message.person
         if any(each.hex()[:8] in why for each in requested.candidates):  # the page names them
             why = str(say("a known patient has this number or address, and other details"))
@@ -122,7 +122,10 @@ class MessageHolder:
         """
         node, raw = self._node, raw[: MESSAGE_BYTES_MAX + 1]
         is_other = isinstance(error, Unwanted) and len(raw) <= MESSAGE_BYTES_MAX
-        gravity, lines = Gravity.OTHER if is_other else Gravity.UNCOMPARED, tuple[str, ...]()
+        gravity, lines = (
+            InboxUrgency.OTHER if is_other else InboxUrgency.UNCOMPARED,
+            tuple[str, ...](),
+        )
         if not self._store.has_space_for_refused(len(raw), is_other=is_other):
             return False
         person = await node.desk.by_size(len(raw), person_in, raw, source)
@@ -162,7 +165,7 @@ class MessageHolder:
             people = [person_in(each, self._source(message)) for each in raws]
             first = people.index(message.person) if message.person in people else 0
             for raw, person in zip(raws[first:], people[first:], strict=True):  # the rest is filed
-                question = Question(message.why).about(person, header.candidates)
+                question = UnclearIdentity(message.why).about(person, header.candidates)
                 other = InvalidTransaction(say("it came with another patient's: try it again"))
                 own = replace(message, raw=raw, person=person)
                 await self.hold(own, question if person == message.person else other)
@@ -173,7 +176,7 @@ class MessageHolder:
 
     async def _contents(
         self, message: Message, filed: tuple[bytes, ...] = ()
-    ) -> tuple[Gravity, tuple[str, ...]]:
+    ) -> tuple[InboxUrgency, tuple[str, ...]]:
         node = self._node
         about = message, self._source(message), node.medicines.tables, node.codes.catalogue()
         return await node.desk.by_size(

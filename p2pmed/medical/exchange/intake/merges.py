@@ -13,7 +13,12 @@ from p2pmed.medical.exchange.hl7 import Part
 from p2pmed.medical.exchange.intake.ties import Ties
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.fhir.subject import patient_identifiers
-from p2pmed.medical.patient.importing import Question, identifier_of, keep_numbers, tied_numbers
+from p2pmed.medical.patient.importing import (
+    UnclearIdentity,
+    identifier_of,
+    keep_numbers,
+    tied_numbers,
+)
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
@@ -48,7 +53,7 @@ class Merges:
         self._way_back = node.opener.lent_records.way_back
 
     async def must_be_none(self, part: Part, fitting: Sequence[bytes]) -> None:
-        """Raise ``Question`` if the former number is somebody else's than the present one."""
+        """Raise ``UnclearIdentity`` if the former number and the present one are two people's."""
         same = {each for one in fitting for each in linked_pseudonyms(self._node.state(), one)}
         former = await self._former_owners(part)
         # If she has the former number too, this merge was carried out before.
@@ -56,7 +61,7 @@ class Merges:
         if not others:
             return
         why = say("MRG-1: the sender has merged two patients, or changed a number")
-        question = Question(why).about(encode_json(part.person()), [*fitting, *others])
+        question = UnclearIdentity(why).about(encode_json(part.person()), [*fitting, *others])
         for each in others:
             question.filed += await self._filed_for(each)
         raise question

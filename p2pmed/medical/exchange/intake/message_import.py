@@ -101,7 +101,7 @@ class Filing:
         self.ties = Ties(node, self.own, store)
 
     async def file(self, message: Message, name: bytes) -> None:
-        """Import the message whose id is ``name``. Raises ``Question``, or why it cannot be."""
+        """Import the message with the id ``name``. Raises ``UnclearIdentity``, or why it fails."""
         node, size, settled = self._node, len(message.raw), dict(message.answers.settled)
         source = self._sources.get(message.source) or Source(name=message.source)
         part = await node.desk.by_size(size, part_in, message.raw, source)

@@ -21,15 +21,15 @@ from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.fhir.same_person import agreement
 from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.patient.importing import (
-    Question,
-    by_value,
+    UnclearIdentity,
     keep_numbers,
     may_be_tied,
+    number_value_key,
     tied_numbers,
     tied_to,
 )
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ class Router:
         self._merges = Merges(node, own, ties, self._takes_records)
 
     async def patient(self, part: Part, place: str, settled: Mapping[bytes, bytes]) -> bytes:
-        """Match an HL7 v2 message to a patient; raise ``Question`` if a user must decide.
+        """Match an HL7 v2 message to a patient; raise ``UnclearIdentity`` if a user must decide.
 
         ``settled`` has people's answers by FHIR Patient; ``place`` remembers one for this message.
         """
@@ -73,7 +73,7 @@ class Router:
             return patient
         try:
             return await self._routed(part, named, owners, fitting)
-        except Question as question:
+        except UnclearIdentity as question:
             raise question.against(each for each in owners if each not in fitting) from None
 
     async def _routed(
@@ -89,10 +89,10 @@ class Router:
             *linked_pseudonyms(self._node.state(), referred[0])
         }:
             why = say("PID-3: several referred patients have this number")
-            raise Question(why).about(raw, referred)
+            raise UnclearIdentity(why).about(raw, referred)
         if offered := [] if named else await self._offered(person, fitting):
             why = say("it may be a patient who was referred here")
-            raise Question(why).about(raw, dict.fromkeys((*offered, *fitting)))
+            raise UnclearIdentity(why).about(raw, dict.fromkeys((*offered, *fitting)))
         if referred:
             if self._missing_numbers(referred[0], person):
                 await self._tie(referred[0], person, fitting)
@@ -127,14 +127,18 @@ class Router:
 
     def _tied_by_value(self, numbers: Sequence[str]) -> list[bytes]:
         """Find referred patients by a number's value alone: a tie may name another system."""
-        found = (each for number in numbers for each in self._journal.referred(by_value(number)))
+        found = (
+            each for number in numbers for each in self._journal.referred(number_value_key(number))
+        )
         ruled_out = self._own.ruled_out(numbers)
         return [each for each in found if each not in ruled_out and self._way_back(each)]
 
     def _takes_records(self, patient: bytes) -> bool:
         """Whether records can be filed for a patient; a referral's permission may lapse."""
         node = self._node
-        if self._way_back(patient) or not any(True for _ in REFERRALS.scan(node.state(), patient)):
+        if self._way_back(patient) or not any(
+            True for _ in REFERRAL_TABLE.scan(node.state(), patient)
+        ):
             return True
         try:
             node.opener.ring(patient).current(Category.GENERAL)
@@ -222,9 +226,9 @@ class Router:
         await self._ties.change(patient, numbers, [each for each in fitting if each not in linked])
 
 
-def _match_question(raw: bytes, why: str, known: Sequence[bytes]) -> Question:
+def _match_question(raw: bytes, why: str, known: Sequence[bytes]) -> UnclearIdentity:
     """Build the question about a FHIR Patient who may be one of the ``known``, or anybody."""
-    question = Question(why).about(raw, known)
+    question = UnclearIdentity(why).about(raw, known)
     question.is_open = True
     return question
 

@@ -14,15 +14,15 @@ from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.patient.importing import (
-    Answers,
+    ImportAnswers,
     ImportJournal,
     Memory,
     Persons,
     by_details,
     by_number,
-    by_value,
     check_days,
     journal_key,
+    number_value_key,
 )
 
 if TYPE_CHECKING:
@@ -37,14 +37,14 @@ class OwnPatients:
     def __init__(self, node: IntakeContext, memory: Memory) -> None:
         self._node, self.memory = node, memory
         self.journal = ImportJournal(node.desk.disk, journal_key(node.keys.signing_seed))
-        self._persons = Persons(node, self.journal, Answers(), memory)
+        self._persons = Persons(node, self.journal, ImportAnswers(), memory)
         self._details: dict[bytes, Members | None] = {}
         self._importers: dict[bool, Importer] = {}
 
     def importer(self, *, is_own: bool) -> Importer:
         """Return the cached FHIR importer for either in-house or external senders."""
         if is_own not in self._importers:
-            answers = Answers(own=is_own)
+            answers = ImportAnswers(own=is_own)
             self._importers[is_own] = Importer(self._node, lambda _: None, answers, self.memory)
         return self._importers[is_own]
 
@@ -114,7 +114,11 @@ class OwnPatients:
         resource, notes = await node.patients._secret_details.split(resource, patient)
         leads = [
             *names,
-            *(name(e) for e in patient_identifiers(person) for name in (by_number, by_value)),
+            *(
+                name(e)
+                for e in patient_identifiers(person)
+                for name in (by_number, number_value_key)
+            ),
         ]
         rows = [*journal.added(journal.leads(leads, patient)).items(), self._stamp(patient, stamp)]
         ring = node.patients._new_ring(patient)

@@ -30,18 +30,18 @@ from p2pmed.medical.exchange.intake.fhir_moving import MISFILED, FhirMover, File
 from p2pmed.medical.exchange.intake.report_store import ReportStore
 from p2pmed.medical.exchange.intake.store import FHIR_DOOR, MOVES, About, Header, Message, Store
 from p2pmed.medical.fhir.json import encode_json, json_members_of
-from p2pmed.medical.fhir.labels import kept_as
+from p2pmed.medical.fhir.labels import with_category_label
 from p2pmed.medical.fhir.same_person import agreement
 from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.fhir.whole_reports import entry_name
 from p2pmed.medical.patient.importing import (
     WayBack,
     by_number,
-    by_value,
     identifier_of,
     json_of,
     may_be_tied,
     names_in,
+    number_value_key,
     referred_names,
     tied_numbers,
 )
@@ -82,9 +82,9 @@ class Move(Redacted, kw_only=True):
 
         ``False`` if it also has a number that stays with the current patient.
         """
-        own = {*map(by_value, patient_identifiers(person))}
-        return own.isdisjoint(map(by_value, self.kept)) and bool(
-            own & {*map(by_value, self.numbers)}
+        own = {*map(number_value_key, patient_identifiers(person))}
+        return own.isdisjoint(map(number_value_key, self.kept)) and bool(
+            own & {*map(number_value_key, self.numbers)}
         )
 
     def takes(self, person: Mapping[str, Any], filed_ms: int, details: Mapping[str, Any]) -> bool:
@@ -264,7 +264,9 @@ class Mover:
         if not node.opener.lent_records.way_back(patient):
             return
         details = await self._own.details(patient)
-        kept = [name(e) for e in tied_numbers(node, patient) for name in (by_number, by_value)]
+        kept = [
+            name(e) for e in tied_numbers(node, patient) for name in (by_number, number_value_key)
+        ]
         kept += (f"not {each}" for each in move.numbers)
         kept += (*names_in(details), *referred_names(encode_json(details))) if details else ()
         kept += (name for each in filed_records(node, patient) for name in each.names)
@@ -325,7 +327,7 @@ class Mover:
                 continue
             members = {name: each for name, each in members.items() if name not in _OF_ITS_RECORD}
             if (category := current_category(node, item.id)) in RESTRICTED_CATEGORIES and category:
-                members = dict(kept_as(members, category))
+                members = dict(with_category_label(members, category))
             report = new_report(id_of(item.id, to), [f"moved {item.id.hex()}"])
             report = replace(
                 report, head=report.head.revised(members, ""), person=encode_json(person)

@@ -33,8 +33,8 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import ADMINISTRATOR, CARE
-from p2pmed.functions.typed_lookups import find_one
+from p2pmed.functions.roles import ADMIN_ROLES, CARE
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.exchange.fhir_files import Counts, Importer, Refused, finish_follow_ups
@@ -79,18 +79,18 @@ from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.patient.importing import (
-    Answers,
+    ImportAnswers,
     ImportJournal,
     Memory,
-    Question,
+    UnclearIdentity,
     by_number,
-    by_value,
     journal_key,
     json_of,
+    number_value_key,
     tied_numbers,
 )
 from p2pmed.medical.patient.search.namesakes import namesakes
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import local_path
 from p2pmed.values import Moment, replace
@@ -109,7 +109,7 @@ log = logging.getLogger("p2pmed.medical")
 
 def _message(desk: Desk, text: str) -> bytes:
     known = (name for name, _ in WAITING.rows(desk.disk))
-    return find_one(known, text, "message", "see `p2pmed import waiting`")
+    return find_by_id_prefix(known, text, "message", "see `p2pmed import waiting`")
 
 
 SourceName: TypeAlias = Annotated[str, Says(help="small letters, digits and hyphens", limit=32)]
@@ -153,7 +153,7 @@ class Intake:
     # --- sources ------------------------------------------------------------------------------
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="source",
         example="laboratory --port 2575",
         words=words.sources,
@@ -212,7 +212,7 @@ class Intake:
             await self._listen()
         return self.sources()
 
-    @act(ADMINISTRATOR, words=words.sources)
+    @act(ADMIN_ROLES, words=words.sources)
     def sources(self) -> Sources:
         """The systems that send HL7 v2, with their counts since p2pmed started."""
         return Sources(sources=self._states(), queued=self._store.queued)
@@ -234,7 +234,7 @@ class Intake:
         return tuple(found)
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example="results/ --from laboratory",
         words=words.imported,
         good="complete",
@@ -449,7 +449,7 @@ class Intake:
         for each in (replace(message, raw=raw) for raw in raws):  # 0.5.0 queued several as one
             if is_doubted:
                 why = say("PID-3: an erased patient had this number, and perhaps other details")
-                await self._holder.hold(each, Question(why))
+                await self._holder.hold(each, UnclearIdentity(why))
             else:
                 await self._file(each, filing)
 
@@ -482,17 +482,19 @@ class Intake:
 
     # --- for the FHIR doors -------------------------------------------------------------------
 
-    async def take(self, raw: bytes, name: str, answers: Answers) -> Counts:
-        """Import one FHIR document. Raises ``Question``, or why it is refused."""
+    async def take(self, raw: bytes, name: str, answers: ImportAnswers) -> Counts:
+        """Import one FHIR document. Raises ``UnclearIdentity``, or why it is refused."""
         async with self._importing:
             return await self._take(raw, name, answers)
 
-    async def _take(self, raw: bytes, name: str, answers: Answers) -> Counts:
+    async def _take(self, raw: bytes, name: str, answers: ImportAnswers) -> Counts:
         importer = Importer(self._node, lambda _: None, answers, self._memory)
         await importer.take(raw, name)
         return importer.counts
 
-    async def hold(self, answers: Answers, name: str, raw: bytes, question: Question) -> bool:
+    async def hold(
+        self, answers: ImportAnswers, name: str, raw: bytes, question: UnclearIdentity
+    ) -> bool:
         """Keep a FHIR document until a person answers; ``False`` if there is no room for it.
 
         Of a document about several people, the parts that raise no question are imported.
@@ -509,7 +511,7 @@ class Intake:
 
     async def referred(self, raw: bytes) -> bytes | None:
         """Whom a FHIR Patient means, if it is like somebody who was referred here, or has the
-        number of one. Raises ``Question``.
+        number of one. Raises ``UnclearIdentity``.
         """
         node, lent = self._node, self._node.opener.lent_records
         journal = ImportJournal(node.desk.disk, journal_key(node.keys.signing_seed))
@@ -518,7 +520,9 @@ class Intake:
         if not any(map(lent.way_back, owners)) and not await self._memory.referred.like(raw):
             return None
         async with self._importing:
-            return await Importer(node, lambda _: None, Answers(own=True), self._memory).who(raw)
+            return await Importer(node, lambda _: None, ImportAnswers(own=True), self._memory).who(
+                raw
+            )
 
     async def retry(self) -> None:
         """Try the waiting FHIR documents again: an import may have answered their questions."""
@@ -668,7 +672,7 @@ class Intake:
         node.sessions.must_be_open()
         sent = {
             entry.envelope.hlc: entry.envelope.subject
-            async for key, row in node.desk.paced(REFERRALS.scan(node.state(), patient or b""))
+            async for key, row in node.desk.paced(REFERRAL_TABLE.scan(node.state(), patient or b""))
             if lent.takes_answers(row) and (entry := node.find(key[-32:]))
         }
         patients = dict.fromkeys(sent[each] for each in sorted(sent, reverse=True))
@@ -764,10 +768,10 @@ class Intake:
 
     async def _retry_about(self, patients: Iterable[bytes], numbers: Iterable[str]) -> int:
         """Try the waiting messages again that may mean some patients, or have some numbers."""
-        meant, values = set(patients), set(map(by_value, numbers))
+        meant, values = set(patients), set(map(number_value_key, numbers))
 
         def is_about(message: Message, header: Header) -> bool:
-            own = map(by_value, patient_identifiers(json_of(message.person or b"{}")))
+            own = map(number_value_key, patient_identifiers(json_of(message.person or b"{}")))
             return not (meant.isdisjoint(header.candidates) and values.isdisjoint(own))
 
         taken = await self._retry(is_about)

@@ -15,13 +15,13 @@ import msgspec
 
 from p2pmed.functions.hooks import Erased
 from p2pmed.functions.local import LocalTable
-from p2pmed.medical.care.inbox import Gravity
+from p2pmed.medical.care.inbox import InboxUrgency
 from p2pmed.medical.exchange.intake.rows import QUEUE, SOURCES
 from p2pmed.medical.patient.importing import (
     JOURNAL,
     PREFIX,
     TIE,
-    Answers,
+    ImportAnswers,
     ImportJournal,
     by_details,
     journal_key,
@@ -101,7 +101,7 @@ class Message(Redacted, kw_only=True):
     raw: bytes
     """The message; for the format ``file``, a ``RefusedFile``; for ``move``, a ``Move``."""
     came_ms: int
-    answers: Answers = field(default_factory=Answers)
+    answers: ImportAnswers = field(default_factory=ImportAnswers)
     person: bytes = b""
     """The FHIR Patient in question."""
     why: str = ""
@@ -130,7 +130,7 @@ class Header(Value, kw_only=True):
     size: int
     candidates: tuple[bytes, ...]
     about: About = field(default_factory=About)
-    gravity: Gravity = Gravity.UNCOMPARED
+    gravity: InboxUrgency = InboxUrgency.UNCOMPARED
     unlike: tuple[bytes, ...] = ()
     """Patients who have its number and other details."""
     is_refused: bool = False
@@ -249,7 +249,7 @@ class Store:
         """
         if self._refused is None:
             headers = (each for _, each in self.waiting() if each.is_refused)
-            self._refused = Counter(each.gravity is Gravity.OTHER for each in headers)
+            self._refused = Counter(each.gravity is InboxUrgency.OTHER for each in headers)
         return self._refused[is_other] < REFUSED_MAX and self.has_space(size)
 
     def recount(self) -> None:
@@ -326,7 +326,7 @@ class Store:
         if self._waiting and is_new:
             self._waiting = self._waiting[0] + 1, self._waiting[1] + header.size
         if self._refused is not None and is_new and header.is_refused:
-            self._refused[header.gravity is Gravity.OTHER] += 1
+            self._refused[header.gravity is InboxUrgency.OTHER] += 1
         WAITING.put(disk, name, msgspec.msgpack.encode(header))
         HELD.put(disk, name, sealed)
 

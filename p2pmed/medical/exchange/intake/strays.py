@@ -16,7 +16,12 @@ from p2pmed.medical.exchange.intake.store import Header, Message, Store
 from p2pmed.medical.exchange.intake.ties import Ties
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.fhir.subject import patient_identifiers
-from p2pmed.medical.patient.importing import Question, by_value, json_of, tied_numbers
+from p2pmed.medical.patient.importing import (
+    UnclearIdentity,
+    json_of,
+    number_value_key,
+    tied_numbers,
+)
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -70,14 +75,14 @@ class StrayReports:
             came_ms=self._node.desk.now_ms(),
             filed_for=owner,
         )
-        question = Question(why).about(encode_json(person), [*meant, owner]).against(meant)
+        question = UnclearIdentity(why).about(encode_json(person), [*meant, owner]).against(meant)
         await MessageHolder(self._node, self._store).hold(message, question)
         return True
 
     def _may_have(self, referred: bytes, numbers: Sequence[str]) -> bool:
         """Whether a referred patient has no tie or one of these numbers, and nobody has said no."""
-        tied = {*map(by_value, tied_numbers(self._node, referred))}
-        is_open = not tied or not tied.isdisjoint(map(by_value, numbers))
+        tied = {*map(number_value_key, tied_numbers(self._node, referred))}
+        is_open = not tied or not tied.isdisjoint(map(number_value_key, numbers))
         is_denied = referred in self._own.ruled_out(numbers)
         return is_open and not is_denied and bool(self._way_back(referred))
 

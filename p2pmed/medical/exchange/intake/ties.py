@@ -18,16 +18,16 @@ from p2pmed.medical.exchange.intake.store import Store
 from p2pmed.medical.fhir.subject import is_number, patient_identifiers
 from p2pmed.medical.patient.importing import (
     NUMBERS_MAX,
-    by_value,
     identifier_of,
     json_of,
     may_be_tied,
+    number_value_key,
     set_numbers,
     tied_numbers,
 )
 from p2pmed.medical.patient.search.namesakes import namesakes
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -57,8 +57,8 @@ class Ties:
         leaves her. Returns how many reports have moved.
         """
         node, journal, numbers = self._node, self._own.journal, numbers[-NUMBERS_MAX:]
-        values = {by_value(each) for each in numbers}
-        if former := [e for e in tied_numbers(node, patient) if by_value(e) not in values]:
+        values = {number_value_key(each) for each in numbers}
+        if former := [e for e in tied_numbers(node, patient) if number_value_key(e) not in values]:
             self.mover.plan(Move(source=patient, numbers=tuple(former), kept=tuple(numbers)))
         for owner in (each for each in owners if each != patient):
             taken = [
@@ -113,14 +113,16 @@ class Ties:
 
     def _was_referred(self, patient: bytes) -> bool:
         return bool(tied_numbers(self._node, patient)) and any(
-            True for _ in REFERRALS.scan(self._node.state(), patient)
+            True for _ in REFERRAL_TABLE.scan(self._node.state(), patient)
         )
 
     def since(self, patient: bytes) -> int:
         """Return the time, in Unix ms, of the patient's oldest referral still accepting results."""
         node, takes = self._node, self._node.opener.lent_records.takes_answers
         sent = (
-            node.find(name) for name, row in REFERRALS.scan(node.state(), patient) if takes(row)
+            node.find(name)
+            for name, row in REFERRAL_TABLE.scan(node.state(), patient)
+            if takes(row)
         )
         return min((each.envelope.hlc >> 16 for each in sent if each), default=0)
 
@@ -136,11 +138,17 @@ class Ties:
             raise Invalid.of("number", "not known here", hint="H77")
         systems = [*dict.fromkeys(source_system(e.name, e.numbers) for e in self._sources)]
         tried = [f"{each}|{value}" for each in ([system] if system else systems)]
-        owners = [*await self._own.numbered(tried), *self._own.journal.referred(by_value(value))]
+        owners = [
+            *await self._own.numbered(tried),
+            *self._own.journal.referred(number_value_key(value)),
+        ]
         known = []
         for owner in dict.fromkeys(owners):
             numbers = await self._numbers_of(owner)
-            if any(e in tried or (not system and by_value(e) == by_value(value)) for e in numbers):
+            if any(
+                e in tried or (not system and number_value_key(e) == number_value_key(value))
+                for e in numbers
+            ):
                 known.append(tied_numbers(self._node, owner) if self._way_back(owner) else numbers)
         if any(set(each).isdisjoint(known[0]) for each in known):
             choices = dict.fromkeys(e for some in known for e in some if e.endswith(f"|{value}"))

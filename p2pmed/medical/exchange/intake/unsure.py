@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from p2pmed.medical.care.inbox import Gravity
+from p2pmed.medical.care.inbox import InboxUrgency
 from p2pmed.medical.exchange.intake.contents import contents
 from p2pmed.medical.exchange.intake.fhir_moving import FiledResource
 from p2pmed.medical.exchange.intake.report_moves import Move, Mover
@@ -67,10 +67,10 @@ class UnsureRecords:
 
     async def _contents(
         self, message: Message, records: list[FiledResource]
-    ) -> tuple[Gravity, tuple[str, ...]]:
+    ) -> tuple[InboxUrgency, tuple[str, ...]]:
         node, every = self._node, [each.raw for each in records if each.raw]
         if not every:
-            return Gravity.UNCOMPARED, ()
+            return InboxUrgency.UNCOMPARED, ()
         entries = [{"resource": json_members_of(each)} for each in (message.person, *every)]
         raw = encode_json({"resourceType": "Bundle", "type": "collection", "entry": entries})
         about = replace(message, format="fhir", raw=raw), Source(name=message.source)

@@ -187,7 +187,7 @@ async def _write(office: OperatorPort, bodies: Sequence[Wire], row: bytes = b"")
 def _outside(desk: Desk) -> Balances:
     """What left a book for adopted facilities. Both books together have zero of each lot."""
     found: Balances = Counter()
-    for each in stockbook.balances_at(desk.state(), own_place(desk)):
+    for each in stockbook.stock_balances_at(desk.state(), own_place(desk)):
         if each.end.kind is MovementEndKind.OUTSIDE and each.end.name:
             found[each.end.name, each.item, each.lot] += each.quantity
     return found
@@ -198,7 +198,10 @@ def _moved(
 ) -> Iterator[Wire]:
     """What puts ``more`` of a lot on its way in the village's book, or takes it off."""
     (name, code, lot), state = goods, office.state()
-    ours, theirs = stockbook.item_of(county.state(), code), stockbook.item_of(state, code)
+    ours, theirs = (
+        stockbook.stock_item_of(county.state(), code),
+        stockbook.stock_item_of(state, code),
+    )
     listed = medicines_at(state, places[name]).get(code)
     meant = filter(None, (ours, theirs or (as_item(listed) if listed else None)))
     if len({(each.name.casefold(), each.units[0].one) for each in meant}) > 1:
@@ -211,7 +214,7 @@ def _moved(
         MovementEnd(places[name], MovementEndKind.WAY),
     )
     source, target = (outside, way) if more > 0 else (way, outside)
-    expiry = stockbook.expiry_of(county.state(), code, lot)
+    expiry = stockbook.lot_expiry_day(county.state(), code, lot)
     move = stockbook.StockMovement(code, lot, abs(more), source, target, "sent", b"", expiry, "")
     yield stockbook.StockMove(office.days.this_day(), (move,), (), first=False)
 

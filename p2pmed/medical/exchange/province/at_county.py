@@ -38,7 +38,7 @@ from p2pmed.mesh.discrepancies import (
     Ruling,
     find_discrepancy,
 )
-from p2pmed.mesh.outcomes import RESUME
+from p2pmed.mesh.outcomes import RESUME_TYPE
 from p2pmed.mesh.qualifications import QualificationRevoke, QualificationSuspend
 from p2pmed.node.ports import OperatorPort
 from p2pmed.values import replace
@@ -46,7 +46,7 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
 _FORWARDED_TYPES: Final = ("card.revoke", "record.retract", "discrepancy.resolve")
-_READ: Final = (*_FORWARDED_TYPES, *spends.KINDS, ANCHOR_TYPE, RESUME)
+_READ: Final = (*_FORWARDED_TYPES, *spends.KINDS, ANCHOR_TYPE, RESUME_TYPE)
 
 
 def county_ledger(node: OperatorPort) -> bytes:
@@ -183,7 +183,7 @@ def _ordered(node: OperatorPort, ledger: bytes, height: int) -> Iterator[Entry]:
 def brought(node: OperatorPort, ledger: bytes, height: int) -> Iterator[Entry]:
     """What a county's block ordered, and the spends that it executed for villages."""
     for entry in _ordered(node, ledger, height):
-        if entry.kind == RESUME:
+        if entry.kind == RESUME_TYPE:
             named = (node.find(each) for each in entry.envelope.refs)
             yield from (each for each in named if each and each.kind in spends.KINDS)
         elif entry.kind != ANCHOR_TYPE:

@@ -18,7 +18,7 @@ from p2pmed.discovery.web_addresses import is_private, system_proxy
 from p2pmed.errors import ConfigError, DecodeError, Invalid, P2pmedError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
@@ -37,7 +37,7 @@ from p2pmed.medical.exchange.province.letters import (
     opener_of,
     signed,
 )
-from p2pmed.mesh.discrepancies import Ruling, find_discrepancy, is_decided
+from p2pmed.mesh.discrepancies import Ruling, find_discrepancy, is_discrepancy_decided
 from p2pmed.mesh.membership import revocation_of
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import local_path
@@ -76,7 +76,7 @@ class Province:
         self._busy = asyncio.Lock()
         self._fault = ""
 
-    @act(ADMINISTRATOR, example="shan.invitation", words=answers.written, does="Save")
+    @act(ADMIN_ROLES, example="shan.invitation", words=answers.written, does="Save")
     async def invite(self, file: NewFile, *, force: Force = False) -> Letter:
         """At the province: write the file by which counties join; it holds no secret."""
         must_be_province(self._node)
@@ -85,7 +85,7 @@ class Province:
         await _save(file, opening.raw, force)
         return Letter(str(file))
 
-    @act(ADMINISTRATOR, example="shan.invitation", words=answers.status, does="Save")
+    @act(ADMIN_ROLES, example="shan.invitation", words=answers.status, does="Save")
     async def join(
         self,
         invitation: Annotated[GivenFile, Says(help="the file that `province invite` wrote")],
@@ -116,13 +116,13 @@ class Province:
         await node.desk.flush()
         return self.show()
 
-    @act(ADMINISTRATOR, example="east.report", words=answers.written, does="Save")
+    @act(ADMIN_ROLES, example="east.report", words=answers.written, does="Save")
     async def report(self, file: NewFile, *, force: Force = False) -> Letter:
         """At a county: write what the province has not confirmed to a sealed file."""
         await _save(file, await self._report(), force)
         return Letter(str(file))
 
-    @act(ADMINISTRATOR, example="east.report east.answer", words=answers.status, does="Save")
+    @act(ADMIN_ROLES, example="east.report east.answer", words=answers.status, does="Save")
     async def answer(
         self,
         report: Annotated[GivenFile, Says(help="the file that `province report` wrote")],
@@ -135,7 +135,7 @@ class Province:
         await _save(file, answer, force)
         return self._at_province(answer=str(file))
 
-    @act(ADMINISTRATOR, example="east.answer", words=answers.status, does="Take it in")
+    @act(ADMIN_ROLES, example="east.answer", words=answers.status, does="Take it in")
     async def take(
         self, answer: Annotated[GivenFile, Says(help="the file that `province answer` wrote")]
     ) -> ProvinceStatus:
@@ -143,7 +143,7 @@ class Province:
         await self._heed(await self._node.desk.file(str(answer), LETTER_BYTES_MAX))
         return self.show()
 
-    @act(ADMINISTRATOR, words=answers.status, does="Send", turn=TurnMode.NONE)
+    @act(ADMIN_ROLES, words=answers.status, does="Send", turn=TurnMode.NONE)
     async def exchange(self) -> ProvinceStatus:
         """At a county: report to the province's address now, and take in its answer."""
         node, address = self._node, self._province().address
@@ -173,7 +173,7 @@ class Province:
             return self._at_province()
         name, last, state = self._province().name, at_county.last_answer(node), node.state()
         ledger = node.ledger or b""
-        waiting = [(ledger, e) for e in last.conflicts if not is_decided(state, e.id)]
+        waiting = [(ledger, e) for e in last.conflicts if not is_discrepancy_decided(state, e.id)]
         differing = []
         for each in last.differing:
             if (row := find_discrepancy(state, each.id)) and row.ruling not in ("", each.ruling):

@@ -15,11 +15,23 @@ from p2pmed.functions.desk import Desk
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.prescriptions import Gift, PrescriptionRefusal, Supply, excess, facts_of
+from p2pmed.medical.care.prescriptions import (
+    Gift,
+    PrescriptionRefusal,
+    Supply,
+    excess,
+    prescription_facts,
+)
 from p2pmed.medical.exchange.province.letters import Mark, Use
-from p2pmed.medical.supply.drugs import PEDIGREE, UNITS, PackState, ReturnPack, pack_key
+from p2pmed.medical.supply.drugs import (
+    PACK_HISTORY_TABLE,
+    PACK_TABLE,
+    PackState,
+    ReturnPack,
+    pack_key,
+)
 from p2pmed.values import Value
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 DISPENSE_TYPES: Final = ("drug.dispense", "drug.part")
 _OF_PACKS: Final = (*DISPENSE_TYPES, "drug.return")
@@ -42,11 +54,11 @@ def mark_for(desk: Desk, state: Readable, entry: Entry) -> Mark | None:
     if entry.kind in _OF_PACKS:
         key = pack_key(getattr(body, "gtin", ""), getattr(body, "serial", ""))
         uses = tuple(Use(each, 0, 1) for each in _dispensing_entries(desk, state, key)[-USES_MAX:])
-        return Mark(digest("spent pack", key)[:16], True, uses, None)
-    facts = facts_of(state, getattr(body, "prescription", entry.id))
+        return Mark(labelled_digest("spent pack", key)[:16], True, uses, None)
+    facts = prescription_facts(state, getattr(body, "prescription", entry.id))
     terms = facts.row.terms if facts.row else None
     return Mark(
-        digest("spent order", facts.id)[:16],
+        labelled_digest("spent order", facts.id)[:16],
         False,
         tuple(Use(name, row.day, row.quantity) for name, row in facts.given),
         (terms.quantity, terms.supplies, terms.days) if terms else None,
@@ -57,14 +69,14 @@ def mark_for(desk: Desk, state: Readable, entry: Entry) -> Mark | None:
 def _dispensing_entries(desk: Desk, state: Readable, key: bytes) -> list[bytes]:
     """The transactions by which a pack, or some of it, left a counter."""
     found: list[bytes] = []
-    for _, step in PEDIGREE.scan(state, key, b"\x00"):
+    for _, step in PACK_HISTORY_TABLE.scan(state, key, b"\x00"):
         entry = desk.find(step.id)
         body = desk.body(entry) if entry else None
         if entry is not None and entry.kind in DISPENSE_TYPES:
             found.append(step.id)
         elif isinstance(body, ReturnPack) and body.on_counter:
             found = [each for each in found if each != body.part] if body.part else found[:-1]
-    row = UNITS.get(state, key)  # its entry may have been pruned
+    row = PACK_TABLE.get(state, key)  # its entry may have been pruned
     return found or ([row.last] if row and row.state is PackState.DISPENSED else [])
 
 

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.exchange.resources.index_table import IndexTable, Position, Row
+    from p2pmed.medical.exchange.resources.index_table import IndexTable, Position, ResourceIndexRow
     from p2pmed.medical.exchange.resources.record import (
         AND_DELETED,
         DELETED,
-        How,
+        ResourceState,
         chains,
         directory_of,
         marks_of,
@@ -35,10 +35,10 @@ __all__ = [
     "DELETED",
     "ENDS",
     "REDACTED",
-    "How",
     "IndexTable",
     "Position",
-    "Row",
+    "ResourceIndexRow",
+    "ResourceState",
     "answer_task",
     "chains",
     "directory_of",
@@ -48,4 +48,4 @@ __all__ = [
     "referral_behind",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())

@@ -16,7 +16,7 @@ from weakref import WeakKeyDictionary
 import msgspec
 
 from p2pmed.aio.loop_yield import yield_to_loop
-from p2pmed.medical.exchange.resources.record import Held, How
+from p2pmed.medical.exchange.resources.record import Held, ResourceState
 from p2pmed.medical.fhir.rest.parameters import parameters
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.rest.ranges import Begins
@@ -49,7 +49,7 @@ _IS_CHOSEN: Final = f"p = {_TAG} AND substr(system, 1, {len(CHOSEN)}) = '{CHOSEN
 CHOSEN_INDEX: Final = f"token_chosen ON token (n) WHERE {_IS_CHOSEN}"
 
 
-class Row(Redacted, kw_only=True):
+class ResourceIndexRow(Redacted, kw_only=True):
     """Where a resource of the index is kept."""
 
     type: str
@@ -59,7 +59,7 @@ class Row(Redacted, kw_only=True):
     """The transaction that has what it says."""
     version: str
     updated_ms: int
-    how: How
+    how: ResourceState
     marks: tuple[str, ...]
     size: int = 0
     """In bytes; of a Patient, without its long parts."""
@@ -139,7 +139,7 @@ class IndexTable:
         """The first column of what ``part`` selects."""
         return [row[0] for row in self.sql.execute(*part)]
 
-    def rows(self, numbers: Iterable[int]) -> Iterator[Row]:
+    def rows(self, numbers: Iterable[int]) -> Iterator[ResourceIndexRow]:
         """Where resources are now that had these numbers once; what is gone is left out."""
         return (row for name in self.names(numbers) if (row := self.row(*name)))
 
@@ -157,7 +157,7 @@ class IndexTable:
         sql = "SELECT n FROM resource WHERE type = ? AND id = ?"
         return next((n for name in self.names([number]) for n in self.numbers((sql, [*name]))), 0)
 
-    def row(self, kind: str, name: str) -> Row | None:
+    def row(self, kind: str, name: str) -> ResourceIndexRow | None:
         """Where a resource is kept, if it can be read here."""
         sql = (
             "SELECT patient, record, version, updated, how, marks, size, status, stored "
@@ -167,14 +167,14 @@ class IndexTable:
         if found is None:
             return None
         patient, record, version, updated, how, marks, size, status, stored = found
-        return Row(
+        return ResourceIndexRow(
             type=kind,
             id=name,
             patient=patient,
             record=record,
             version=version,
             updated_ms=updated,
-            how=How(how),
+            how=ResourceState(how),
             marks=tuple(filter(None, marks.split(","))),
             size=size,
             status=status,
@@ -194,14 +194,14 @@ class IndexTable:
         (low,) = self.sql.execute(time, (number, known["date"].number)).fetchone()
         return self.sql.execute(codes, (number, known["code"].number)).fetchall(), low
 
-    def derived(self, row: Row) -> bytes | None:
+    def derived(self, row: ResourceIndexRow) -> bytes | None:
         """A resource that no record has, such as a referral's Task."""
         found = self.sql.execute("SELECT raw FROM derived WHERE version = ?", (row.version,))
         return next((raw for (raw,) in found.fetchall()), None)
 
     def changed(
         self, kinds: Sequence[str], since_ms: int, before: Position | None = None, count: int = -1
-    ) -> list[Row]:
+    ) -> list[ResourceIndexRow]:
         """The feed: what became readable from ``since_ms`` on, the newest first; withdrawn and
         deleted resources too. A page goes on ``before`` the last row of the one before it.
         """
@@ -244,7 +244,7 @@ class IndexTable:
         found = self.sql.execute(sql, (_TAG, code, system, kind)).fetchall()
         return found[0][0] if found else ""
 
-    def referring(self, kind: str, parameter: int, target: str) -> list[Row]:
+    def referring(self, kind: str, parameter: int, target: str) -> list[ResourceIndexRow]:
         """Resources of a type that refer to ``target`` by a search parameter."""
         sql = (
             "SELECT DISTINCT r.id FROM link CROSS JOIN resource r ON r.n = link.n "
@@ -319,7 +319,7 @@ class IndexTable:
         status: str | None = None,
     ) -> None:
         """Take in a resource; ``led`` says where its references lead. ``found`` are its terms, if
-        the caller has them, and ``status`` is as in ``Row``.
+        the caller has them, and ``status`` is as in ``ResourceIndexRow``.
         """
         marks = ",".join(each.marks)
         where = (each.type, each.id, patient, each.record, each.version)
@@ -355,13 +355,15 @@ class IndexTable:
         if led:
             many("INSERT INTO led VALUES (?, ?, ?)", ((number, *pair) for pair in led.items()))
 
-    def open_ended(self, patient: bytes) -> list[Row]:
+    def open_ended(self, patient: bytes) -> list[ResourceIndexRow]:
         """A patient's resources whose own status can become wrong."""
         sql = "SELECT type, id FROM resource WHERE patient = ? AND status IS NOT NULL"
         names = self.sql.execute(sql, (patient,)).fetchall()
         return [row for name in names if (row := self.row(*name))]
 
-    def restate(self, row: Row, members: Mapping[str, Any], status: str, updated_ms: int) -> None:
+    def restate(
+        self, row: ResourceIndexRow, members: Mapping[str, Any], status: str, updated_ms: int
+    ) -> None:
         """Have a resource found and given out with ``status``, or with its own if that is empty."""
         (number,) = self.numbers(
             ("SELECT n FROM resource WHERE type = ? AND id = ?", [row.type, row.id])

@@ -15,7 +15,7 @@ from p2pmed.medical.fhir.rest.served_resources import as_withdrawn
 from p2pmed.medical.fhir.versions import is_withdrawn
 from p2pmed.medical.patient.importing import ImportJournal, journal_key
 from p2pmed.medical.record.access.returned_records import CORRECTED, following
-from p2pmed.medical.record.records import first_version
+from p2pmed.medical.record.records import first_record_version
 from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.values import Redacted
 
@@ -46,7 +46,7 @@ def is_deletion(reason: str) -> bool:
     return reason == DELETED or reason.endswith(AND_DELETED)
 
 
-class How(IntEnum):
+class ResourceState(IntEnum):
     """Whether a resource holds."""
 
     HOLDS = 0
@@ -65,7 +65,7 @@ class Held(Redacted, kw_only=True):
     version: str
     updated_ms: int
     raw: bytes
-    how: How = How.HOLDS
+    how: ResourceState = ResourceState.HOLDS
     marks: tuple[str, ...] = ()
     """What a reader must know of it."""
     is_derived: bool = False
@@ -92,7 +92,7 @@ def chains(node: Records, items: Iterable[TimelineItem]) -> dict[bytes, list[Tim
             name = item.id
             while name in before:  # a result that went back corrects by following a withdrawal
                 name = before[name]
-            found.setdefault(first_version(state, name), []).append(item)
+            found.setdefault(first_record_version(state, name), []).append(item)
     return found
 
 
@@ -105,16 +105,20 @@ def held(node: Records, patient: bytes, items: Sequence[TimelineItem]) -> list[H
         if not current and not item.retracted:
             continue  # the version that replaced it is closed here, so it no longer holds
         raw = item.resource or b""
-        how, version, updated = How.HOLDS, item.id, item.recorded_ms
+        how, version, updated = ResourceState.HOLDS, item.id, item.recorded_ms
         if not current:
             by = item.withdrawal  # ``None`` while the retraction itself is not here
             entry, reason = by and node.find(by.id), by.reason if by else ""
             says_so = as_withdrawn(b"{}", item.kind) is not None  # the type alone decides
-            how = How.WITHDRAWN if says_so and not is_deletion(reason) else How.DELETED
+            how = (
+                ResourceState.WITHDRAWN
+                if says_so and not is_deletion(reason)
+                else ResourceState.DELETED
+            )
             if entry:
                 version, updated = entry.id, entry.envelope.hlc >> 16
         elif b"entered-in-error" in raw and is_withdrawn(raw):
-            how = How.WITHDRAWN
+            how = ResourceState.WITHDRAWN
         found.append(
             Held(
                 type=item.kind,

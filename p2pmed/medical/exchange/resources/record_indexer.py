@@ -16,7 +16,14 @@ from p2pmed.errors import INPUT_ERRORS
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.exchange.resources.feed import restated_ms, stamped
 from p2pmed.medical.exchange.resources.index_table import IndexTable
-from p2pmed.medical.exchange.resources.record import Held, How, chains, directory_of, held, person
+from p2pmed.medical.exchange.resources.record import (
+    Held,
+    ResourceState,
+    chains,
+    directory_of,
+    held,
+    person,
+)
 from p2pmed.medical.exchange.resources.referrals import (
     NAMELESS,
     has_ended_here,
@@ -24,7 +31,7 @@ from p2pmed.medical.exchange.resources.referrals import (
     with_referrals,
 )
 from p2pmed.medical.fhir.display.stored_summary import is_directory
-from p2pmed.medical.fhir.references import is_uuid, names_of
+from p2pmed.medical.fhir.references import is_uuid, reference_spellings
 from p2pmed.medical.fhir.resources import SKELETON_TYPE
 from p2pmed.medical.fhir.rest.reference_names import VISIT, Leading, Named
 from p2pmed.medical.fhir.rest.served_resources import as_withdrawn, references
@@ -35,10 +42,10 @@ from p2pmed.medical.patient.timelines import ALONE, came_with
 from p2pmed.medical.record.access.lookups import lacks_key
 from p2pmed.medical.record.access.returned_records import WITHDRAWAL, returned_entry
 from p2pmed.medical.record.consent import Purpose
-from p2pmed.medical.record.records import all_versions, first_version
-from p2pmed.mesh.membership import MEMBERS, incarnations
+from p2pmed.medical.record.records import all_record_versions, first_record_version
+from p2pmed.mesh.membership import MEMBER_TABLE, device_incarnations
 from p2pmed.values import replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.referrals import Referrals
@@ -76,7 +83,7 @@ def _person(node: Records, patient: bytes, raw: bytes | None) -> list[Held]:
     """The Patient, if there is one to serve."""
     if raw is None and has_ended_here(node, patient):
         stub = person(node, patient, with_numbers(node, patient, NAMELESS))
-        version = digest("p2pmed version", patient + stub.raw).hex()
+        version = labelled_digest("p2pmed version", patient + stub.raw).hex()
         return [replace(stub, version=version, is_derived=True)]
     if not raw or is_directory(raw):
         return []
@@ -152,7 +159,7 @@ async def _read_some(
 ) -> bool:
     """Take in resources that were written since; ``False`` if all must be read again."""
     state = node.state()
-    only = frozenset(each for record in records for each in all_versions(state, record))
+    only = frozenset(each for record in records for each in all_record_versions(state, record))
     purpose = purpose if only <= frozenset(records) else Purpose.UPKEEP
     items = await node.timelines.held_items(patient, bundles=True, purpose=purpose, only=only)
     await pause()
@@ -165,7 +172,7 @@ async def _read_some(
         if visit and table.is_referred_to(patient, visit):  # its parts came before it
             return False
     for record in records:
-        table.drop_one(patient, first_version(state, record).hex())
+        table.drop_one(patient, first_record_version(state, record).hex())
     name = patient.hex()
     own = f"Patient/{name}" if table.row("Patient", name) else ""
     named = await _named(node, table, patient, own, items, found, ())
@@ -188,7 +195,7 @@ async def _add(
         if number % ROWS_A_SLICE == ROWS_A_SLICE - 1:
             await pause()
         raw = each.raw
-        if each.how is How.WITHDRAWN:  # it is found by the status that it is served with
+        if each.how is ResourceState.WITHDRAWN:  # it is found by the status that it is served with
             withdrawn = await in_thread_if_large(len(raw), as_withdrawn, raw, each.type)
             raw = withdrawn or raw
         members = await in_thread_if_large(len(raw), msgspec.json.decode, raw)
@@ -198,7 +205,7 @@ async def _add(
             number, await in_thread_if_large(len(each.raw), references, each.raw), called
         )
         led = {**led, **{name: own for name in called if not name}}
-        status = "" if each.how is How.HOLDS and may_end(members) else None
+        status = "" if each.how is ResourceState.HOLDS and may_end(members) else None
         table.add(patient, each, led, await table.terms_of(members, led), status)
 
 
@@ -217,7 +224,7 @@ async def _name_corrected(
         ):
             named = await _called(f"{item.kind}/{first.hex()}", item.resource, "", b"")
             if is_uuid(named.id):
-                table.name(patient, names_of(f"urn:uuid:{named.id}"), named.target)
+                table.name(patient, reference_spellings(f"urn:uuid:{named.id}"), named.target)
 
 
 async def _named(
@@ -275,8 +282,8 @@ def known_to_ledger(node: Records) -> Iterator[Held]:
     """One resource of each place, as an organization and as a location, and of each person."""
     state = node.state()
     since: dict[str, int] = {}
-    for key, member in MEMBERS.scan(state):
-        opened = min((each.time for each in incarnations(state, key).values()), default=0)
+    for key, member in MEMBER_TABLE.scan(state):
+        opened = min((each.time for each in device_incarnations(state, key).values()), default=0)
         steps = member.place.split("/") if member.place else []
         for length in range(1, len(steps) + 1):
             place = "/".join(steps[:length])
@@ -317,5 +324,5 @@ def known_to_ledger(node: Records) -> Iterator[Held]:
 
 def _held(kind: str, name: str, members: dict[str, Any], time_ms: int) -> Held:
     raw = msgspec.json.encode(members)
-    version = digest("p2pmed version", raw)
+    version = labelled_digest("p2pmed version", raw)
     return Held(type=kind, id=name, record=b"", version=version.hex(), updated_ms=time_ms, raw=raw)

@@ -13,22 +13,22 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from p2pmed.errors import REQUEST_ERRORS, DecodeError
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.medical.care.referrals import ORDERS_MAX, SENT, Letter, request_members
+from p2pmed.medical.care.referrals import ORDERS_MAX, REFERRALS_VIEW, Letter, request_members
 from p2pmed.medical.catalogue import shipped_catalogue
 from p2pmed.medical.exchange.resources.feed import PROGRESS
-from p2pmed.medical.exchange.resources.record import Held, How
+from p2pmed.medical.exchange.resources.record import Held, ResourceState
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.access.returned_records import returned_entry
-from p2pmed.medical.record.referrals import PRIORITIES, REFERRALS
+from p2pmed.medical.record.referrals import PRIORITIES, REFERRAL_TABLE
 from p2pmed.medical.record.typed.fields import (
     HL7_CODE_SYSTEMS,
     LOINC,
     patient_reference,
     without_empty,
 )
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
@@ -52,7 +52,7 @@ NAMELESS: Final = encode_json({"resourceType": "Patient", "meta": REDACTED})
 
 def place_id(place: str) -> str:
     """The id of a place's Organization and Location."""
-    return digest("p2pmed place", place.encode()).hex()
+    return labelled_digest("p2pmed place", place.encode()).hex()
 
 
 def request_id(referral: bytes, number: int) -> bytes:
@@ -63,7 +63,7 @@ def request_id(referral: bytes, number: int) -> bytes:
 def referral_behind(node: Records, request: bytes) -> Entry | None:
     """The referral that may have a ServiceRequest of this id."""
     sql = "SELECT id FROM referral WHERE id BETWEEN ? AND ?"
-    rows = node.views.query(SENT, sql, (request[:-1] + b"\0", request[:-1] + b"\xff"))
+    rows = node.views.query(REFERRALS_VIEW, sql, (request[:-1] + b"\0", request[:-1] + b"\xff"))
     return next((node.find(each) for (each,) in rows if each[-1] ^ request[-1] <= ORDERS_MAX), None)
 
 
@@ -75,7 +75,7 @@ def note_progress(node: Records, referral: Referral, status: str) -> None:
 
 def has_ended_here(node: Records, patient: bytes) -> bool:
     """Whether the patient was referred to this place, and no such referral is open."""
-    rows = [row for _, row in REFERRALS.scan(node.state(), patient)]
+    rows = [row for _, row in REFERRAL_TABLE.scan(node.state(), patient)]
     came = any(is_own_place(node.desk, row.to) for row in rows)
     return came and not node.opener.lent_records.received(patient)
 
@@ -97,7 +97,7 @@ async def with_referrals(
     """A patient's resources with the referrals from and to this place, and without the receiver's
     changes of their Tasks, which stand in the Tasks themselves.
     """
-    if not any(True for _ in REFERRALS.scan(node.state(), patient)):
+    if not any(True for _ in REFERRAL_TABLE.scan(node.state(), patient)):
         return list(found)
     here, result = own_place(node.desk), list(found)
     tasks = [e for e in found if e.type == "Task" and returned_entry(node, e.record)]
@@ -112,7 +112,7 @@ async def with_referrals(
         focus = f'"focus":{{"reference":"ServiceRequest/{referral.id.hex()}"}}'.encode()
         answers = [each for each in tasks if focus in each.raw and each.record in referral.results]
         result = [each for each in result if each not in answers]
-        last = max((e for e in answers if e.how is How.HOLDS), key=written, default=None)
+        last = max((e for e in answers if e.how is ResourceState.HOLDS), key=written, default=None)
         letter = None
         with suppress(*REQUEST_ERRORS, DecodeError):
             letter = await node.referrals._letter_now(referral.id)
@@ -188,7 +188,7 @@ def _status(referral: Referral, answer: Mapping[str, Any]) -> str:
 
 def _held(referral: Referral, kind: str, name: str, members: Mapping[str, Any]) -> Held:
     raw = encode_json({"resourceType": kind, **without_empty(**members)})
-    version = digest("p2pmed version", referral.id + raw).hex()
+    version = labelled_digest("p2pmed version", referral.id + raw).hex()
     return Held(
         type=kind,
         id=name,

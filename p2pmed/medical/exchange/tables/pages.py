@@ -22,7 +22,7 @@ from p2pmed.app.web.pages.uploads import parts
 from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.extras import OptionalExtra
 from p2pmed.functions.function import DeclaredOperation, Parameter
-from p2pmed.functions.importing.fields import SKIP
+from p2pmed.functions.importing.fields import SKIP_COLUMN
 from p2pmed.functions.importing.vocabulary import Vocabulary
 from p2pmed.functions.saved_tables import ENCODINGS, TABLE_BYTES_MAX
 from p2pmed.functions.sheet_files import TYPES
@@ -135,7 +135,7 @@ def _correction(typed: Mapping[str, str]) -> dict[str, str]:
     """The choice that *Correct a line* makes; without a column, the line is left out."""
     line, column, text = (typed.get(f"correct-{each}", "") for each in ("line", "column", "text"))
     if column == LEAVE_OUT:
-        return {f"#{line}": SKIP} if line else {}
+        return {f"#{line}": SKIP_COLUMN} if line else {}
     return {f"{column}#{line}": text} if line and column and text else {}
 
 

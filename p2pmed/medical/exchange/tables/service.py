@@ -22,7 +22,7 @@ from p2pmed.functions.importing.choices import is_open_question
 from p2pmed.functions.importing.loads import Choose, Load, Previewed, Run, loads_at
 from p2pmed.functions.importing.published_loads import Replaced, is_answered, written_by
 from p2pmed.functions.lock_modes import TurnMode
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.functions.saved_tables import (
     TABLE_BYTES_MAX,
     TableFile,
@@ -32,7 +32,7 @@ from p2pmed.functions.saved_tables import (
 )
 from p2pmed.functions.sheet_refusals import without_refused
 from p2pmed.functions.table_files import Table
-from p2pmed.functions.typed_lookups import find_one, validated_body
+from p2pmed.functions.typed_lookups import find_by_id_prefix, validated_body
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.medical.catalogue.local_rows import ROWS_PREFIX
@@ -208,7 +208,7 @@ class Tables:
         await found.store(self._node.desk, "taken-back")
         return _shown(self._find(load), told=tuple(reported))
 
-    @act(ADMINISTRATOR, example='statement bank.csv "Farmers Bank"')
+    @act(ADMIN_ROLES, example='statement bank.csv "Farmers Bank"')
     async def publish(
         self,
         kind: KindName,
@@ -250,7 +250,7 @@ class Tables:
 
     def _find(self, digits: str) -> Load:
         known = {bytes.fromhex(each.id): each for each in loads_at(self._node.desk)}
-        return known[find_one(known, digits, "load", "see `p2pmed tables list`")]
+        return known[find_by_id_prefix(known, digits, "load", "see `p2pmed tables list`")]
 
     def _run(self, kind: str, file: str, how: How, *, writes: bool) -> Run:
         if (sheet := self._kind(kind)[1].says.sheet) and sheet.must_be_allowed:

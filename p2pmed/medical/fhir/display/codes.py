@@ -15,7 +15,7 @@ from typing import Any, Final
 from p2pmed.medical.fhir.display.parts import join_parts, member_text, text_or_empty
 from p2pmed.sentences import say_as
 
-__all__ = ["DOCUMENTS", "VISITS", "codes_in", "codings_of", "concept_sentence", "concept_text"]
+__all__ = ["DOCUMENTS", "VISITS", "codings_of", "concept_codes", "concept_sentence", "concept_text"]
 
 SYSTEMS: Final = {
     "http://hl7.org/fhir/sid/cvx": "CVX",
@@ -89,7 +89,7 @@ def codings_of(concept: Any) -> list[dict[str, Any]]:
     return [concept] if "code" in concept or "display" in concept else []
 
 
-def codes_in(concept: Any) -> Iterator[str]:
+def concept_codes(concept: Any) -> Iterator[str]:
     """The codes of a concept, in order."""
     codings = concept.get("coding") if isinstance(concept, dict) else None
     for coding in codings if isinstance(codings, list) else (concept,):

@@ -11,9 +11,14 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
-from p2pmed.medical.earlier.stored_english import read_stored_sentence, value_in
+from p2pmed.medical.earlier.stored_english import read_stored_sentence, value_in_stored_text
 from p2pmed.medical.fhir.display.checked_product import in_name
-from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_sentence, concept_text
+from p2pmed.medical.fhir.display.codes import (
+    codings_of,
+    concept_codes,
+    concept_sentence,
+    concept_text,
+)
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects, member_text, text_or_empty
 from p2pmed.medical.fhir.display.record_status import is_empty, status_marks
 from p2pmed.medical.fhir.display.sections import is_certificate
@@ -113,7 +118,9 @@ def _finding(members: Members) -> str:
 
 def typed_text(members: Members) -> str:
     """What was typed, where an Observation or its component has no value; else empty."""
-    return value_in(concept_sentence(members.get("dataAbsentReason")), "absent", "typed")
+    return value_in_stored_text(
+        concept_sentence(members.get("dataAbsentReason")), "absent", "typed"
+    )
 
 
 def _range(value: Members) -> str:
@@ -165,7 +172,9 @@ def _condition(members: Members) -> Iterator[str]:
     name = text_or_empty(next(chosen, {}).get("display"))
     yield "" if name in concept_text(members.get("code")) else say_as("name", name)
     kinds = json_objects(members.get("category"))
-    yield from (coded_texts(e) for e in kinds if "79378-6" in codes_in(e))  # LOINC: cause of death
+    yield from (
+        coded_texts(e) for e in kinds if "79378-6" in concept_codes(e)
+    )  # LOINC: cause of death
     yield coded_texts(members.get("severity"))
     for stage in json_objects(members.get("stage")):
         yield concept_text(stage.get("summary"))
@@ -206,8 +215,8 @@ def _allergy(members: Members) -> Iterator[str]:
 def _exactly(substance: Any, code: Any) -> str:
     """What somebody reacted to, where the allergy's own name is wider."""
     text = concept_text(substance)
-    same = text.casefold() == concept_text(code).casefold() or set(codes_in(substance)) & set(
-        codes_in(code)
+    same = text.casefold() == concept_text(code).casefold() or set(concept_codes(substance)) & set(
+        concept_codes(code)
     )
     return "" if same or not code else text
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_text
 
 ALL: Final = "all"
 TO_MEDICINES: Final = "medicine"
@@ -62,7 +62,7 @@ def says_none(text: str) -> bool:
 def none_of(members: Mapping[str, Any]) -> str:
     """Of what an AllergyIntolerance says that there is no allergy; empty if it is one."""
     code = members.get("code")
-    if found := next((CODES[each] for each in codes_in(code) if each in CODES), ""):
+    if found := next((CODES[each] for each in concept_codes(code) if each in CODES), ""):
         return found
     text = _plain(concept_text(code))
     return ALL if text in SAYS_NONE else TO_MEDICINES if text in NO_MEDICINE else ""

@@ -14,7 +14,7 @@ SENTENCE: Final = "urn:p2pmed:sentence"
 
 
 def text_or_empty(value: Any) -> str:
-    """A text; empty for anything else, a ``fhir_json.Number`` too."""
+    """A text; empty for anything else, a ``JsonNumber`` too."""
     return value if type(value) is str else ""
 
 

@@ -34,7 +34,7 @@ from p2pmed.medical.fhir.display.parts import (
 )
 from p2pmed.medical.fhir.display.record_status import (
     STATUSES,
-    is_of_another,
+    is_about_other_person,
     status_marks,
     status_text,
 )
@@ -278,7 +278,7 @@ def _about(members: Mapping[str, Any], led: Led) -> str:
 
 def _focus(members: Mapping[str, Any], led: Led) -> str:
     """Whom or what a finding is of, if not of the patient in whose record it stands."""
-    if not is_of_another(members):
+    if not is_about_other_person(members):
         return ""
     named = (_pointed(each, members, led) for each in json_objects(members.get("focus")))
     return ", ".join(filter(None, named)) or say("somebody or something else")

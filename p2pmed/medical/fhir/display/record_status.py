@@ -3,7 +3,7 @@
 Rule of this file: FHIR R4 marks elements that may turn a resource's meaning round as modifiers;
 each has words here, and a code that nobody foresaw is shown as it is written rather than left out.
 Only what says "this is as it reads" has none: a final result, an active drug, a confirmed
-diagnosis. ``stands_in_summary`` says which records a summary lists.
+diagnosis. ``belongs_in_summary`` says which records a summary lists.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.whole_reports import UNREAD_FIELDS, is_earlier
 
@@ -132,7 +132,7 @@ def status_text(kind: str, value: Any) -> str:
     return STATUS_TEXTS.get(code, code.replace("-", " "))
 
 
-def stands_in_summary(members: Mapping[str, Any]) -> bool:
+def belongs_in_summary(members: Mapping[str, Any]) -> bool:
     """Whether a summary lists a resource: not what was never so, nor what was given up.
 
     An order *not* to give a drug is listed, with its mark: leaving it out could harm.
@@ -154,7 +154,7 @@ def _is_reported(members: Mapping[str, Any]) -> bool:
     return members.get("reportedBoolean") is True or "reportedReference" in members
 
 
-def is_of_another(members: Mapping[str, Any]) -> bool:
+def is_about_other_person(members: Mapping[str, Any]) -> bool:
     """Whether an Observation in the patient's record was made of another: a baby, a donor."""
     return members.get("resourceType") == "Observation" and bool(members.get("focus"))
 
@@ -165,7 +165,7 @@ def has_ended(members: Mapping[str, Any]) -> bool:
     return any(value is not False for value in ends)
 
 
-def is_over(members: Mapping[str, Any]) -> bool:
+def is_no_longer_current(members: Mapping[str, Any]) -> bool:
     """Whether a resource speaks of what does not hold today: where room is short, it yields."""
     codes = _statuses(members)
     if "clinicalStatus" not in members and has_ended(members):
@@ -183,7 +183,7 @@ def _code(value: Any) -> str:
     """The status that a code or a CodeableConcept says."""
     if isinstance(value, str):
         return value
-    return next(codes_in(value), "")
+    return next(concept_codes(value), "")
 
 
 def _is_extended(value: Any) -> bool:

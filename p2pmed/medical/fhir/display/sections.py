@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.codes import concept_codes
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import has_ended, stands_in_summary
+from p2pmed.medical.fhir.display.record_status import belongs_in_summary, has_ended
 from p2pmed.medical.fhir.loinc import LABORATORY_TESTS
 from p2pmed.values import Value
 
@@ -92,7 +92,7 @@ PREGNANCY: Final = frozenset(
 def section_of(members: dict[str, Any]) -> str:
     """The name of the heading that takes a resource; empty if none does."""
     kind = members.get("resourceType")
-    if not stands_in_summary(members) or is_certificate(members):
+    if not belongs_in_summary(members) or is_certificate(members):
         return ""
     if kind == "Consent" and "'TRAIN'" in str(members.get("provision")):
         return ""  # consent to teaching directs no care
@@ -124,7 +124,7 @@ def is_certificate(members: Mapping[str, Any]) -> bool:
 def is_from_home(members: Mapping[str, Any]) -> bool:
     """Whether the patient or a relative made an Observation, or a personal health device."""
     by = (text_or_empty(each.get("reference")) for each in json_objects(members.get("performer")))
-    kinds = {code for each in json_objects(members.get("category")) for code in codes_in(each)}
+    kinds = {code for each in json_objects(members.get("category")) for code in concept_codes(each)}
     is_own = any(each.startswith(("Patient/", "RelatedPerson/")) for each in by)
     return is_own or not kinds.isdisjoint(("phd", "phd-observation"))
 

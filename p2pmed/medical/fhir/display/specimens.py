@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from enum import StrEnum
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 
 _BLOOD: Final = re.compile(
@@ -58,7 +58,9 @@ def specimen_kind(name: str) -> SpecimenKind:
 def specimen_name(specimen: Mapping[str, Any]) -> str:
     """Return a FHIR Specimen's type as text, adding its code if the text alone is unclear."""
     words = str(concept_text(specimen.get("type")))
-    codes = (e for e in codes_in(specimen.get("type")) if specimen_kind(e) != SpecimenKind.UNCLEAR)
+    codes = (
+        e for e in concept_codes(specimen.get("type")) if specimen_kind(e) != SpecimenKind.UNCLEAR
+    )
     if specimen_kind(words) is SpecimenKind.UNCLEAR and (code := next(codes, "")):
         return f"{words} ({code})"
     return words

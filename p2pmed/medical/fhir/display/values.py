@@ -1,6 +1,6 @@
 """FHIR's data types as a person reads them: every one has words, none loses a digit or a sign.
 
-Rule of this file: numbers are shown as they were written (``fhir_json.Number``), with comparator
+Rule of this file: numbers are shown as they were written (``JsonNumber``), with comparator
 and unit; a type is known by its members, because a value may stand anywhere in a resource.
 Implements FHIR R4, Data Types, and Observation.value[x] with its eleven types.
 """
@@ -28,7 +28,7 @@ from p2pmed.medical.fhir.dose_timing import (
     rate_of,
     repeat_in,
 )
-from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.fhir.json import JsonNumber
 from p2pmed.sentences import Sentence, first_term, say, say_amount, say_as, say_check
 
 ABSENT: Final = "http://hl7.org/fhir/StructureDefinition/data-absent-reason"
@@ -105,7 +105,7 @@ def quantity_text(value: Any) -> str:
     if not isinstance(value, dict):
         return ""
     number = value.get("value")
-    if not isinstance(number, Number):
+    if not isinstance(number, JsonNumber):
         return _absence(value.get("_value")) or (number if isinstance(number, str) else "")
     unit = _unit_text(value)
     if not unit:

@@ -15,7 +15,7 @@ import msgspec
 
 from p2pmed.medical.fhir.display.record import POINTERS, resource_description
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.fhir.references import Links, Place, names_of
+from p2pmed.medical.fhir.references import Links, Place, reference_spellings
 from p2pmed.values import Redacted
 
 THINGS: Final = ("Medication", "Device", "Substance")
@@ -130,7 +130,7 @@ class Leading:
     def names(self, number: int) -> tuple[str, ...]:
         """By what names others may refer to a resource, wherever they came from."""
         links, _, index = self._places[number]
-        every = (name for own in links.names(index) for name in names_of(own))
+        every = (name for own in links.names(index) for name in reference_spellings(own))
         return tuple(dict.fromkeys(every))
 
     def led(
@@ -152,7 +152,7 @@ class Leading:
             elif written in patient:
                 to = patient[written]
             elif not is_own(written):
-                to = self._elsewhere(names_of(place) or (place,))
+                to = self._elsewhere(reference_spellings(place) or (place,))
             if to is not None and to != written:
                 found[written] = to
         return found

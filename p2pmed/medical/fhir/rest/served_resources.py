@@ -17,7 +17,7 @@ import msgspec
 from p2pmed.medical.fhir.categories import category_of
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.fhir.labels import KEPT, as_written, kept_as
+from p2pmed.medical.fhir.labels import KEPT, as_written, with_category_label
 from p2pmed.medical.fhir.schema import codes_of, needed
 from p2pmed.medical.fhir.statuses import ASSUMED
 from p2pmed.values import Redacted
@@ -82,7 +82,9 @@ def given(raw: bytes, version: Version, led: Mapping[str, str] | None = None) ->
     if tags:
         meta["tag"] = _raw(tags)
     if version.category is not None and version.category in KEPT and _looks_open(raw, version):
-        meta["security"] = _raw(kept_as(_labels(meta), version.category)["meta"]["security"])
+        meta["security"] = _raw(
+            with_category_label(_labels(meta), version.category)["meta"]["security"]
+        )
     head = {"resourceType": _raw(version.type), "id": _raw(version.id), "meta": _raw(meta)}
     return msgspec.json.encode({**head, **{k: v for k, v in members.items() if k not in head}})
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.fhir.references import read_pointer
+from p2pmed.medical.fhir.references import parse_fhir_reference
 from p2pmed.medical.fhir.rest.parameters import SYSTEMS, Parameter, resource_types
 from p2pmed.medical.fhir.rest.ranges import (
     COMPARISONS,
@@ -40,8 +40,8 @@ TABLES: Final = {
 """Each has the columns ``patient`` and ``record`` besides. ``how``: 0 it holds, 1 it was entered in
 error, 2 it was deleted; ``name``: what a resource was called where it came from, hashed;
 ``derived``: resources that no record has; ``looked``:
-of whom everything or only the Patient was read; ``status`` and ``stored``: see ``Row`` in
-``exchange/resources/index_table.py``."""
+of whom everything or only the Patient was read; ``status`` and ``stored``: see
+``ResourceIndexRow`` in ``exchange/resources/index_table.py``."""
 TERMS: Final = {
     "token": "(p INT, code TEXT, n INT, system TEXT, PRIMARY KEY (p, code, n, system))",
     "string": "(p INT, folded TEXT, n INT, written TEXT, PRIMARY KEY (p, folded, n, written))",
@@ -227,7 +227,7 @@ class QueryPartBuilder:
 
     def _targets(self, parameter: Parameter, value: str) -> list[str]:
         value = "|".join(unescaped(value))
-        pointer = read_pointer(value)
+        pointer = parse_fhir_reference(value)
         if pointer is not None:
             base = "" if pointer.base == self._base else pointer.base
             return [f"{base}{pointer.type}/{pointer.id}"]

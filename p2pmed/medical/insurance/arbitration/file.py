@@ -27,7 +27,7 @@ from p2pmed.medical.insurance.arbitration.texts import (
     Statement,
     decide,
 )
-from p2pmed.medical.offices import stands_for
+from p2pmed.medical.offices import holds_office
 from p2pmed.medical.record.access.patient_keys import UnlockedKeys
 from p2pmed.medical.record.decided_entries import sealed_category
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
@@ -39,7 +39,7 @@ from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import Redacted
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -56,12 +56,14 @@ def speaker_of(unlocked_keys: UnlockedKeys, name: bytes) -> PersonKeys:
     tell whose they are.
     """
     seed = unlocked_keys.secrets.sign(cbor.encode(["p2pmed/1", PURPOSE, name]), generation=0)
-    return PersonKeys(digest("arbitration sign", seed), digest("arbitration box", seed))
+    return PersonKeys(
+        labelled_digest("arbitration sign", seed), labelled_digest("arbitration box", seed)
+    )
 
 
 def text_key(key: bytes) -> CategoryKey:
     """A dispute's or a statement's key, as sealed bodies take it."""
-    return key_of_one(key, digest("arbitration key", key)[:16], Category.INSURANCE)
+    return key_of_one(key, labelled_digest("arbitration key", key)[:16], Category.INSURANCE)
 
 
 def secret_in_text(text: Complaint | Statement | Opinion) -> Category | None:
@@ -115,7 +117,7 @@ class DisputeFile:
         is_on_panel = bool(self.panels) and person in self.panels[-1].people
         if is_on_panel and not rules.unfit(self._state, matter, person, self.now):
             return ARBITER
-        return OFFICE if stands_for(node.desk, matter.office) else ""
+        return OFFICE if holds_office(node.desk, matter.office) else ""
 
     @cached_property
     def _secrets(self) -> Mapping[bytes, Any]:
@@ -289,9 +291,9 @@ class DisputeFile:
         found = {}
         if role in (OFFICE, ARBITER):
             needs_one = stage in (Stage.PANEL, Stage.APPEALED)
-            if stands_for(self._node.desk, matter.office) and stage is Stage.TO_CLOSE:
+            if holds_office(self._node.desk, matter.office) and stage is Stage.TO_CLOSE:
                 found["close"] = True
-            elif stands_for(self._node.desk, matter.office) and (is_running or needs_one):
+            elif holds_office(self._node.desk, matter.office) and (is_running or needs_one):
                 found["seat"] = needs_one or self.is_overdue
             if role == ARBITER and stage is Stage.VOTES:
                 voters = (each.people for each in self.of(Step.VOTE, self.panels[-1]))

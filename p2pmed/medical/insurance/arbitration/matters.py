@@ -34,13 +34,13 @@ from p2pmed.medical.insurance.arbitration.answers import (
 from p2pmed.medical.insurance.arbitration.file import ARBITER, ENDED, OFFICE, DisputeFile
 from p2pmed.medical.insurance.arbitration.rules import ARBITERS, Side, Step, StepRow
 from p2pmed.medical.insurance.arbitration.texts import Complaint, Copy, Opinion, Statement
-from p2pmed.medical.insurance.scheme import Book, JudgedClaim, SchemeShow
+from p2pmed.medical.insurance.scheme import JudgedClaim, SchemeBook, SchemeShow
 from p2pmed.medical.record.access.medicine_names import free_name, open_category_keys
-from p2pmed.medical.record.access.patient_keys import UnlockedKeys, at_hand
+from p2pmed.medical.record.access.patient_keys import UnlockedKeys, opened_by_card
 from p2pmed.medical.record.access.pieces import is_erased
 from p2pmed.medical.record.access.refiled_categories import refilings
-from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
-from p2pmed.medical.record.records import later_versions, record_row
+from p2pmed.medical.record.named_things import UnlinkableNameUse, next_unlinkable_names
+from p2pmed.medical.record.records import later_record_versions, record_row
 from p2pmed.medical.record.sealed_body import SealedContent, commitment
 from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import join_sentences, say, say_check
@@ -68,7 +68,7 @@ def read_claim(
     if card is None:
         return node.scheme.book.claim(claim)
     patient = patient_of(node, claim, b"", card)
-    with at_hand(node, patient, card):
+    with opened_by_card(node, patient, card):
         return next((e for e in node.scheme.book.of_patient(patient) if e.claim == claim), None)
 
 
@@ -98,11 +98,13 @@ def shared(node: ArbitrationContext, claim: bytes, patient: bytes, box: bytes) -
 def new_name(node: Records, patient: bytes) -> bytes:
     """A subject that an erasure of the patient finds; a random one without the patient's keys."""
     key = (
-        next(open_category_keys(node, patient, NameUse.DISPUTE.category), None) if patient else None
+        next(open_category_keys(node, patient, UnlinkableNameUse.DISPUTE.category), None)
+        if patient
+        else None
     )
     if key is None:
         return node.desk.entropy.token(16)
-    return free_name(node, key, patient, partial(next_unlinkable_names, NameUse.DISPUTE))
+    return free_name(node, key, patient, partial(next_unlinkable_names, UnlinkableNameUse.DISPUTE))
 
 
 def involved(node: ArbitrationContext, claim: bytes, operation: bytes) -> set[bytes]:
@@ -200,7 +202,7 @@ def is_withheld(
 
 def at_provider(node: Records, file: DisputeFile, copy: Copy, shown: CopiedRecord) -> CopiedRecord:
     """A copy for the provider's staff: audited, and as closed as its source."""
-    newest = node.find(later_versions(node.state(), copy.record)[-1])
+    newest = node.find(later_record_versions(node.state(), copy.record)[-1])
     if newest is None or record_row(node.state(), newest.id) is None:
         opens = _gave_care(node, file) or (newest is not None and opens_here(node, newest))
         return shown if opens else replace(shown, words=say("closed"))
@@ -332,7 +334,7 @@ def _reads(desk: Desk, file: DisputeFile) -> bool:
     if file.role == ARBITER:
         return file.stage not in ENDED
     if file.role == Side.PROVIDER and not desk.reads_records():
-        claim = Book(desk).claim(file.matter.claim) if file.matter.claim else None
+        claim = SchemeBook(desk).claim(file.matter.claim) if file.matter.claim else None
         return claim is not None and not claim.closed
     return file.role != OFFICE
 

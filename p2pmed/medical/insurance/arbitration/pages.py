@@ -28,7 +28,7 @@ from p2pmed.medical.pages.patient_page import cards_on
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import ButtonResult
 from p2pmed.medical.patient.attachments import opened_photo
-from p2pmed.medical.record.access.patient_keys import UnlockedKeys, at_hand
+from p2pmed.medical.record.access.patient_keys import UnlockedKeys, opened_by_card
 from p2pmed.medical.record.records import record_row
 from p2pmed.sentences import say
 
@@ -86,7 +86,7 @@ class _Pages:
         disputes = (await self.service.overview(card=card)).disputes
         claims, operations = [], []
         if card:
-            with at_hand(node, card.patient, card):
+            with opened_by_card(node, card.patient, card):
                 claims = node.scheme.book.of_patient(card.patient)
             plans = filter(None, map(node.find, node.surgery.all(card.patient)))
             operations = [
@@ -160,7 +160,7 @@ class _Pages:
         patient = matters.patient_of(node, file.matter.claim, operation, card)
         if not patient or not (card or node.desk.reads_records()):
             return []
-        with at_hand(node, patient, card):
+        with opened_by_card(node, patient, card):
             return [
                 (
                     each.id.hex(),

@@ -41,7 +41,7 @@ from p2pmed.mesh.qualifications import (
 from p2pmed.mesh.successors import acts_as_device
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 CLAIM_SCOPE, OPERATION_SCOPE = ARBITER_SCOPES
 PANEL_SIZES: Final = (1, 3, 5)
@@ -262,7 +262,7 @@ def unfit(view: Readable, matter: Matter, person: bytes, at_ms: int) -> RefusalR
 
 def signed(author: bytes, *said: bytes | str | int) -> bytes:
     """What a person signs (32 bytes): these values, for a transaction of the device ``author``."""
-    return digest(PURPOSE, cbor.encode([author, *said]))
+    return labelled_digest(PURPOSE, cbor.encode([author, *said]))
 
 
 def _holds(act: Act[Any], word: Countersignature, *said: bytes | str | int) -> bool:

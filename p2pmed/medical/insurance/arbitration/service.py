@@ -17,8 +17,13 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.references import references
-from p2pmed.functions.roles import ADMINISTRATOR, FRONT_DESK_ROLES
-from p2pmed.functions.typed_lookups import find_by_digits, find_one, own_place, validated_body
+from p2pmed.functions.roles import ADMIN_ROLES, FRONT_DESK_ROLES
+from p2pmed.functions.typed_lookups import (
+    find_by_digits,
+    find_by_id_prefix,
+    own_place,
+    validated_body,
+)
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.identity.persons import Countersignature
@@ -53,16 +58,16 @@ from p2pmed.medical.insurance.arbitration.texts import (
     Statement,
 )
 from p2pmed.medical.insurance.scheme import ClaimId, Order, Status
-from p2pmed.medical.offices import holder_of, stands_for
+from p2pmed.medical.offices import holds_office, office_holder
 from p2pmed.medical.record.access.case_texts import sealed_drafts
-from p2pmed.medical.record.access.patient_keys import UnlockedKeys, at_hand
-from p2pmed.medical.record.access.record_category import decide_entry
-from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of, sealed_type
+from p2pmed.medical.record.access.patient_keys import UnlockedKeys, opened_by_card
+from p2pmed.medical.record.access.record_category import decide_entry_category
+from p2pmed.medical.record.decided_entries import DecidedEntry, categorised_contents, sealed_type
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.named_things import wrap_for_readers
 from p2pmed.medical.record.sealed_body import SealedContent, seal_body
 from p2pmed.mesh.colleagues import is_at_facility, present_place
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.qualifications import missing_qualification
 from p2pmed.sentences import say
 from p2pmed.storage.named_files import local_path
@@ -89,7 +94,7 @@ def _arbiter(desk: Desk, text: str) -> bytes:
     offers = dict(rules.ARBITERS.scan(desk.state()))
     named = [key for key, row in offers.items() if row.name.casefold() == text.strip().casefold()]
     hint = "see `p2pmed arbitration arbiters`"
-    return named[0] if len(named) == 1 else find_one(offers, text, "arbiter", hint)
+    return named[0] if len(named) == 1 else find_by_id_prefix(offers, text, "arbiter", hint)
 
 
 async def _file(desk: Desk, path: str) -> tuple[str, bytes]:
@@ -121,7 +126,7 @@ class Arbitration:
 
     # --- arbiters -----------------------------------------------------------------------------
 
-    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example='"Dr Hla"', reads_to="decide")
+    @act(FRONT_DESK_ROLES | ADMIN_ROLES, example='"Dr Hla"', reads_to="decide")
     async def offer(
         self, name: Annotated[str, Says(help="your name", limit=64, seen_by="members")]
     ) -> Receipt:
@@ -130,7 +135,7 @@ class Arbitration:
         word = self._sign(name, box)
         return await self._desk.submit(validated_body(lambda: rules.ArbiterOffer(name, box, word)))
 
-    @act(FRONT_DESK_ROLES | ADMINISTRATOR, words=formatters.arbiters)
+    @act(FRONT_DESK_ROLES | ADMIN_ROLES, words=formatters.arbiters)
     def arbiters(self, dispute: DisputeId | None = None) -> Arbiters:
         """List who has offered to arbitrate, and who may not decide a dispute."""
         state, now = self._desk.state(), self._desk.now_ms()
@@ -162,13 +167,13 @@ class Arbitration:
 
     def offices(self) -> dict[bytes, str]:
         """The names of the devices that can run a dispute, by their keys."""
-        rows = MEMBERS.scan(self._desk.state())
+        rows = MEMBER_TABLE.scan(self._desk.state())
         return {key: e.name for key, e in rows if not e.revoked and OVERSEER_ROLES & set(e.roles)}
 
     # --- the parties --------------------------------------------------------------------------
 
     @act(
-        FRONT_DESK_ROLES | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMIN_ROLES,
         example='--claim c4c4 --office county --amount 45.00 --words "The X-ray was needed"',
         wrote="dispute",
         reads_to="decide",
@@ -239,7 +244,7 @@ class Arbitration:
         judged, is_patient = matters.read_claim(self._node, claim, card), card is not None
         if judged is None:
             raise self._unopened(claim)
-        claimant = Side.INSURER if stands_for(self._desk, judged.insurer) else Side.PROVIDER
+        claimant = Side.INSURER if holds_office(self._desk, judged.insurer) else Side.PROVIDER
         claimant = Side.PATIENT if is_patient else claimant
         respondent = against or (Side.PROVIDER if claimant is Side.INSURER else Side.INSURER)
         if respondent in (claimant, Side.PATIENT):
@@ -314,7 +319,7 @@ class Arbitration:
                 raise Conflict("there is already a dispute about this", hint=SEE)
 
     @act(
-        FRONT_DESK_ROLES | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMIN_ROLES,
         example='d15b --words "The form was signed" --record 77c0',
         reads_to="decide",
     )
@@ -349,13 +354,13 @@ class Arbitration:
         statement = replace(statement, copies=tuple(copies))
         return await self._say("evidence", Step.EVIDENCE, dispute, card, statement, is_private)
 
-    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example="d15b", does="Accept", reads_to="decide")
+    @act(FRONT_DESK_ROLES | ADMIN_ROLES, example="d15b", does="Accept", reads_to="decide")
     async def accept(self, dispute: DisputeId, *, card: Card | None = None) -> Receipt:
         """Accept a decision, and give up the right to appeal."""
         return await self._say("accept", Step.ACCEPT, dispute, card, Statement())
 
     @act(
-        FRONT_DESK_ROLES | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMIN_ROLES,
         example='d15b --words "The night was overlooked"',
         does="Appeal",
         reads_to="decide",
@@ -366,12 +371,12 @@ class Arbitration:
         """Appeal against a decision within 30 days. Other arbiters then decide finally."""
         return await self._say("appeal", Step.APPEAL, dispute, card, self._statement(words))
 
-    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example="d15b", does="Withdraw", reads_to="decide")
+    @act(FRONT_DESK_ROLES | ADMIN_ROLES, example="d15b", does="Withdraw", reads_to="decide")
     async def withdraw(self, dispute: DisputeId, *, card: Card | None = None) -> Receipt:
         """Take back a complaint before it is decided."""
         return await self._say("withdraw", Step.WITHDRAW, dispute, card, Statement())
 
-    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example="d15b", reads_to="decide")
+    @act(FRONT_DESK_ROLES | ADMIN_ROLES, example="d15b", reads_to="decide")
     async def paid(self, dispute: DisputeId, *, card: Card | None = None) -> Receipt:
         """Say that the provider has paid the patient what was awarded; the patient confirms it."""
         owed = self._open(dispute, card).owed
@@ -407,7 +412,7 @@ class Arbitration:
 
     # --- the office and the arbiters ----------------------------------------------------------
 
-    @act(ADMINISTRATOR, example='d15b --arbiter "Dr Hla"', reads_to="decide")
+    @act(ADMIN_ROLES, example='d15b --arbiter "Dr Hla"', reads_to="decide")
     async def seat(
         self,
         dispute: DisputeId,
@@ -440,7 +445,7 @@ class Arbitration:
         return await self._desk.submit(body)
 
     @act(
-        FRONT_DESK_ROLES | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMIN_ROLES,
         example='d15b --amount 30.00 --reasons "The X-ray was needed, the second was not"',
         does="Sign",
         reads_to="decide",
@@ -476,7 +481,7 @@ class Arbitration:
         opinion = Opinion(amount=granted, review=review, reasons=reasons.strip())
         return await self._write(make, await self._decided(opinion, b""), key, self._subject(file))
 
-    @act(ADMINISTRATOR, example="d15b", does="Close", reads_to="decide")
+    @act(ADMIN_ROLES, example="d15b", does="Close", reads_to="decide")
     async def close(self, dispute: DisputeId) -> Receipt:
         """Make a decision binding, once nobody can appeal. A claim is then paid as decided."""
         await self._node.catch_up()
@@ -497,7 +502,7 @@ class Arbitration:
 
     # --- reading ------------------------------------------------------------------------------
 
-    @act(FRONT_DESK_ROLES | ADMINISTRATOR, name="list", words=formatters.listed)
+    @act(FRONT_DESK_ROLES | ADMIN_ROLES, name="list", words=formatters.listed)
     async def overview(self, *, card: Card | None = None) -> Disputes:
         """List the disputes in which you have a part, those that wait for you first."""
         await self._node.catch_up()
@@ -515,7 +520,7 @@ class Arbitration:
         recent = (e for e in files if (e.steps[-1] if e.steps else e.row).at > since)
         return sum(any(each.may.values()) for each in recent if each.role)
 
-    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example="d15b", words=formatters.shown, reads_to="show")
+    @act(FRONT_DESK_ROLES | ADMIN_ROLES, example="d15b", words=formatters.shown, reads_to="show")
     async def show(self, dispute: DisputeId, *, card: Card | None = None) -> Dispute:
         """Show a dispute: its evidence, the votes, the decision and what follows from it."""
         await self._node.catch_up()
@@ -531,7 +536,7 @@ class Arbitration:
             raise Denied("no such file opens for you")
         return found.file_name, found.file
 
-    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example="d15b 88e2 receipt.jpg", reads_to="show")
+    @act(FRONT_DESK_ROLES | ADMIN_ROLES, example="d15b 88e2 receipt.jpg", reads_to="show")
     async def save(
         self,
         dispute: DisputeId,
@@ -559,7 +564,7 @@ class Arbitration:
         return file.key
 
     def _lent(self, patient: bytes, card: UnlockedKeys | None) -> AbstractContextManager[object]:
-        return at_hand(self._node, patient, card) if card else nullcontext()
+        return opened_by_card(self._node, patient, card) if card else nullcontext()
 
     def _statement(
         self, said: str, file: tuple[str, bytes] | None = None, *, needed: bool = True
@@ -588,7 +593,7 @@ class Arbitration:
         return self._node.sessions._countersign(PURPOSE, rules.signed(self._desk.key, *said))
 
     def _box(self, device: bytes) -> bytes:
-        known = holder_of(self._desk.state(), device)
+        known = office_holder(self._desk.state(), device)
         if known is None:
             raise NotFound("no such device is known here")
         return known.box_key
@@ -612,7 +617,7 @@ class Arbitration:
         """
         whose = patient if self._desk.reads_records() else b""
         with self._node.reader.nameless():
-            return await decide_entry(self._node, whose, text, typed=secret_in_text)
+            return await decide_entry_category(self._node, whose, text, typed=secret_in_text)
 
     def _office_opening(self, body: Wire) -> list[bytes]:
         """A computer that gets all logs at once must know the office before it judges a dispute."""
@@ -627,7 +632,7 @@ class Arbitration:
         then: Sequence[Wire] = (),
     ) -> Receipt:  # fmt: skip
         """Seal and write a text, unless the ledger would refuse it."""
-        node, raw = self._node, codec.encode(validated_body(lambda: contents_of(text)))
+        node, raw = self._node, codec.encode(validated_body(lambda: categorised_contents(text)))
         if len(raw) > TEXT_BYTES_MAX:
             raise Invalid("this is too long: hand it in as several parts", code="too-long")
         place, entropy = node.opener.place(name), self._desk.entropy
@@ -645,7 +650,7 @@ class Arbitration:
             drafts.append(Draft(body=each, refs=tuple(await references(node, each, b"", ()))))
         receipt = (await node.submit_drafts(drafts))[-1 - len(then)]
         dispute = getattr(body, "dispute", receipt.id)
-        await node.desk.cite([dispute], matters.sources(node, contents_of(text)))
+        await node.desk.cite([dispute], matters.sources(node, categorised_contents(text)))
         return receipt
 
 
@@ -656,7 +661,7 @@ def unfinished(desk: Desk) -> list[str]:
         not rules.steps(state, key, Step.CLOSE, Step.WITHDRAW)
         for key, row in rules.DISPUTES.scan(state)
         if is_at_facility(state, place, row.matter.provider)
-        or stands_for(desk, row.matter.office)
-        or stands_for(desk, row.matter.insurer)
+        or holds_office(desk, row.matter.office)
+        or holds_office(desk, row.matter.insurer)
     )
     return [say("end the disputes that are still open: {0}", count)] if count else []

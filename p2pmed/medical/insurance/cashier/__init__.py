@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Switch
 from p2pmed.identity.roles import Role
 
@@ -23,7 +23,14 @@ FUNCTION: Final = Function(
     help="take payments from patients, and give signed receipts that show the list price",
     service="p2pmed.medical.insurance.cashier.service:Cashier",
     attribute="cashier",
-    places=(*CLINICS, Role.PHARMACY, Role.INSURER, Role.COUNTY, Role.AUTHORITY, Role.REGULATOR),
+    places=(
+        *CLINIC_DEVICE_ROLES,
+        Role.PHARMACY,
+        Role.INSURER,
+        Role.COUNTY,
+        Role.AUTHORITY,
+        Role.REGULATOR,
+    ),
     context="records",
     needs=("codes", "medicines", "scheme", "search"),
     hooks=("bills_to_keep", "has_claim", "money_to_settle", "number_and_amount", "own_prices"),

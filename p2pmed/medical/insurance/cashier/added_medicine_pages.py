@@ -6,14 +6,16 @@ from p2pmed.errors import Conflict
 from p2pmed.functions.partly_saved import recovered
 from p2pmed.medical.insurance.cashier.answers import VisitBill
 from p2pmed.medical.insurance.cashier.counter import BelongsInRecord, SoldItem
-from p2pmed.medical.pages.form_page import Fields
+from p2pmed.medical.pages.form_page import TypedFormFields
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import ButtonResult, button_result
 from p2pmed.medical.supply.medicines import Against, formatters
 from p2pmed.sentences import say
 
 
-async def add_medicine(site: Site, typed: Fields, refusal: BelongsInRecord) -> ButtonResult:
+async def add_medicine(
+    site: Site, typed: TypedFormFields, refusal: BelongsInRecord
+) -> ButtonResult:
     """Give the goods that a receipt refused, and leave the form ready to sign the longer bill."""
     if not (site.may("medicines.give") and refusal.goods.quantity):
         raise refusal
@@ -49,7 +51,7 @@ async def _give(site: Site, patient: bytes, goods: SoldItem, scanned: str) -> tu
     return tuple(say("not checked: {0}", say(each)) for each in pack.unchecked)
 
 
-def _keep_prices(typed: Fields, before: VisitBill, after: VisitBill) -> None:
+def _keep_prices(typed: TypedFormFields, before: VisitBill, after: VisitBill) -> None:
     """Name each typed price after its record, since the new line shifts the fields' numbers."""
     rows = [name.removeprefix("item") for name in typed if name.startswith("item")]
     known = {each.record for each in before.lines}

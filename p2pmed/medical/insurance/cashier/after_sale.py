@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.functions.typed_numbers import minor_units, whole_number
-from p2pmed.medical.care.visits import FEE
+from p2pmed.medical.care.visits import CONSULTATION_FEE_TEXT
 from p2pmed.medical.insurance.cashier.answers import Cancelled
 from p2pmed.medical.insurance.cashier.counter import SoldGoods, draft_of
 from p2pmed.medical.insurance.cashier.follow_ups import (
@@ -75,7 +75,7 @@ class AfterSale:
         # Before 0.9.0 only its goods tell it from the receipt of a bill, whose charges come first.
         first = self._paid.lines[0]
         is_alone = len(self._book.of_visit([self._row.body.visit])) == 1
-        return is_alone and first.item != FEE and self._goods.has_goods(0)
+        return is_alone and first.item != CONSULTATION_FEE_TEXT and self._goods.has_goods(0)
 
     @cached_property
     def lots(self) -> KeptLots:

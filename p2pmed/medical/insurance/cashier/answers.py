@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from typing import ClassVar
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.insurance.cashier.formatters import METHODS, PRICED
 from p2pmed.values import Moment, Redacted, Value
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 
 class ReceiptLine(Redacted, kw_only=True):
@@ -211,7 +211,7 @@ class VisitBill(Redacted, kw_only=True):
         """A short hash of the bill's lines, claim and receipts, to detect that it has changed."""
         lines = [(e.record, e.quantity, e.paid, e.is_claimed and e.due) for e in self.lines]
         receipts = len(self.receipts) + len(self.paid_elsewhere)
-        return digest("bill", repr((lines, self.claim, receipts)).encode())[:8].hex()
+        return labelled_digest("bill", repr((lines, self.claim, receipts)).encode())[:8].hex()
 
     @property
     def is_claimed(self) -> bool:
@@ -256,7 +256,7 @@ class Verified(NotedAnswer, kw_only=True):
     """Whether it is known not to be cancelled."""
     record_incomplete: bool = False
     """The county has not answered this village, and may know more."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.medical.care.visits import ChargeKind
-from p2pmed.medical.record.access.ended_access import has_ended
+from p2pmed.medical.record.access.ended_access import has_access_ended
 from p2pmed.medical.record.access.lookups import category_of
 from p2pmed.medical.record.keys.keyring import Category
 
@@ -25,7 +25,7 @@ async def audit_bills(node: CashierContext, bills: Iterable[VisitBill]) -> None:
 
 def _shown_by(node: CashierContext, bill: VisitBill) -> Iterator[tuple[bytes, Category]]:
     patient = bill.patient
-    if has_ended(node.desk, patient) or not node.patients.is_known(patient):
+    if has_access_ended(node.desk, patient) or not node.patients.is_known(patient):
         return
     yield patient, Category.GENERAL
     if bill.patient_name:

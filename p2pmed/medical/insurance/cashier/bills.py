@@ -14,7 +14,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text, own_place
 from p2pmed.medical.care.prescriptions import Fill, billed_with
 from p2pmed.medical.care.visits import ChargedVisit, charges_in, day_of_care
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.insurance.cashier.answers import BillLine, VisitBill
@@ -29,13 +29,13 @@ from p2pmed.medical.insurance.cashier.rules import ReceiptContent, ReceiptRow
 from p2pmed.medical.insurance.cashier.settlements import BilledHandOver, HandOverPayments
 from p2pmed.medical.insurance.cashier.visit_bill import bill_lines, receipt_items
 from p2pmed.medical.insurance.scheme import ListedCharge, Status, VisitClaim
-from p2pmed.medical.patient.chart import origins_of
+from p2pmed.medical.patient.chart import chart_origins
 from p2pmed.medical.record.access.recall_contacts import kept_bills
 from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.record.declines import declined_patients
 from p2pmed.medical.record.operations import SURGERIES
-from p2pmed.medical.record.origins import VISIT_ID, origin_event_in
-from p2pmed.medical.record.records import first_version
+from p2pmed.medical.record.origins import VISIT_ID_PATTERN, origin_event_in
+from p2pmed.medical.record.records import first_record_version
 from p2pmed.medical.supply.medicines import bill_name
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -62,18 +62,18 @@ class Bills:
         """This facility's visits of a patient, the newest first; withdrawn ones come last."""
         state, place = self._desk.state(), own_place(self._desk)
         found = self._drafts.visits(patient, opened)
-        current = {first_version(state, record) for record, _ in opened.records}
+        current = {first_record_version(state, record) for record, _ in opened.records}
         withdrawn = {
             first: ChargedVisit(
                 record=each.id, first_day=day, last_day=day, emergency=False, parts=()
             )
             for each in opened.items
             if each.kind == "Encounter" and each.id in opened.said.members
-            if (first := first_version(state, each.id)) not in current
+            if (first := first_record_version(state, each.id)) not in current
             if self._desk.describe(each.author).place == place
             if (day := day_of_care(opened.said.members[each.id])) is not None
         }
-        visit_of = origins_of(opened).visit  # a withdrawn later treatment is on its visit's bill
+        visit_of = chart_origins(opened).visit  # a withdrawn later treatment is on its visit's bill
         bills = {each.record for each in found}
         own = (each for each in withdrawn.values() if visit_of.get(each.record) not in bills)
         return [*found, *own, *self._withdrawn_operations(opened, found)]
@@ -146,8 +146,8 @@ class Bills:
     def named(self, patient: bytes, opened: OpenedChart, record: bytes) -> VisitBill | None:
         """Build the bill of a visit, by any version of its record, or by a hand-over on it."""
         state, visits = self._desk.state(), self.visits(patient, opened)
-        wanted = first_version(state, origins_of(opened).visit.get(record, record))
-        found = [each for each in visits if first_version(state, each.record) == wanted]
+        wanted = first_record_version(state, chart_origins(opened).visit.get(record, record))
+        found = [each for each in visits if first_record_version(state, each.record) == wanted]
         found = found or [e for e in visits if bill_name(dict(e.parts).get(record, {}))]
         return self.of(patient, opened, found[0]) if found else None
 
@@ -297,7 +297,7 @@ class Bills:
         self, opened: OpenedChart, visit: ChargedVisit, secrets: Sequence[bytes]
     ) -> set[str]:
         """What receipts may call the charges that a correction took out of a visit."""
-        visit_of, current = origins_of(opened).visit, {record for record, _ in opened.records}
+        visit_of, current = chart_origins(opened).visit, {record for record, _ in opened.records}
         gone = (
             (record, {**members, "status": "completed"} if _is_undone(members) else members)
             for record, members in opened.said.members.items()
@@ -326,10 +326,10 @@ class Bills:
                     yield bill
 
     def _is_late(self, opened: OpenedChart, visit: ChargedVisit, since: int) -> bool:
-        is_own = visit.at_counter or VISIT_ID.fullmatch(
+        is_own = visit.at_counter or VISIT_ID_PATTERN.fullmatch(
             origin_event_in(opened.said.members[visit.record])
         )
-        entry = self._desk.find(first_version(self._desk.state(), visit.record))
+        entry = self._desk.find(first_record_version(self._desk.state(), visit.record))
         return bool(is_own and entry and entry.envelope.wall >= self._desk.days.begins_ms(since))
 
 
@@ -393,7 +393,7 @@ def _secrets(secret: bytes, reported: VisitClaim) -> list[bytes]:
 
 def _is_undone(members: Mapping[str, Any]) -> bool:
     """Whether it is a supply or a pack that was taken back; no entry retracts those."""
-    return status_of(members) == "entered-in-error" and bool(bill_name(members))
+    return resource_status(members) == "entered-in-error" and bool(bill_name(members))
 
 
 def _own_bill(members: Mapping[str, Any]) -> tuple[bytes, int] | None:
@@ -403,7 +403,7 @@ def _own_bill(members: Mapping[str, Any]) -> tuple[bytes, int] | None:
     if members.get("resourceType") != "Procedure" or "encounter" in members:
         return None
     name, day = origin_event_in(members), day_of_care(members)
-    has_begun = status_of(members) not in ("preparation", "not-done")
+    has_begun = resource_status(members) not in ("preparation", "not-done")
     return (name.encode(), day) if name and day is not None and has_begun else None
 
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.functions.typed_lookups import clinic_day_at, own_place
 from p2pmed.medical.care.visits import Charge, ChargedVisit, ChargeKind, day_of_care
-from p2pmed.medical.catalogue.medicines import codes_of
+from p2pmed.medical.catalogue.medicines import codes_of_system
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.insurance.cashier.prices import (
@@ -26,8 +26,8 @@ from p2pmed.medical.insurance.cashier.prices import (
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, price_name
 from p2pmed.medical.insurance.cashier.visit_bill import PricedCharge, receipt_items
 from p2pmed.medical.insurance.scheme import ListedCharge, VisitClaim, charged_ms
-from p2pmed.medical.record.origins import first_record
-from p2pmed.medical.supply.medicines import LIST, bill_name, donated_in, is_word_of
+from p2pmed.medical.record.origins import original_order_id
+from p2pmed.medical.supply.medicines import MEDICINE_LIST_SYSTEM, bill_name, donated_in, is_word_of
 from p2pmed.medical.supply.medicines.formulary import meant, medicines_at
 from p2pmed.medical.supply.prices import TEST_LANGUAGES, has_price_from, line_price, list_currency
 from p2pmed.medical.supply.products import product_of
@@ -35,7 +35,7 @@ from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
-    from p2pmed.medical.insurance.scheme import Book
+    from p2pmed.medical.insurance.scheme import SchemeBook
 
 Members: TypeAlias = Mapping[str, Any]
 _GOODS: Final = (ChargeKind.MEDICINE, ChargeKind.DEVICE)
@@ -53,7 +53,9 @@ class _Listing(Redacted):
 class ChargePrices:
     """Prices charges during one request, and keeps what it has looked up."""
 
-    def __init__(self, node: CashierContext, receipts: ReceiptBook, insurers: Book | None) -> None:
+    def __init__(
+        self, node: CashierContext, receipts: ReceiptBook, insurers: SchemeBook | None
+    ) -> None:
         self._desk, self._receipts, self._insurers = node.desk, receipts, insurers
         self._medicines = [*medicines_at(node.desk.state(), own_place(node.desk)).values()]
         self._catalogue = node.codes.catalogue()
@@ -108,7 +110,7 @@ class ChargePrices:
     ) -> _Listing:
         charge, record, day = found.charge, visit.record, visit.first_day
         if charge.kind is not ChargeKind.TEST:  # a result may come long after it was ordered
-            record, day = first_record(charge.record, members), day_of_care(members) or day
+            record, day = original_order_id(charge.record, members), day_of_care(members) or day
         return self._listing_at(found, members, reported, charged_ms(self._desk, record, day))
 
     def _listing_at(
@@ -138,7 +140,10 @@ class ChargePrices:
         return since, {name: each * units for name, each in prices.items()}
 
     def _of_one(self, charge: Charge, members: Members, at_ms: int) -> tuple[int, UnitPrices]:
-        code, is_new = next(iter(codes_of(charge.concept, LIST)), ""), bool(bill_name(members))
+        code, is_new = (
+            next(iter(codes_of_system(charge.concept, MEDICINE_LIST_SYSTEM)), ""),
+            bool(bill_name(members)),
+        )
         since, prices = self._by_name(charge, code, at_ms)
         if is_new and not code and self._is_in_other_unit(charge, members):
             prices = {}

@@ -28,16 +28,16 @@ from p2pmed.medical.supply.drugs import (
     lot_of_pack,
     pack_sale,
     packs_at,
-    read_code,
+    parse_scanned_pack,
 )
 from p2pmed.medical.supply.medicines import (
     Against,
     Medicine,
     Unit,
     donated_units,
+    medicine_names_of,
     must_be_of_its_form,
-    names_of,
-    unit_in,
+    unit_in_medicine_name,
     units_in_pack,
 )
 from p2pmed.medical.supply.medicines.dosing.bottles import bottle_size
@@ -58,7 +58,7 @@ from p2pmed.medical.supply.medicines.lots.counter_lots import (
 from p2pmed.medical.supply.medicines.lots.stock_deductions import (
     NUMBER_BYTES,
     Lots,
-    Taken,
+    StockDeductions,
     lowers_stock,
 )
 from p2pmed.medical.supply.medicines.table_import.known_products import KnownProducts
@@ -67,21 +67,21 @@ from p2pmed.medical.supply.stockbook import (
     MovementEndKind,
     StockItem,
     ask_about_amount,
-    balances_at,
-    item_at,
     item_meant,
     lots_to_give,
     read_quantity,
+    stock_balances_at,
+    stock_item_at,
     stock_items,
     stock_quantity_text,
-    unfit,
+    why_lot_unfit,
 )
 from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import say, say_as, say_check
 from p2pmed.values import Redacted, replace
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
@@ -119,7 +119,7 @@ class BelongsInRecord(Conflict):
 def scan_in(desk: Desk, text: str) -> PackCode | None:
     """Read a pack's code that has a lot or a serial number; ``None`` for anything else."""
     with suppress(*INPUT_ERRORS):
-        code = read_code(desk, text)
+        code = parse_scanned_pack(desk, text)
         return code if code.serial or code.lot else None
     return None
 
@@ -136,7 +136,7 @@ class SoldGoods:
         self._key, self._is_answered = node.desk.entropy.token(KEY_BYTES), is_answered
         self._buyer = buyer if buyer and node.patients.is_known(buyer) else b""
         """The patient on whose bill they are, for a recall."""
-        self._taken: Taken = Counter()
+        self._taken: StockDeductions = Counter()
         self._packs = set[tuple[str, str]]()
         self.drafts: list[Draft] = []
         self.rows: list[tuple[bytes, bytes]] = []
@@ -276,11 +276,15 @@ class SoldGoods:
     def _item(self, code: str) -> StockItem | None:
         """A medicine that has only come in scanned boxes may have no name in the book yet."""
         row = self._node.medicines.rows().get(code)
-        return item_at(self._desk, code) or (as_item(row) if row else None)
+        return stock_item_at(self._desk, code) or (as_item(row) if row else None)
 
     def _ask_if_sold_out(self, code: str, count: int) -> None:
         """Goods that the book has never had here sell without a question."""
-        held = balances_at(self._desk.state(), self._loose.store.place, item=code) if code else ()
+        held = (
+            stock_balances_at(self._desk.state(), self._loose.store.place, item=code)
+            if code
+            else ()
+        )
         if any(each.end.kind is not MovementEndKind.WAY for each in held):
             self._ask_if_too_many(code, count, ())
 
@@ -288,7 +292,7 @@ class SoldGoods:
         if self._may_question:
             there = at_hand(self._loose, code, lots, self._taken)
             hint = say("correct the number, or confirm it (--short)")
-            ask_about_amount(item_at(self._desk, code), count, there, hint=hint)
+            ask_about_amount(stock_item_at(self._desk, code), count, there, hint=hint)
 
     def _must_need_no_record(self, goods: SoldItem) -> None:
         row = self._node.medicines.rows().get(goods.item) if self._buyer else None
@@ -335,7 +339,7 @@ class SoldGoods:
         return KnownProducts(self._desk)
 
     def _must_be_fit(self, line: SoldItem, code: str, lot: str) -> None:
-        if why := unfit(self._desk, code, lot):
+        if why := why_lot_unfit(self._desk, code, lot):
             raise barred(about_medicine(self._name(line), say("Lot {0}. {1}", lot, why)))
 
     def _name(self, line: SoldItem) -> str:
@@ -355,7 +359,7 @@ class SoldGoods:
             row, units = medicines.rows().get(code), line.quantity * units_in_pack(self._desk, gtin)
             return code, row.unit if row else Unit.PIECE, units
         name = spelled_out([*rows], line.item)
-        if row := medicines.row_of(name, unit_in(name)) or medicines.row_of(name):
+        if row := medicines.row_of(name, unit_in_medicine_name(name)) or medicines.row_of(name):
             return row.code, row.unit, line.quantity
         named = (
             e.item for e in stock_items(state) if called in (e.item.casefold(), e.name.casefold())
@@ -395,7 +399,7 @@ async def draft_of(node: CashierContext, body: Wire, subject: bytes = b"") -> Dr
 
 def line_name(key: bytes, line: int) -> bytes:
     """What the stock book and the ledger of packs call the goods of a receipt's line."""
-    return digest("booking", cbor.encode([key, line]))[:16]
+    return labelled_digest("booking", cbor.encode([key, line]))[:16]
 
 
 def _substance_called(known: KnownProducts, name: str) -> frozenset[str]:
@@ -415,7 +419,7 @@ def _is_slip_of(typed: str, name: str) -> bool:
 
 def _begins(row: Medicine, name: str) -> bool:
     """The fee for an "injection" is no medicine, though many names have that word."""
-    return any(each.casefold().startswith(name.casefold()) for each in names_of(row))
+    return any(each.casefold().startswith(name.casefold()) for each in medicine_names_of(row))
 
 
 def _named(lots: Lots) -> list[str]:

@@ -16,7 +16,7 @@ from p2pmed.functions.columns import money_text
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.typed_lookups import clinic_day_at, day_text, own_place
 from p2pmed.medical.care.prescriptions import HAND_OVERS, Fill, fill_of, owners_of, written_here
-from p2pmed.medical.fhir.repeats import remembering
+from p2pmed.medical.fhir.repeats import caching_by_resource
 from p2pmed.medical.insurance.cashier.answers import BillLine, VisitBill
 from p2pmed.medical.insurance.cashier.bills import Bills, operated_since
 from p2pmed.medical.insurance.cashier.part_payments import OWED
@@ -27,7 +27,7 @@ from p2pmed.medical.insurance.cashier.views import CHARGED, NOT_TAKEN, first_iss
 from p2pmed.medical.insurance.scheme import JudgedClaim, is_taken_back
 from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.record.declines import declined_patients
-from p2pmed.medical.supply.drugs import patient_of, pedigree
+from p2pmed.medical.supply.drugs import pack_recipient, pedigree
 from p2pmed.medical.supply.prices import PRICES_SET, first_priced_day
 from p2pmed.sentences import say
 
@@ -227,7 +227,7 @@ class Debts:
         """The patient whom a subject names, or who got its pack."""
         is_known = self._node.patients.is_known
         entry = None if is_known(subject) else self._desk.find(entries[0])
-        patient = patient_of(self._desk, entry) if entry else subject
+        patient = pack_recipient(self._desk, entry) if entry else subject
         return patient if patient and is_known(patient) else None
 
     async def _of_patient(self, patient: bytes) -> list[VisitBill | None] | None:
@@ -240,7 +240,7 @@ class Debts:
                 self._of_patients[patient] = None
             else:
                 bills = self.bills.all_of(patient, opened, self.since, or_written=self._is_whole)
-                with remembering():  # a patient's visits mostly have the same orders
+                with caching_by_resource():  # a patient's visits mostly have the same orders
                     built = [each async for each in self._desk.paced(bills, 4)]
                 self._of_patients[patient] = self._noted(built)
         return self._of_patients[patient]

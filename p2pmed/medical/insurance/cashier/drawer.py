@@ -12,7 +12,7 @@ from p2pmed.functions.argument_types import Day
 from p2pmed.functions.calendars import DAY_ZERO, month_days, month_of
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import BILLING
+from p2pmed.functions.roles import BILL_ROLES
 from p2pmed.functions.typed_lookups import day_text, own_place
 from p2pmed.medical.insurance.cashier import formatters
 from p2pmed.medical.insurance.cashier.answers import (
@@ -65,7 +65,7 @@ class Drawer:
         # The clinic's earlier receipts that a shop cannot open were never in its sums.
         return [e for e in own if is_shop(state, e[1].author) or self._receipts.key_of(e[1])]
 
-    @act(BILLING, words=formatters.cash_day, reads_to="list")
+    @act(BILL_ROLES, words=formatters.cash_day, reads_to="list")
     def day(
         self, date: Annotated[Day | None, Says(help="the day; today if empty")] = None
     ) -> CashDay:
@@ -88,7 +88,7 @@ class Drawer:
             - sum(e.place == place for e in found),
         )
 
-    @act(BILLING, words=formatters.cash_month, reads_to="select")
+    @act(BILL_ROLES, words=formatters.cash_month, reads_to="select")
     async def month(
         self, date: Annotated[Day | None, Says(help="any day of the month; today if empty")] = None
     ) -> CashMonth:

@@ -17,7 +17,7 @@ from p2pmed.medical.insurance.cashier.part_payments import balance
 from p2pmed.medical.insurance.cashier.rules import Method, PaidLine, ReceiptContent
 from p2pmed.sentences import say
 from p2pmed.values import replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 RETURN: Final = "#return"
 AMOUNT: Final = "#amount"
@@ -29,17 +29,17 @@ FOLLOW_UPS: Final = (RETURN, AMOUNT, PAID_BY, NOT_PAID_BY, REVERSAL)
 
 def sale_name(key: bytes) -> bytes:
     """What a sale at the counter has in place of a visit's name, by the receipt's key."""
-    return digest("receipt visit", b"sale" + key)[:16]
+    return labelled_digest("receipt visit", b"sale" + key)[:16]
 
 
 def follow_up_name(key: bytes) -> bytes:
     """The same for the returns and corrections of the receipt with this key."""
-    return digest("receipt visit", b"after" + key)[:16]
+    return labelled_digest("receipt visit", b"after" + key)[:16]
 
 
 def reversal_name(receipt: bytes) -> bytes:
     """The same for the reversal of the receipt with this id."""
-    return digest("receipt visit", b"reversal" + receipt)[:16]
+    return labelled_digest("receipt visit", b"reversal" + receipt)[:16]
 
 
 def reversal_of(paid: ReceiptContent, number: str, day: int) -> ReceiptContent:

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.medical.care.visits import FEE
+from p2pmed.medical.care.visits import CONSULTATION_FEE_TEXT
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.insurance.cashier.answers import PatientReceipt, ReceiptLine
@@ -84,7 +84,7 @@ def medicines_bill(
     """
     book.all_of(rows := book.of_visit(names))
     receipts = tuple(book.opened(rows))
-    listed = [*_listed(node, (*given, (FEE, "", 1)))]
+    listed = [*_listed(node, (*given, (CONSULTATION_FEE_TEXT, "", 1)))]
     known = [*(e.currency for e in receipts), *(name for _, prices, _ in listed for name in prices)]
     sales = SalePrices(node, book)
     currency = (*known, country_of(node.desk).currency)[0] or sales.currency()

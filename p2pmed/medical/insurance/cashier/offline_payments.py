@@ -15,7 +15,7 @@ from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Day, Patient
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import BILLING
+from p2pmed.functions.roles import BILL_ROLES
 from p2pmed.functions.typed_lookups import clinic_day_at, own_place, validated_body
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.kinds.fields import DAY_MS
@@ -150,7 +150,7 @@ class PaymentsApart:
         return [*found.values()]
 
     @act(
-        BILLING,
+        BILL_ROLES,
         example="3f2a 12.00 --currency CNY",
         words=formatters.issued,
         partly=True,

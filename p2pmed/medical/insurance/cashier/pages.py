@@ -9,12 +9,12 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.app.web.pages.square_codes import drawn
+from p2pmed.app.web.pages.square_codes import draw_square_code
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.columns import INCOMPLETE, money_text, plain_money
 from p2pmed.functions.importing.vocabulary import vocabulary
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.typed_lookups import calendar_day, day_text, own_place
+from p2pmed.functions.typed_lookups import day_text, own_place, parse_clinic_date
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.medical.care.visits.sheet_pages import show_sheet
 from p2pmed.medical.insurance.cashier import formatters
@@ -27,7 +27,7 @@ from p2pmed.medical.insurance.cashier.service import receipt_shown
 from p2pmed.medical.insurance.cashier.unpaid_goods import DispensedToday
 from p2pmed.medical.insurance.scheme import counted_name
 from p2pmed.medical.pages.downloads import download
-from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
+from p2pmed.medical.pages.form_page import FormPage, TypedFormFields, add_form
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import (
     ButtonResult,
@@ -42,7 +42,7 @@ from p2pmed.medical.supply.medicines import Unit
 from p2pmed.medical.supply.medicines.formulary import choices_at
 from p2pmed.medical.supply.prices import list_currency
 from p2pmed.medical.supply.stale_figures import other_givers
-from p2pmed.mesh.colleagues import is_dropped
+from p2pmed.mesh.colleagues import has_lost_admission
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 
@@ -183,12 +183,12 @@ def _absent(site: Site) -> list[str]:
     """The names of this facility's other computers that are not connected."""
     desk = site.node.desk
     connected = desk.peers_with(desk.own_log, 0)
-    others = (e for e in other_givers(desk, "") if not is_dropped(desk.state(), e))
+    others = (e for e in other_givers(desk, "") if not has_lost_admission(desk.state(), e))
     return sorted(desk.describe(each).name or "?" for each in others if each not in connected)
 
 
 def _day(site: Site, typed: str) -> int | None:
-    return calendar_day(site.node.desk.days, typed, "date") if typed else None
+    return parse_clinic_date(site.node.desk.days, typed, "date") if typed else None
 
 
 async def _list(site: Site, requested: Mapping[str, str]) -> dict[str, Any]:
@@ -237,7 +237,7 @@ def _sale_form(site: Site, request: web.Request, lines: int) -> dict[str, Any]:
         "offered": choices_at(node.state(), place, site.language(request)),
         "currency": node.cashier.usual_currency(),
         "lines": range(lines),
-        "drawn": drawn,
+        "drawn": draw_square_code,
         "unit_for": partial(_unit_of, site),
     }
 
@@ -277,7 +277,7 @@ async def _take(site: Site, typed: StoreroomForm) -> ButtonResult:
     try:
         return await _settle(site, typed)
     except BelongsInRecord as refusal:
-        assert isinstance(typed, Fields)  # the page shows this form again
+        assert isinstance(typed, TypedFormFields)  # the page shows this form again
         return await add_medicine(site, typed, refusal)
 
 

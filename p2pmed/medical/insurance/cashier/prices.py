@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import clinic_day_at, own_place
-from p2pmed.medical.care.visits import FEE
+from p2pmed.medical.care.visits import CONSULTATION_FEE_TEXT
 from p2pmed.medical.insurance.cashier.part_payments import PAID_BEFORE
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook
 from p2pmed.medical.insurance.cashier.rules import RECEIPTS, PaidLine, ReceiptContent, ReceiptRow
@@ -27,7 +27,7 @@ from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
-    from p2pmed.medical.insurance.scheme import Book
+    from p2pmed.medical.insurance.scheme import SchemeBook
 
 FEE_SALES: Final = 50
 """The usual fee is that of so many of the latest sales."""
@@ -58,7 +58,7 @@ def priced_item(item: str, rows: Sequence[Medicine], code: str = "") -> PricedIt
 
 
 def list_prices(
-    desk: Desk, book: Book, item: str, rows: Sequence[Medicine], code: str = ""
+    desk: Desk, book: SchemeBook, item: str, rows: Sequence[Medicine], code: str = ""
 ) -> tuple[str, UnitPrices]:
     """Look up an item's name and exact unit price per currency in today's lists."""
     last_ms = desk.days.begins_ms(desk.days.this_day() + 1) - 1
@@ -66,7 +66,7 @@ def list_prices(
 
 
 def _prices_at(
-    desk: Desk, book: Book | None, item: PricedItem, at_ms: int
+    desk: Desk, book: SchemeBook | None, item: PricedItem, at_ms: int
 ) -> tuple[int, str, UnitPrices]:
     """Since when from ``at_ms`` on, the name, and the prices. An authority's list comes first."""
     product = product_of(desk.state(), item.gtin) if item.gtin else None
@@ -83,7 +83,7 @@ def _prices_at(
 
 
 def first_list_prices(
-    desk: Desk, book: Book | None, item: PricedItem, at_ms: int
+    desk: Desk, book: SchemeBook | None, item: PricedItem, at_ms: int
 ) -> tuple[int, UnitPrices]:
     """Find the first moment from ``at_ms`` on at which an item has list prices, and those."""
     for moment in chain([at_ms], _later_days(desk, book, item, clinic_day_at(desk.days, at_ms))):
@@ -93,7 +93,7 @@ def first_list_prices(
     return at_ms, {}
 
 
-def _later_days(desk: Desk, book: Book | None, item: PricedItem, day: int) -> Iterator[int]:
+def _later_days(desk: Desk, book: SchemeBook | None, item: PricedItem, day: int) -> Iterator[int]:
     """The beginnings of the days until today on which it may have got a price."""
     days = price_days(desk.state(), item.gtin, item.codes, own_place(desk))
     days += (each.terms.valid_from for each in (book.products() if book else ()))
@@ -111,7 +111,7 @@ def contents_of(desk: Desk, gtin: str, rows: Sequence[Medicine]) -> tuple[str, i
 
 
 def pack_prices(
-    desk: Desk, book: Book, item: str, rows: Sequence[Medicine]
+    desk: Desk, book: SchemeBook, item: str, rows: Sequence[Medicine]
 ) -> tuple[str, UnitPrices]:
     """Find a pack's list prices; without its own, it costs what its contents do."""
     name, prices = list_prices(desk, book, item, rows)
@@ -138,7 +138,7 @@ def _codes(rows: Sequence[Medicine], code: str, name: str) -> list[str]:
 
 
 def _insurers_prices(
-    desk: Desk, book: Book, names: Sequence[str], at_ms: int
+    desk: Desk, book: SchemeBook, names: Sequence[str], at_ms: int
 ) -> tuple[str, UnitPrices]:
     """The highest price in the insurance products that this place has signed."""
     place, name, prices = own_place(desk), "", UnitPrices()
@@ -184,7 +184,7 @@ class SalePrices:
 
     def amount(self, item: str, quantity: int, currency: str, at_ms: int = LATEST_MS) -> int | None:
         """What so many of an item, or the fee, cost at a moment."""
-        if item == FEE:
+        if item == CONSULTATION_FEE_TEXT:
             return self._fee(currency, at_ms)
         found = self.line(item, currency, at_ms)
         return found[1].paid * quantity // found[1].quantity if found else None
@@ -196,10 +196,14 @@ class SalePrices:
 
     def _fee(self, currency: str, at_ms: int) -> int | None:
         """The usual fee at a moment, or else the first that was taken since."""
-        earlier = islice(self._lines(FEE, currency, at_ms, is_later=False), FEE_SALES)
+        earlier = islice(
+            self._lines(CONSULTATION_FEE_TEXT, currency, at_ms, is_later=False), FEE_SALES
+        )
         if (fee := usual_fee(line.paid for _, line in filter(None, earlier))) is not None:
             return fee
-        later = islice(self._lines(FEE, currency, at_ms, is_later=True), FEE_SALES)
+        later = islice(
+            self._lines(CONSULTATION_FEE_TEXT, currency, at_ms, is_later=True), FEE_SALES
+        )
         return next((e.paid for _, e in filter(None, later) if e.paid), None)
 
     def _lines(
@@ -207,7 +211,9 @@ class SalePrices:
     ) -> Iterator[tuple[int, PaidLine] | None]:
         """For each sale, the nearest first: its time and its line of the item, if it has one."""
         # The usual fee counts the sales without one too.
-        keys = self._keys(at_ms, is_later=is_later, having="" if item == FEE else item)
+        keys = self._keys(
+            at_ms, is_later=is_later, having="" if item == CONSULTATION_FEE_TEXT else item
+        )
         for row, sale in filter(None, map(self._sale, keys)):
             sold = [e for e in sale.lines if e.item == item and e.quantity and e.paid >= 0]
             is_price = sale.currency == currency and PAID_BEFORE not in sale.lines

@@ -15,7 +15,7 @@ from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import clinic_day_at, day_text, own_place, validated_body
 from p2pmed.identity import sealing
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.care.visits import FEE, recorded_visits
+from p2pmed.medical.care.visits import CONSULTATION_FEE_TEXT, recorded_visits
 from p2pmed.medical.insurance.cashier.answers import Bill, PatientReceipt, ReceiptLine
 from p2pmed.medical.insurance.cashier.follow_ups import (
     AMOUNT,
@@ -49,7 +49,7 @@ from p2pmed.mesh.colleagues import facility_places
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import Moment, Redacted, asdict, replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
@@ -92,7 +92,7 @@ def visit_name(visit: bytes, place: str) -> bytes:
 
     ``visit`` is the Encounter's id, or an insurer's pseudonym for the visit.
     """
-    return digest("receipt visit", visit + place.encode())[:16]
+    return labelled_digest("receipt visit", visit + place.encode())[:16]
 
 
 def price_name(item: str) -> bytes:
@@ -137,11 +137,11 @@ def _cancel_at(cancel: CancelReceipt, at: int, ids: Sequence[bytes]) -> CancelRe
 
 
 def _key(claim_key: bytes, salt: bytes) -> bytes:
-    return sealing.derive(claim_key, salt=salt, info=b"p2pmed/1 receipt")[: sealing.KEY_BYTES]
+    return sealing.derive_hkdf(claim_key, salt=salt, info=b"p2pmed/1 receipt")[: sealing.KEY_BYTES]
 
 
 def _settlement_key(secret: bytes) -> bytes:
-    return sealing.derive(secret, salt=b"", info=b"p2pmed/1 settlement")[: sealing.KEY_BYTES]
+    return sealing.derive_hkdf(secret, salt=b"", info=b"p2pmed/1 settlement")[: sealing.KEY_BYTES]
 
 
 class ReceiptBook:
@@ -171,7 +171,9 @@ class ReceiptBook:
                 )
         onces = [desk.entropy.token(16) for _ in payments]
         if reference := "".join(payments[0].paid.reference.split()).upper():
-            onces[0] = digest("receipt once", f"{own_place(desk)}\n{reference}".encode())[:16]
+            onces[0] = labelled_digest("receipt once", f"{own_place(desk)}\n{reference}".encode())[
+                :16
+            ]
             if not all(self.is_cancelled(key) for key, _ in issued(desk, "once = ?", onces[0])):
                 raise Conflict("another receipt already has this payment reference", hint=SEE)
         receipts = await self._submit(
@@ -348,7 +350,9 @@ class ReceiptBook:
             paid = replace(paid, lines=tuple(replace(e, item="", name="") for e in paid.lines))
         elif not row.body.claim and self._is_restricted_since(receipt, row, paid.day):
             lines = (
-                e if e.item in (FEE, *BALANCES, *FOLLOW_UPS) else replace(e, item="", name="")
+                e
+                if e.item in (CONSULTATION_FEE_TEXT, *BALANCES, *FOLLOW_UPS)
+                else replace(e, item="", name="")
                 for e in paid.lines
             )
             # Another member does not know whose it is, and would show the names to the code.

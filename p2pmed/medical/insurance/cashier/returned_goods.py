@@ -13,7 +13,7 @@ from p2pmed.medical.insurance.cashier.counter import draft_of, line_name
 from p2pmed.medical.insurance.cashier.kept_lots import ByLot, return_evidence
 from p2pmed.medical.insurance.cashier.rules import PaidLine, ReceiptContent
 from p2pmed.medical.record.access.colleague_notes import submit_noted
-from p2pmed.medical.supply.drugs import UNITS, PackState, pack_key, sales_undone
+from p2pmed.medical.supply.drugs import PACK_TABLE, PackState, pack_key, sales_undone
 from p2pmed.medical.supply.medicines.lots.stock_deductions import NUMBER_BYTES
 from p2pmed.medical.supply.stockbook import (
     REFUNDED,
@@ -23,13 +23,13 @@ from p2pmed.medical.supply.stockbook import (
     StockMovement,
     StockUndo,
     cancelling,
-    history,
-    item_of,
     lots_at,
-    moves_of,
+    moves_per_donation,
     newest_count,
+    stock_history,
+    stock_item_of,
     stock_quantity_text,
-    unfit,
+    why_lot_unfit,
 )
 from p2pmed.sentences import say, say_as, say_check
 from p2pmed.values import replace
@@ -64,7 +64,7 @@ class ReturnedGoods:
         """Take back a sold line's scanned pack today, or else these ``loose`` goods."""
         name = line_name(self._sale, at)
         for pack in sales_undone(self._desk, [name]):
-            row = UNITS.get(self._desk.state(), pack_key(pack.gtin, pack.serial))
+            row = PACK_TABLE.get(self._desk.state(), pack_key(pack.gtin, pack.serial))
             if row is None or row.state is not PackState.DISPENSED:
                 raise Conflict(say("this pack has already been returned"))
             is_good = restock and self._is_fit(pack.gtin, row.lot, row.expiry)
@@ -86,7 +86,7 @@ class ReturnedGoods:
 
     def _is_fit(self, code: str, lot: str, expiry: int = 0) -> bool:
         is_expired = 0 < expiry < self._desk.days.this_day()
-        if why := unfit(self._desk, code, lot) or (say("expired") if is_expired else ""):
+        if why := why_lot_unfit(self._desk, code, lot) or (say("expired") if is_expired else ""):
             self.notes.append(say_check("CAREFUL: {0}", say("Lot {0}. {1}", lot or "-", why)))
         return not why
 
@@ -102,7 +102,7 @@ class ReturnedGoods:
     ) -> None:
         if shelf.place != self._loose.store.place:  # a shop and its clinic take back to their own
             shelf = self._loose.store
-        moves = moves_of(
+        moves = moves_per_donation(
             self._desk.state(),
             item=item,
             lot=lot,
@@ -115,7 +115,7 @@ class ReturnedGoods:
         self._bodies.append(StockMove(self._desk.days.this_day(), moves, (), False))
 
     def _amount(self, item: str, lot: str, units: int) -> str:
-        known = item_of(self._desk.state(), item)
+        known = stock_item_of(self._desk.state(), item)
         amount = stock_quantity_text(known and replace(known, units=known.units[:1]), units)
         return say("{0}, lot {1}", amount, lot) if lot else amount
 
@@ -165,7 +165,7 @@ class ReturnedGoods:
         If it ``is_late``, the goods leave today, and the return's own day stays as it is.
         """
         state, evidence = self._desk.state(), return_evidence(self._sale)
-        rows = history(state, self._loose.store.place, paid.day)
+        rows = stock_history(state, self._loose.store.place, paid.day)
         own = {
             key: row
             for key, row in rows

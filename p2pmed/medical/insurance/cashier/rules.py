@@ -11,7 +11,7 @@ from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId, OptionalEntryId, UndoneEntryId
 from p2pmed.kinds.fields import Amount, CodeText, Currency, Day
@@ -151,7 +151,7 @@ SETTLED_BY: Final = Table("receipt_settles", SettlementRow, b"Mi")
     roles=CARE_ROLES,
     since=6,
     title="receipt for a payment",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
     traits=(
         SealedFor.FACILITY,
         EffectOnReads.ADDS,
@@ -187,7 +187,7 @@ def _check_own_receipt(act: Act[CancelReceipt] | Act[SettleHandOver], view: View
     everywhere=True,
     roles=CARE_ROLES,
     since=12,
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
     title="payment for a hand-over",
     traits=(SealedFor.NAMED, EffectOnReads.ADDS),
 )
@@ -216,7 +216,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="Refused `reference_mismatch` for an unknown receipt, `not_the_party` for one of "
         "another place.",
         title="cancellation of a receipt",
-        concerns=INVOLVED,
+        concerns=CONCERNS_INVOLVED,
         traits=(PublicReason(), EffectOnReads.ADDS),
     ),
 )

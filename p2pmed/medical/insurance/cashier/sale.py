@@ -40,7 +40,7 @@ from p2pmed.medical.insurance.cashier.unpaid_goods import (
 )
 from p2pmed.medical.insurance.cashier.visit_bill import spread
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.supply.drugs import UNITS, PackState, pack_key
+from p2pmed.medical.supply.drugs import PACK_TABLE, PackState, pack_key
 from p2pmed.medical.supply.medicines import Medicine
 from p2pmed.medical.supply.medicines.formulary import medicines_at
 from p2pmed.medical.supply.prices import TEST_LANGUAGES, list_currency
@@ -286,7 +286,7 @@ class Sale:
     def _may_have_left(self, item: SoldItem) -> bool:
         """A service has no goods, and a scanned pack that nobody has got is still here."""
         if item.scan and item.scan.serial:
-            pack = UNITS.get(self._desk.state(), pack_key(item.scan.gtin, item.scan.serial))
+            pack = PACK_TABLE.get(self._desk.state(), pack_key(item.scan.gtin, item.scan.serial))
             return pack is None or pack.state is PackState.DISPENSED
         return not self._goods.is_service(item.item)
 

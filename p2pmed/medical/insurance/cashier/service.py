@@ -11,14 +11,14 @@ from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Day
 from p2pmed.functions.columns import money_text
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.function import Says, act, counts_as
+from p2pmed.functions.function import Says, act, counts_as_operation
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import BILLING
+from p2pmed.functions.roles import BILL_ROLES
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.care.prescriptions import Fill, fill_of, fills_under, owners_of, packs_for
-from p2pmed.medical.care.visits import DAYS, FEE, ChargedVisit
+from p2pmed.medical.care.visits import CONSULTATION_FEE_TEXT, DAYS, ChargedVisit
 from p2pmed.medical.insurance.cashier import formatters
 from p2pmed.medical.insurance.cashier.after_sale import AfterSale
 from p2pmed.medical.insurance.cashier.answers import (
@@ -103,7 +103,7 @@ from p2pmed.medical.record.access.recall_contacts import KeptBill, kept_bills
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.drugs import is_customer
 from p2pmed.medical.supply.prices import PRICES_SET
-from p2pmed.mesh.questions import Lookup
+from p2pmed.mesh.questions import QuestionState
 from p2pmed.sentences import say
 from p2pmed.values import asdict, replace
 from p2pmed.wire.keyboards import ascii_form
@@ -134,7 +134,7 @@ def receipt_shown(desk: Desk, code: str) -> Thing:
     return Thing(topic="receipt", arguments=(start,), kept_at=place)
 
 
-def look_up_receipt(lookup: Lookup, arguments: Sequence[bytes]) -> None:
+def look_up_receipt(lookup: QuestionState, arguments: Sequence[bytes]) -> None:
     """At a county: a receipt by the first half of its id, and whether it was cancelled."""
     [start] = arguments
     for rest, row in RECEIPTS.scan(lookup.state, start) if len(start) == 16 else ():
@@ -307,7 +307,12 @@ class Cashier:
         priced = prices.of(visit, VisitClaim(charges=tuple(charges)), [b""], currency)[1]
         return [each.proposed for each in priced]
 
-    @act(BILLING, example="3f2a --price Dressing:5.00", words=formatters.issued, reads_to="show")
+    @act(
+        BILL_ROLES,
+        example="3f2a --price Dressing:5.00",
+        words=formatters.issued,
+        reads_to="show",
+    )
     async def take(
         self,
         patient: Payer,
@@ -359,7 +364,7 @@ class Cashier:
         return replace(answer, to_do=(*answer.to_do, *doubts))
 
     @act(
-        BILLING,
+        BILL_ROLES,
         name="paid-before",
         example="3f2a",
         words=formatters.issued,
@@ -471,7 +476,7 @@ class Cashier:
         is_first = not bill.claim or any(not each.claim for each in bill.receipts)
         return [UnsignedReceipt(paid=paid, visit=bill.names[0 if is_first else -1])]
 
-    @act(BILLING, words=formatters.unpaid, reads_to="list")
+    @act(BILL_ROLES, words=formatters.unpaid, reads_to="list")
     async def unpaid(
         self,
         *,
@@ -516,7 +521,7 @@ class Cashier:
                 return next((e for e in bills if e and claim in (e.claim, e.void_claim)), None)
         return found.kept_with(claim)
 
-    @act(BILLING, name="bill", example="c4c4", words=formatters.bill, reads_to="show")
+    @act(BILL_ROLES, name="bill", example="c4c4", words=formatters.bill, reads_to="show")
     async def due(self, claim: ClaimId) -> AmountDue:
         """Show what a patient still owes, or is owed, for an insured visit.
 
@@ -535,7 +540,7 @@ class Cashier:
             to_do=(*to_do, formatters.NO_PRICE) if any(each.needs_price for each in own) else to_do,
         )
 
-    @act(BILLING, example="c4c4", words=formatters.issued, reads_to="show")
+    @act(BILL_ROLES, example="c4c4", words=formatters.issued, reads_to="show")
     async def pay(
         self,
         claim: ClaimId,
@@ -575,7 +580,7 @@ class Cashier:
         answer = await self._issue_for(bills, bill, [*own, *sale], over=over)
         return replace(answer, to_do=(*differs, *unpriced[:1], *answer.to_do))
 
-    @counts_as("due")
+    @counts_as_operation("due")
     def bill(self, claim: bytes) -> Bill:
         """Build the bill for a patient's share of a claim, without decrypting her record.
 
@@ -588,7 +593,7 @@ class Cashier:
     # --- the counter -----------------------------------------------------------------------
 
     @act(
-        BILLING,
+        BILL_ROLES,
         example="--line Dressing:2:15.00 --currency CNY",
         words=formatters.issued,
         reads_to="show",
@@ -687,7 +692,7 @@ class Cashier:
         return AfterSale(self._node, self._receipts, receipt)
 
     @act(
-        BILLING,
+        BILL_ROLES,
         name="return",
         example="7d01 --line 2:10:",
         words=formatters.issued,
@@ -736,7 +741,7 @@ class Cashier:
         refund, notes = await sale.returned(lines, lots, method, reference, restock=restock)
         return replace(await self._issue([refund], over=False), goods=tuple(notes))
 
-    @act(BILLING, example="7d01 --method mobile", words=formatters.issued, reads_to="show")
+    @act(BILL_ROLES, example="7d01 --method mobile", words=formatters.issued, reads_to="show")
     async def correct(
         self,
         receipt: ReceiptId,
@@ -768,7 +773,7 @@ class Cashier:
         others = tuple(self.receipt(each.id) for each in rest)
         return Issued(receipt=first, issued=self.receipt(first.id), others=others)
 
-    @act(BILLING, example="7d01 typing-error", does="Cancel", words=formatters.cancelled)
+    @act(BILL_ROLES, example="7d01 typing-error", does="Cancel", words=formatters.cancelled)
     async def cancel(self, receipt: ReceiptId, reason: CareReason) -> Cancelled:
         """Cancel a receipt made by mistake; it keeps its number, and sold goods return to stock.
 
@@ -796,7 +801,11 @@ class Cashier:
         return await sale.cancel(body)
 
     @act(
-        BILLING, example="RECEIPT7D01", words=formatters.verified, good="valid", shows=receipt_shown
+        BILL_ROLES,
+        example="RECEIPT7D01",
+        words=formatters.verified,
+        good="valid",
+        shows=receipt_shown,
     )
     def verify(
         self, code: Annotated[str, Says(help="the code on the receipt", limit=200)]
@@ -943,7 +952,10 @@ class Cashier:
         """Without the record: the claim's receipts, and the sales that name one of its lines."""
         rows = self._receipts.of_visit([_visit(claim)], claim.provider)
         lines = () if claim.status in VOID else claim.lines
-        names = {*(e.name for e in lines), *(FEE for e in lines if e.kind == "consultation")}
+        names = {
+            *(e.name for e in lines),
+            *(CONSULTATION_FEE_TEXT for e in lines if e.kind == "consultation"),
+        }
 
         def is_claimed(line: PaidLine) -> bool:
             listed = list_prices(self._desk, self._book, line.item, ())[0]

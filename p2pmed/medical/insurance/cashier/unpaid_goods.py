@@ -16,12 +16,12 @@ from p2pmed.medical.insurance.cashier.settlements import OpenHandOver
 from p2pmed.medical.supply.stockbook import (
     REFUNDED,
     SCANNED,
-    SHELF_ENDS,
+    SHELF_END_KINDS,
     MovementEndKind,
     MovementReason,
     StockMovement,
-    history,
     number_of,
+    stock_history,
 )
 from p2pmed.sentences import say, say_with_id
 from p2pmed.values import Redacted
@@ -101,7 +101,7 @@ def as_equal(line: int, some: Sequence[OpenHandOver]) -> EqualGoods:
 def moved_today(desk: Desk, place: str) -> Counter[Units]:
     """Count today's movements by which a place's goods went to somebody, and onto no bill."""
     found = Counter[Units]()
-    for key, row in history(desk.state(), place, desk.days.this_day()):
+    for key, row in stock_history(desk.state(), place, desk.days.this_day()):
         moves = [each for each in row.moves if _went_to_buyer(each, place)]
         if moves and not row.undone and (entry := desk.find(key)) and entry.kind == "stock.move":
             found[moves[0].item, sum(each.quantity for each in moves)] += 1
@@ -109,7 +109,7 @@ def moved_today(desk: Desk, place: str) -> Counter[Units]:
 
 
 def _went_to_buyer(move: StockMovement, place: str) -> bool:
-    has_left = move.source.place == place and move.source.kind in SHELF_ENDS
+    has_left = move.source.place == place and move.source.kind in SHELF_END_KINDS
     is_given = move.target.kind in _TO_BUYERS and move.reason not in (
         MovementReason.RETURNED,
         SCANNED,

@@ -16,14 +16,14 @@ from fractions import Fraction
 from math import ceil
 from typing import Final
 
-from p2pmed.medical.care.visits import FEE, Charge, ChargeKind
+from p2pmed.medical.care.visits import CONSULTATION_FEE_TEXT, Charge, ChargeKind
 from p2pmed.medical.insurance.cashier.answers import BillLine
 from p2pmed.medical.insurance.cashier.part_payments import BALANCES, OWED, debt_payment
 from p2pmed.medical.insurance.cashier.rules import PaidLine
 from p2pmed.medical.insurance.scheme import JudgedClaim, ListedCharge
 from p2pmed.medical.supply.prices import line_price
 from p2pmed.values import MutableStruct, Redacted, replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 ITEM_MAX: Final = 160
 UNNAMED: Final = "#unnamed:"
@@ -81,7 +81,7 @@ def signed_units(line: PaidLine) -> int:
 def receipt_items(charge: Charge, secret: bytes) -> tuple[str, ...]:
     """List the ways a receipt may name a charge: by GTIN, by name, or by an opaque code."""
     name = charge.name[:ITEM_MAX].strip()
-    hidden = UNNAMED + digest("receipt item", secret + name.encode())[:8].hex()
+    hidden = UNNAMED + labelled_digest("receipt item", secret + name.encode())[:8].hex()
     return (*(charge.gtins if charge.is_whole_pack else ()), name, hidden)
 
 
@@ -240,7 +240,7 @@ def _own_line(
     due = paid * quantity // units if units else priced.proposed
     if units < quantity:
         paid, earlier.instalments = paid + earlier.instalments, 0
-    if waives_fee and line.item == FEE and not (units or paid):
+    if waives_fee and line.item == CONSULTATION_FEE_TEXT and not (units or paid):
         units, due = quantity, 0
     return replace(line, due=due, paid=paid, unpaid_units=quantity - units)
 

@@ -10,16 +10,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 from p2pmed.functions.function import Function
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.insurance.claims.adjudication import CLAIMS, policy_row, product_row
+    from p2pmed.medical.insurance.claims.adjudication import CLAIM_TABLE, policy_row, product_row
     from p2pmed.medical.insurance.claims.unlinkable_claims import insured_name
 
-__all__ = ["CLAIMS", "FUNCTION", "insured_name", "policy_row", "product_row"]
+__all__ = ["CLAIM_TABLE", "FUNCTION", "insured_name", "policy_row", "product_row"]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="claim",

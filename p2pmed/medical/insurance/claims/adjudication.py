@@ -210,7 +210,7 @@ INSURED: Final = Table("insured", UnbrokenRow, b"iu")
 """Key: insurer (32) + pseudonym (16) + product's code."""
 INSURED_SINCE: Final = Table("insured_since", UnbrokenRow, b"is")
 """Key: policy (32) + pseudonym (16)."""
-CLAIMS: Final = Table("claim", ClaimRow, b"cl")
+CLAIM_TABLE: Final = Table("claim", ClaimRow, b"cl")
 """Key: id of the submit transaction (32)."""
 NAMELESS: Final = Table("nameless_claim", NamedRow, b"cm")
 """Claims whose visits the ledger cannot look at: ``unlinkable_claims.py``."""
@@ -230,7 +230,7 @@ def policy_row(view: Readable, policy: bytes) -> PolicyRow | None:
 
 def claim_row(view: Readable, claim: bytes) -> ClaimRow | None:
     """The claim that this ``claim.submit`` transaction made."""
-    return CLAIMS.get(view, claim)
+    return CLAIM_TABLE.get(view, claim)
 
 
 # --- adjudication --------------------------------------------------------------------------
@@ -242,7 +242,7 @@ def adjudicate(view: Readable, claim: bytes, time_ms: int | None = None) -> Adju
     ``time_ms`` is the moment at which it is judged; left out, that of the claim, which is what
     the ledger compares with.
     """
-    row = CLAIMS.get(view, claim)
+    row = CLAIM_TABLE.get(view, claim)
     policy = POLICIES.get(view, row.body.policy) if row else None
     product = PRODUCTS.get(view, policy.product) if policy else None
     if row is None or policy is None or product is None:

@@ -14,7 +14,7 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.expressions import check_rule
 from p2pmed.kinds.reasons import Rejection
@@ -23,8 +23,8 @@ from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.claims.adjudication import (
+    CLAIM_TABLE,
     CLAIMED,
-    CLAIMS,
     COVERS,
     INSURED,
     INSURED_SINCE,
@@ -48,7 +48,7 @@ from p2pmed.medical.insurance.claims.adjudication import (
     policy_row,
     product_row,
 )
-from p2pmed.medical.record.records import first_version, record_row
+from p2pmed.medical.record.records import first_record_version, record_row
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as_device, with_successors
@@ -244,7 +244,7 @@ def check_claim(act: Act[Any], view: View, moment: int) -> Checked:
         no = _encounter_fault(act, view, encounter)
         if no is not None:
             return no
-    visits = {first_version(view, encounter) for encounter in act.body.encounters}
+    visits = {first_record_version(view, encounter) for encounter in act.body.encounters}
     return None if len(visits) == len(act.body.encounters) else Rejection.MALFORMED
 
 
@@ -259,7 +259,7 @@ def _encounter_fault(act: Act[Any], view: View, encounter: bytes) -> Checked:
         return Rejection.RECORD_RETRACTED
     if not same_facility(act, view, record.author):
         return Rejection.NOT_THE_AUTHOR
-    earlier = CLAIMED.get(view, first_version(view, encounter), act.body.policy)
+    earlier = CLAIMED.get(view, first_record_version(view, encounter), act.body.policy)
     if earlier is not None:
         claim = claim_row(view, earlier.id)
         spent = claim is None or not claim.adjudicated or claim.allowed > 0
@@ -286,7 +286,7 @@ def same_facility(act: Act[Any], view: View, device: bytes) -> bool:
     roles=CARE_ROLES | role_texts(Role.COUNTY),
     since=2,
     title="claim for a visit",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
     traits=(SealedFor.ADMITTED,),
 )
 def _submit(act: Act[ClaimSubmit], view: View) -> None:
@@ -296,7 +296,7 @@ def _submit(act: Act[ClaimSubmit], view: View) -> None:
     facility's), `claim_exists` (a discrepancy) if the visit or an earlier version of it was
     claimed.
     """
-    enter_claim(act, view, act.body, act.context.time_ms, first_version)
+    enter_claim(act, view, act.body, act.context.time_ms, first_record_version)
 
 
 def enter_claim(act: Act[Any], view: View, body: ClaimSubmit, moment: int, visit: Visit) -> None:
@@ -309,7 +309,7 @@ def enter_claim(act: Act[Any], view: View, body: ClaimSubmit, moment: int, visit
         adjudicated=b"",
         results=(),
     )
-    CLAIMS.put(view, row, act.entry.id)
+    CLAIM_TABLE.put(view, row, act.entry.id)
     for encounter in body.encounters:
         CLAIMED.put(view, NamedRow(id=act.entry.id), visit(view, encounter), body.policy)
 
@@ -343,7 +343,7 @@ def parties(view: Readable, row: ClaimRow) -> tuple[bytes, ...]:
     prunable=True,
     follows=the_claim,
     roles=CARE_ROLES | role_texts(Role.INSURER, Role.COUNTY),
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _adjudicate(act: Act[ClaimAdjudicate], view: View) -> None:
     """Refused `claim_unknown`, `not_the_party` unless the author published or approved the product,
@@ -356,7 +356,7 @@ def _adjudicate(act: Act[ClaimAdjudicate], view: View) -> None:
     policy = policy_row(view, row.body.policy)
     assert policy is not None
     done = msgspec.structs.replace(row, adjudicated=act.entry.id, results=body.lines)
-    CLAIMS.put(view, done, body.claim)
+    CLAIM_TABLE.put(view, done, body.claim)
     # Compared with the calculation, which never allows more than remains.
     left = msgspec.structs.replace(policy, remaining=policy.remaining - done.allowed)
     POLICIES.put(view, left, row.body.policy)

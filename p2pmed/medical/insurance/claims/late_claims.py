@@ -15,7 +15,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId, UndoneEntryId
 from p2pmed.kinds.fields import DAY_MS, CodeText, Day, FieldFault
@@ -24,7 +24,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.ledger.state import View
 from p2pmed.medical.insurance.claims.adjudication import (
-    CLAIMS,
+    CLAIM_TABLE,
     ENCOUNTERS_MAX,
     LINES_MAX,
     POLICIES,
@@ -42,7 +42,7 @@ from p2pmed.medical.insurance.claims.insurance import (
     same_facility,
     the_claim,
 )
-from p2pmed.medical.record.records import first_version
+from p2pmed.medical.record.records import first_record_version
 from p2pmed.medical.record.traits import PublicReason, SealedFor
 from p2pmed.wire.codec import Wire
 
@@ -96,7 +96,7 @@ def enter_dated(act: Act[DatedClaim], view: View, moment: int) -> None:
     """Write the claim for care that was given at ``moment``."""
     body = act.body
     plain = ClaimSubmit(policy=body.policy, encounters=body.encounters, lines=body.lines)
-    enter_claim(act, view, plain, moment, first_version)
+    enter_claim(act, view, plain, moment, first_record_version)
 
 
 def _check_withdraw(act: Act[ClaimWithdraw], view: View) -> Checked:
@@ -117,7 +117,7 @@ def _check_withdraw(act: Act[ClaimWithdraw], view: View) -> Checked:
     roles=CARE_ROLES | role_texts(Role.INSURER, Role.COUNTY),
     since=2,
     title="withdrawal of a claim",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
     traits=(PublicReason(),),
 )
 def _withdraw(act: Act[ClaimWithdraw], view: View) -> None:
@@ -134,7 +134,7 @@ def _withdraw(act: Act[ClaimWithdraw], view: View) -> None:
     nothing = LineResult(passed=False, reason=WITHDRAWN, allowed=0)
     results = (nothing,) * len(row.body.lines)
     done = msgspec.structs.replace(row, adjudicated=act.entry.id, results=results)
-    CLAIMS.put(view, done, act.body.claim)
+    CLAIM_TABLE.put(view, done, act.body.claim)
 
 
 DATED_KIND: Final = Kind(
@@ -150,7 +150,7 @@ DATED_KIND: Final = Kind(
     since=5,
     rules="As version 1, but judged by the day of the care (10:00 UTC): `policy_not_in_force` if "
     "the policy was not in force then; refused `care_to_come` for a day that has begun nowhere.",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
     traits=(SealedFor.ADMITTED,),
 )
 

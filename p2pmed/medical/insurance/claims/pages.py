@@ -23,13 +23,13 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.insurance.claims.adjudication import product_row
 from p2pmed.medical.insurance.claims.answers import Claim, InsurancePolicy
 from p2pmed.medical.node_types import Node
-from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
+from p2pmed.medical.pages.form_page import FormPage, TypedFormFields, add_form
 from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.story import moment_of
-from p2pmed.medical.patient.chart import GONE
-from p2pmed.medical.record.origins import origin_in
-from p2pmed.medical.supply.medicines import LIST
+from p2pmed.medical.patient.chart import WITHDRAWN_MARKS
+from p2pmed.medical.record.origins import resource_origin
+from p2pmed.medical.supply.medicines import MEDICINE_LIST_SYSTEM
 from p2pmed.sentences import say
 
 LINES: Final = 4
@@ -99,7 +99,7 @@ async def _page(page: FormPage) -> web.StreamResponse:
     names = {each.product: each.name for each in cover.products}
     given = _given(page.node, person)
     for number, (item, count) in enumerate(given[:LINES] if "given" in page.request.query else ()):
-        page.typed = Fields({f"item{number}": item, f"count{number}": count} | page.typed)
+        page.typed = TypedFormFields({f"item{number}": item, f"count{number}": count} | page.typed)
     return page.show(
         "claim.html",
         person=person,
@@ -139,7 +139,7 @@ def _given(node: Node, person: OpenedPatient) -> list[tuple[str, str]]:
         for charge in charges_in(parts, node.codes.catalogue(), restricted)
         if charge.amount and charge.quantity and not charge.is_restricted
         for coding in codings_of(charge.concept)
-        if coding.get("system") == LIST
+        if coding.get("system") == MEDICINE_LIST_SYSTEM
     ]
 
 
@@ -151,10 +151,10 @@ def _visits(site: Site, person: OpenedPatient) -> list[tuple[str, str, str]]:
         for item in reversed(person.items)
         if item.kind == "Encounter"
         and item.id in person.said
-        and not GONE.intersection(item.marks)
+        and not WITHDRAWN_MARKS.intersection(item.marks)
         and moment_of(item) > since
     ]
-    found = [each for each in found if not origin_in(each[1][1]).follows]
+    found = [each for each in found if not resource_origin(each[1][1]).follows]
     return [
         (site.handles.handle(item.id), occurred_day(members), described.what if is_shown else "")
         for item, (described, members) in found[:VISITS_MAX]

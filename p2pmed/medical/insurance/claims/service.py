@@ -15,7 +15,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.argument_types import Day, DeviceKey, Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, BILLING
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, BILL_ROLES
 from p2pmed.functions.typed_lookups import day_text, find_row, validated_body
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.functions.wide_parameters import OneOrMore
@@ -23,7 +23,7 @@ from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.insurance.claims import formatters
 from p2pmed.medical.insurance.claims.adjudication import (
-    CLAIMS,
+    CLAIM_TABLE,
     ENCOUNTERS_MAX,
     LINES_MAX,
     POLICIES,
@@ -109,7 +109,7 @@ def _insurer_of(state: Readable, device: bytes) -> bytes:
 
 ProductId: TypeAlias = Annotated[bytes, _named(PRODUCTS, "product")]
 PolicyId: TypeAlias = Annotated[bytes, _named(POLICIES, "policy")]
-ClaimId: TypeAlias = Annotated[bytes, _named(CLAIMS, "claim")]
+ClaimId: TypeAlias = Annotated[bytes, _named(CLAIM_TABLE, "claim")]
 Visits: TypeAlias = Annotated[
     OneOrMore[Annotated[bytes, _named(RECORDS, "record")]],
     Says(help="first digits of the visit's record", items=ENCOUNTERS_MAX),
@@ -134,7 +134,7 @@ class Claims:
     def __init__(self, desk: Desk, *, reader: Reader) -> None:
         self._desk, self._reader = desk, reader
 
-    @act(ADMINISTRATOR, example="91ab", words=formatters.written)
+    @act(ADMIN_ROLES, example="91ab", words=formatters.written)
     async def approve(self, product: ProductId) -> Written:
         """Sign an insurance product for the hospital."""
         PRODUCTS.must_be_open(self._desk.state(), product)
@@ -151,7 +151,7 @@ class Claims:
         return InsuredName(name=insured_name(self._desk.ring(patient), known_as))
 
     @act(
-        BILLING,
+        BILL_ROLES,
         example="3f2a 5d01 --encounter 88e2 --line consult:1:1500",
         words=formatters.written,
     )
@@ -200,7 +200,7 @@ class Claims:
             currency=_currency_of(self._desk.state(), policy),
         )
 
-    @act(ADMINISTRATOR, example="c4c4", words=formatters.written)
+    @act(ADMIN_ROLES, example="c4c4", words=formatters.written)
     async def adjudicate(self, claim: ClaimId) -> Settled:
         """Calculate a claim's payment by the insurance product's rules, and sign the result."""
         state = self._desk.state()
@@ -218,7 +218,7 @@ class Claims:
             lines=_results(row, right.lines),
         )
 
-    @act(BILLING, example="c4c4 typing-error", words=formatters.written, does="Withdraw")
+    @act(BILL_ROLES, example="c4c4 typing-error", words=formatters.written, does="Withdraw")
     async def withdraw(self, claim: ClaimId, reason: CareReason) -> Written:
         """Take back a claim that was wrong.
 
@@ -246,7 +246,7 @@ class Claims:
             found = AllClaims(
                 products=tuple(self._product(key, row) for key, row in PRODUCTS.scan(state)),
                 policies=tuple(self._policy(key, row) for key, row in POLICIES.scan(state)),
-                claims=tuple(self._overview(key, row) for key, row in CLAIMS.scan(state)),
+                claims=tuple(self._overview(key, row) for key, row in CLAIM_TABLE.scan(state)),
             )
             members = (each for policy in found.policies for each in policy.members)
             lines = [(each, Category.INSURANCE) for each in (*members, *self._whose(found.claims))]

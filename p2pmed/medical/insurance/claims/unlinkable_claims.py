@@ -20,7 +20,7 @@ import msgspec
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.desk import Desk
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.fields import Day, duplicate_fault
@@ -44,12 +44,12 @@ from p2pmed.medical.insurance.claims.adjudication import (
 from p2pmed.medical.insurance.claims.insurance import enter_claim
 from p2pmed.medical.insurance.claims.late_claims import HOUR_MS, within_day
 from p2pmed.medical.insurance.claims.views import claims_under
-from p2pmed.medical.offices import holder_of
+from p2pmed.medical.offices import office_holder
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.keyring import Category, KeyRing, WrappedKeys
 from p2pmed.medical.record.pseudonyms import purpose_pseudonym
-from p2pmed.medical.record.records import first_version, record_row
+from p2pmed.medical.record.records import first_record_version, record_row
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
@@ -123,7 +123,7 @@ def _follows(body: NamelessClaim, state: Readable) -> tuple[bytes, ...]:
     follows=_follows,
     roles=CARE_ROLES | role_texts(Role.COUNTY),
     since=5,
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
     traits=(SealedFor.ADMITTED,),
 )
 def _submit(act: Act[NamelessClaim], view: View) -> None:
@@ -185,8 +185,8 @@ def nameless_claim(
             raise Conflict(say("visit {0} was withdrawn", number), hint=SEE)
     held = [key for key in desk.ring(patient) if key.category is Category.INSURANCE]
     oldest = min(held, key=lambda key: (key.epoch, key.key_id))  # it made ``name`` too
-    firsts = [first_version(state, encounter) for encounter in encounters]
-    boxes = [row.box_key for key in readers if (row := holder_of(state, key)) is not None]
+    firsts = [first_record_version(state, encounter) for encounter in encounters]
+    boxes = [row.box_key for key in readers if (row := office_holder(state, key)) is not None]
     return NamelessClaim(
         policy=policy,
         visits=tuple(oldest.mac(cbor.encode(["p2pmed/1 visit", policy, each])) for each in firsts),
@@ -215,7 +215,7 @@ def look_at_visits(desk: Desk, claim: bytes, row: ClaimRow) -> None:
     if NAMELESS.get(state, claim) is None:
         return
     elsewhere = {
-        first_version(state, visit)
+        first_record_version(state, visit)
         for other, each in claims_under(desk, row.body.policy)
         if other != claim
         if not each.adjudicated or each.allowed
@@ -240,7 +240,7 @@ def _fault(state: Readable, claim: ClaimRow, visit: bytes, elsewhere: Container[
     house, place = member(state, claim.author), member(state, record.author)
     if record.author != claim.author and (not house or not place or house.place != place.place):
         return f"visit {name} was at another place"
-    twice = first_version(state, visit) in elsewhere
+    twice = first_record_version(state, visit) in elsewhere
     return f"visit {name} stands in another claim" if twice else ""
 
 

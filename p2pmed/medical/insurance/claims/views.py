@@ -6,7 +6,7 @@ from typing import Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import View
-from p2pmed.medical.insurance.claims.adjudication import CLAIMS, POLICIES, ClaimRow, PolicyRow
+from p2pmed.medical.insurance.claims.adjudication import CLAIM_TABLE, POLICIES, ClaimRow, PolicyRow
 
 INSURED: Final = View(
     name="policies",
@@ -19,7 +19,7 @@ CLAIMED: Final = View(
     name="claims",
     tables={"policy_claim": "policy BLOB, settled INT"},
     indexes=("policy_claim (policy)", "policy_claim (settled, key)"),
-    source=CLAIMS,
+    source=CLAIM_TABLE,
     state=lambda desk, key, row: [("policy_claim", row.body.policy, bool(row.adjudicated))],
 )
 
@@ -39,4 +39,4 @@ def unsettled(desk: Desk, most: int) -> list[bytes]:
 def claims_under(desk: Desk, policy: bytes) -> list[tuple[bytes, ClaimRow]]:
     """The claims under a policy, by their ids."""
     keys = desk.views.query(CLAIMED, "SELECT key FROM policy_claim WHERE policy = ?", (policy,))
-    return [(key, row) for (key,) in sorted(keys) if (row := CLAIMS.get(desk.state(), key))]
+    return [(key, row) for (key,) in sorted(keys) if (row := CLAIM_TABLE.get(desk.state(), key))]

@@ -74,7 +74,7 @@ class Care(Redacted, kw_only=True):
         return frozenset(each.item for each in self.lines if each.kind == kind)
 
 
-class Sort(StrEnum):
+class FraudFactKind(StrEnum):
     """What a fact says."""
 
     BEDS = "beds"
@@ -97,7 +97,7 @@ class Sort(StrEnum):
 class Fact(Wire):
     """Something that the insurer knows beside the claims. A member is named in hex."""
 
-    sort: Sort
+    sort: FraudFactKind
     about: str
     value: str = ""
     first: int = 0
@@ -108,22 +108,24 @@ class Facts:
     """Facts, by what they say and are about."""
 
     def __init__(self, facts: Iterable[Fact] = ()) -> None:
-        self._by: dict[Sort, dict[str, list[Fact]]] = {each: defaultdict(list) for each in Sort}
+        self._by: dict[FraudFactKind, dict[str, list[Fact]]] = {
+            each: defaultdict(list) for each in FraudFactKind
+        }
         for each in sorted(facts, key=lambda each: each.first):
             self._by[each.sort][each.about].append(each)
 
-    def of(self, sort: Sort, about: str | bytes) -> list[Fact]:
+    def of(self, sort: FraudFactKind, about: str | bytes) -> list[Fact]:
         """The oldest first."""
         return self._by[sort].get(about.hex() if isinstance(about, bytes) else about, [])
 
-    def on(self, sort: Sort, about: str | bytes, day: int) -> list[Fact]:
+    def on(self, sort: FraudFactKind, about: str | bytes, day: int) -> list[Fact]:
         """Those that hold on a day."""
         return [each for each in self.of(sort, about) if each.first <= day <= each.last]
 
-    def every(self, sort: Sort) -> Iterator[tuple[str, list[Fact]]]:
+    def every(self, sort: FraudFactKind) -> Iterator[tuple[str, list[Fact]]]:
         """All of one sort, by what they are about."""
         return iter(self._by[sort].items())
 
-    def has(self, sort: Sort) -> bool:
+    def has(self, sort: FraudFactKind) -> bool:
         """Whether there is any of this sort."""
         return bool(self._by[sort])

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import REQUEST_ERRORS, DecodeError, NotFound
 from p2pmed.functions.receipts import Receipt
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.insurance.fraud.facts import Fact, Sort
+from p2pmed.medical.insurance.fraud.facts import Fact, FraudFactKind
 from p2pmed.medical.insurance.fraud.rules import NOTES, FraudNote, Note, Review
-from p2pmed.medical.offices import holder_of, stands_for
+from p2pmed.medical.offices import holds_office, office_holder
 from p2pmed.medical.record.access.case_texts import sealed_drafts
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.medical.record.named_things import key_of_one, unwrapped_key, wrap_for_readers
@@ -24,13 +24,13 @@ if TYPE_CHECKING:
 
 DOMAIN: Final = "fraud"
 BYTES_MAX: Final = 8 * 1024 * 1024
-OF_CLINICS: Final = (Sort.DIED, Sort.PHONE, Sort.COMMON_PHONE)
+OF_CLINICS: Final = (FraudFactKind.DIED, FraudFactKind.PHONE, FraudFactKind.COMMON_PHONE)
 """What a provider may tell. It cannot excuse itself by an outbreak or by more beds."""
 
 
 async def write(node: Records, to: bytes, note: Note, load: str = "") -> Receipt:
     """Seal a note for one device; those of a table bear the id of its load."""
-    entropy, reader = node.desk.entropy, holder_of(node.state(), to)
+    entropy, reader = node.desk.entropy, office_holder(node.state(), to)
     if reader is None:
         raise NotFound("no such device is known here")
     key, name = entropy.token(32), bytes.fromhex(load) or entropy.token(16)
@@ -98,10 +98,10 @@ def _opened(node: Records, *, short_by: bytes = b"") -> Iterator[tuple[Entry, by
 
 def facts_in(node: Records, notes: Iterable[tuple[Entry, Note]], places: set[str]) -> list[Fact]:
     """The insurer's own facts, and deaths and phones from its providers' ``places``."""
-    newest: dict[tuple[bytes, Sort], list[Fact]] = {}
+    newest: dict[tuple[bytes, FraudFactKind], list[Fact]] = {}
     for entry, note in notes:
         is_provider = node.desk.describe(entry.author).place in places
-        author = node.key if stands_for(node.desk, entry.author) else entry.author
+        author = node.key if holds_office(node.desk, entry.author) else entry.author
         for sort in note.replaces:
             if author == node.key or (is_provider and sort in OF_CLINICS):
                 newest[author, sort] = [each for each in note.facts if each.sort is sort]

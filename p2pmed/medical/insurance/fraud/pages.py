@@ -9,7 +9,7 @@ from aiohttp import web
 from p2pmed.app.web.pages.rights import members_with
 from p2pmed.functions.answers import plain
 from p2pmed.functions.columns import money_text
-from p2pmed.functions.typed_lookups import calendar_day
+from p2pmed.functions.typed_lookups import parse_clinic_date
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES
 from p2pmed.medical.insurance.fraud import formatters
@@ -61,7 +61,9 @@ def add_fraud(site: Site) -> None:
 def _days(site: Site, typed: StoreroomForm) -> dict[str, Any]:
     days = site.node.desk.days
     return {
-        name: calendar_day(days, typed[name], name) for name in ("since", "until") if typed[name]
+        name: parse_clinic_date(days, typed[name], name)
+        for name in ("since", "until")
+        if typed[name]
     }
 
 

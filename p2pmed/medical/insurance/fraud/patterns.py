@@ -14,7 +14,7 @@ from statistics import fmean, median
 from typing import Final, NamedTuple
 
 from p2pmed.functions.columns import money_text
-from p2pmed.medical.insurance.fraud.facts import Care, Facts, Sort
+from p2pmed.medical.insurance.fraud.facts import Care, Facts, FraudFactKind
 from p2pmed.medical.insurance.fraud.signs import Rule, Sign, grouped, sign
 from p2pmed.sentences import say
 
@@ -118,7 +118,7 @@ def patterns(cares: Sequence[Care], facts: Facts) -> Iterator[Sign]:
                 *shown,
                 len(alike),
             )
-            during = sum(bool(facts.on(Sort.OUTBREAK, place, each.first)) for each in here)
+            during = sum(bool(facts.on(FraudFactKind.OUTBREAK, place, each.first)) for each in here)
             excuse = say("There was an outbreak.") if 4 * during >= len(here) else ""
             stake = round((own.mean - usual) * own.size) if name == "cost" else 0
             yield sign(Rule.UNUSUAL, here, 55, why, excuse, name, stake)

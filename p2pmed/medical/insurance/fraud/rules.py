@@ -13,7 +13,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARE_ROLES, Role, role_texts
 from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import View
-from p2pmed.medical.insurance.fraud.facts import Fact, Sort
+from p2pmed.medical.insurance.fraud.facts import Fact, FraudFactKind
 from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import SealedFor
@@ -68,7 +68,7 @@ class Report(Wire):
 class Note(Wire, kw_only=True):
     """What is sealed."""
 
-    replaces: tuple[Sort, ...] = ()
+    replaces: tuple[FraudFactKind, ...] = ()
     """The sorts of which its author's earlier facts no longer count."""
     facts: Annotated[tuple[Fact, ...], msgspec.Meta(max_length=FACTS_MAX)] = ()
     review: Review | None = None

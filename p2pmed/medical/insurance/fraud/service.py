@@ -17,13 +17,18 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.loads import Load, begin, loads_at
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR
-from p2pmed.functions.typed_lookups import day_number_of, day_text, find_one, validated_body
+from p2pmed.functions.roles import ADMIN_ROLES
+from p2pmed.functions.typed_lookups import (
+    day_number_of,
+    day_text,
+    find_by_id_prefix,
+    validated_body,
+)
 from p2pmed.kinds.roles import OVERSEER_ROLES, Role
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.insurance.fraud import formatters, notes
 from p2pmed.medical.insurance.fraud.answers import Finding, Findings, PlaceTotal, Summaries, Summary
-from p2pmed.medical.insurance.fraud.facts import Care, Fact, Facts, Line, Sort
+from p2pmed.medical.insurance.fraud.facts import Care, Fact, Facts, FraudFactKind, Line
 from p2pmed.medical.insurance.fraud.patterns import patterns, peers_of
 from p2pmed.medical.insurance.fraud.rules import Note, Report, Review, Total
 from p2pmed.medical.insurance.fraud.signs import Rule, Sign, grouped, signs, unchecked
@@ -35,14 +40,14 @@ from p2pmed.medical.insurance.fraud.table_file import (
     shared_phones,
 )
 from p2pmed.medical.insurance.scheme import HEADS, JudgedClaim, by_family, is_taken_back
-from p2pmed.medical.offices import stands_for
+from p2pmed.medical.offices import holds_office
 from p2pmed.medical.record.names.search_terms import person_of_resource
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import say
 from p2pmed.values import Moment, asdict, replace
 from p2pmed.wire import cbor
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.fraud.context import FraudContext
@@ -71,7 +76,7 @@ class Fraud:
         if not self._has(self._desk.key, Role.INSURER):
             raise Denied("only an insurer reads its claims", hint="see `p2pmed fraud reports`")
 
-    @act(ADMINISTRATOR, example="facts.csv", reads_to="decide")
+    @act(ADMIN_ROLES, example="facts.csv", reads_to="decide")
     async def load(
         self,
         table: Annotated[
@@ -91,7 +96,7 @@ class Fraud:
         self._must_insure()
         facts = await self._desk.reading(table, lambda desk: read_facts(desk, table))
         sorts = {each.sort for each in facts}
-        sorts |= {Sort.COMMON_PHONE} if Sort.PHONE in sorts else set()
+        sorts |= {FraudFactKind.COMMON_PHONE} if FraudFactKind.PHONE in sorts else set()
         note = Note(replaces=tuple(sorted(sorts)), facts=facts)
         await self._desk.by_size(len(table), validated_body, lambda: note)
         run = begin(self._desk, SHEET.loaded_by, table, ())
@@ -110,7 +115,7 @@ class Fraud:
             await notes.write(node, node.key, before, load.id)
         return [say("taken back: {0}", load.summary.lines)]
 
-    @act(ADMINISTRATOR, example='"Shan mutual"', does="Send", reads_to="decide")
+    @act(ADMIN_ROLES, example='"Shan mutual"', does="Send", reads_to="decide")
     async def tell(self, insurer: DeviceKey) -> Receipt:
         """Tell an insurer which of its members have died, and which share a phone.
 
@@ -134,7 +139,7 @@ class Fraud:
             read = {names[e]: raw for e, raw in people.items() if raw}
             for patient, died in deaths.items():
                 if (day := day_number_of(died)) is not None:
-                    facts.append(Fact(Sort.DIED, names[patient], "", day))
+                    facts.append(Fact(FraudFactKind.DIED, names[patient], "", day))
             for name, raw in read.items():
                 for number in person_of_resource(raw).phones[:1]:
                     phones[name] = digits_of(number)
@@ -142,7 +147,7 @@ class Fraud:
         note = Note(replaces=notes.OF_CLINICS, facts=tuple(facts))
         return await notes.write(node, insurer, validated_body(lambda: note))
 
-    @act(ADMINISTRATOR, example="--since 2027-01-01", words=formatters.found, reads_to="list")
+    @act(ADMIN_ROLES, example="--since 2027-01-01", words=formatters.found, reads_to="list")
     async def search(
         self,
         *,
@@ -163,7 +168,7 @@ class Fraud:
         async with self._searching:
             await self._node.catch_up()
             products = (
-                e for e in self._node.scheme.book.products() if stands_for(self._desk, e.insurer)
+                e for e in self._node.scheme.book.products() if holds_office(self._desk, e.insurer)
             )
             if place and all(place not in each.places for each in products):
                 raise Invalid(say("{0}: {1} is in none of your products", "place", repr(place)))
@@ -228,7 +233,7 @@ class Fraud:
         own = [
             (e.family, key)
             for key, e in heads
-            if stands_for(self._desk, e.insurer) and e.hlc >> 16 >= since_ms
+            if holds_office(self._desk, e.insurer) and e.hlc >> 16 >= since_ms
         ]
         for family, claims in by_family(own).items():
             await yield_to_loop()
@@ -250,7 +255,7 @@ class Fraud:
     def _facts(self, reported: Sequence[tuple[Entry, Note]]) -> Iterator[Fact]:
         """Those that were loaded or told, and the changes of class that the products show."""
         products = [
-            e for e in self._node.scheme.book.products() if stands_for(self._desk, e.insurer)
+            e for e in self._node.scheme.book.products() if holds_office(self._desk, e.insurer)
         ]
         places = {path for each in products for path in each.places}
         yield from notes.facts_in(self._node, reported, places)
@@ -258,10 +263,10 @@ class Fraud:
             for path, place in new.places.items() if old.code == new.code else ():
                 before = old.places.get(path, place)
                 if (before.level, before.list) != (place.level, place.list):
-                    yield Fact(Sort.CLASS, path, "", new.terms.valid_from)
+                    yield Fact(FraudFactKind.CLASS, path, "", new.terms.valid_from)
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example='5a1e --confirmed --words "The ward book has no such stay"',
         reads_to="decide",
     )
@@ -277,12 +282,12 @@ class Fraud:
         """Note what came of looking into a sign. No claim changes by it."""
         known = self._last[0] if self._last else await self.search(most=100_000)
         found = {each.sign: each for each in known.signs}
-        one = found[find_one(found, sign, "sign", "see `p2pmed fraud search`")]
+        one = found[find_by_id_prefix(found, sign, "sign", "see `p2pmed fraud search`")]
         counts = Total(**asdict(_totals([replace(one, confirmed=True)])[0])) if confirmed else None
         note = Note(review=Review(one.sign, confirmed, words.strip(), one.day, counts))
         return await notes.write(self._node, self._desk.key, validated_body(lambda: note))
 
-    @act(ADMINISTRATOR, example="county", does="Send", reads_to="decide")
+    @act(ADMIN_ROLES, example="county", does="Send", reads_to="decide")
     async def send(
         self,
         auditor: DeviceKey,
@@ -301,7 +306,7 @@ class Fraud:
         note = Note(report=Report(found.since, found.until, found.claims, totals, missing))
         return await notes.write(self._node, auditor, validated_body(lambda: note))
 
-    @act(ADMINISTRATOR, words=formatters.reported)
+    @act(ADMIN_ROLES, words=formatters.reported)
     async def reports(self) -> Summaries:
         """Show the newest report that each insurer has sent to this device."""
         newest = {
@@ -383,7 +388,9 @@ def _finding(sign: Sign) -> Finding:
     named = [care.currency, care.first // (YEAR_DAYS // 4)] if sign.rule in OF_MANY else claims
     place = "" if sign.rule is Rule.ONE_PHONE else care.place
     return Finding(
-        sign=digest("fraud", cbor.encode([sign.rule.value, sign.about, place, named]))[:16],
+        sign=labelled_digest("fraud", cbor.encode([sign.rule.value, sign.about, place, named]))[
+            :16
+        ],
         rule=sign.rule,
         place=care.place,
         day=day_text(care.first),

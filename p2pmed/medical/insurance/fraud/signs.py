@@ -15,7 +15,7 @@ from typing import Final
 
 from p2pmed.functions.columns import money_text
 from p2pmed.functions.typed_lookups import day_text
-from p2pmed.medical.insurance.fraud.facts import Care, Facts, Sort
+from p2pmed.medical.insurance.fraud.facts import Care, Facts, FraudFactKind
 from p2pmed.sentences import join_sentences, say
 from p2pmed.values import Redacted
 
@@ -118,7 +118,7 @@ def _runs(
 
 def _after_death(own: Sequence[Care], facts: Facts) -> Iterator[Sign]:
     """Days of care count, not the day of the claim: a last stay is claimed after the death."""
-    for death in facts.of(Sort.DIED, own[0].member)[:1]:
+    for death in facts.of(FraudFactKind.DIED, own[0].member)[:1]:
         for care in (each for each in own if each.last > death.first):
             why = say(
                 "Care until {0}, but the member died on {1}.",
@@ -164,7 +164,7 @@ def _fetched(care: Care) -> str:
 
 
 def _never_there(own: Sequence[Care], facts: Facts) -> Iterator[Sign]:
-    away = facts.of(Sort.AWAY, own[0].member)
+    away = facts.of(FraudFactKind.AWAY, own[0].member)
     for care in own:
         if any(each.first <= care.last and care.first <= each.last for each in away):
             why = say("The member is known to have been elsewhere on these days.")
@@ -180,14 +180,16 @@ def _other_drug(own: Sequence[Care], facts: Facts) -> Iterator[Sign]:
         for line in added if len(added) < len(care.lines) else ():
             if line.kind == "medicine":
                 why = say("{0} is claimed, but is not recorded as handed out.", line.item)
-                missing = {e.value for e in facts.on(Sort.STOCK_OUT, care.place, care.first)}
+                missing = {
+                    e.value for e in facts.on(FraudFactKind.STOCK_OUT, care.place, care.first)
+                }
                 out = say("It was out of stock, so a replacement may have been given.")
                 excuse = out if line.item in missing else ""
                 yield sign(Rule.OTHER_DRUG, [care], 65, why, excuse, line.item, line.amount)
 
 
 def _class_changed(care: Care, facts: Facts) -> str:
-    changes = facts.of(Sort.CLASS, care.place)
+    changes = facts.of(FraudFactKind.CLASS, care.place)
     is_near = any(abs(each.first - care.first) <= CLASS_DAYS for each in changes)
     return say("The place's price class changed within a month of it.") if is_near else ""
 
@@ -259,7 +261,7 @@ def _second_illness(run: Sequence[Care]) -> str:
 
 def _in_parts(own: Sequence[Care], facts: Facts) -> Iterator[Sign]:
     billed = {line.item for each in own for line in each.lines}
-    for package, named in facts.every(Sort.PACKAGE):
+    for package, named in facts.every(FraudFactKind.PACKAGE):
         parts = {each.value for each in named}
         if parts.isdisjoint(billed):
             continue
@@ -310,7 +312,9 @@ def _beds(cares: Sequence[Care], facts: Facts) -> Iterator[Sign]:
             for night in islice(range(stay.first, stay.last), STAY_DAYS_MAX):
                 lying[night][stay.member] = stay
         counts = {
-            night: known[-1] for night in lying if (known := facts.on(Sort.BEDS, place, night))
+            night: known[-1]
+            for night in lying
+            if (known := facts.on(FraudFactKind.BEDS, place, night))
         }
         crowded = sorted(night for night in counts if len(lying[night]) > int(counts[night].value))
         for _, run in groupby(enumerate(crowded), lambda each: each[1] - each[0]):
@@ -319,7 +323,7 @@ def _beds(cares: Sequence[Care], facts: Facts) -> Iterator[Sign]:
             most, beds = len(lying[worst]), int(counts[worst].value)
             why = say("{0} patients in {1} beds on {2}.", most, beds, day_text(worst))
             excuse = ""
-            if facts.on(Sort.OUTBREAK, place, worst):
+            if facts.on(FraudFactKind.OUTBREAK, place, worst):
                 excuse = say("There was an outbreak.")
             elif worst - counts[worst].first > BEDS_STALE_DAYS and most <= 2 * beds:
                 excuse = say("The beds were counted more than a year before.")
@@ -333,13 +337,15 @@ def _phones(cares: Sequence[Care], facts: Facts) -> Iterator[Sign]:
     """A family shares a phone, so families are counted."""
     groups = defaultdict[str, list[Care]](list)
     for care in cares:
-        for phone in dict.fromkeys(e.value for e in facts.of(Sort.PHONE, care.member) if e.value):
+        for phone in dict.fromkeys(
+            e.value for e in facts.of(FraudFactKind.PHONE, care.member) if e.value
+        ):
             groups[phone].append(care)
     for phone, using in groups.items():
         if (families := len({each.family for each in using})) >= PHONE_FAMILIES:
             why = say("{0} families with claims have one phone number.", families)
             common = say("It is a village's phone, or a filler for no number.")
-            excuse = common if facts.of(Sort.COMMON_PHONE, phone) else ""
+            excuse = common if facts.of(FraudFactKind.COMMON_PHONE, phone) else ""
             stake = sum(each.amount for each in using)
             yield sign(
                 Rule.ONE_PHONE, using, 60, why, excuse, min(e.member for e in using).hex(), stake
@@ -350,11 +356,11 @@ OF_MEMBER: Final = (
     *(_after_death, _overlaps, _never_there, _other_drug, _prices),
     *(_one_card, _shopping, _in_parts, _tests),
 )
-NEEDS: Final[Mapping[Rule, Sort]] = {
-    Rule.AFTER_DEATH: Sort.DIED,
-    Rule.BEDS: Sort.BEDS,
-    Rule.ONE_PHONE: Sort.PHONE,
-    Rule.IN_PARTS: Sort.PACKAGE,
+NEEDS: Final[Mapping[Rule, FraudFactKind]] = {
+    Rule.AFTER_DEATH: FraudFactKind.DIED,
+    Rule.BEDS: FraudFactKind.BEDS,
+    Rule.ONE_PHONE: FraudFactKind.PHONE,
+    Rule.IN_PARTS: FraudFactKind.PACKAGE,
 }
 """Rules that find nothing without facts of a sort."""
 
@@ -373,9 +379,9 @@ def unchecked(cares: Sequence[Care], facts: Facts) -> Counter[Rule]:
     """For how many claims each rule lacked what it needs."""
     found = Counter({rule: len(cares) for rule, sort in NEEDS.items() if not facts.has(sort)})
     found[Rule.BEDS] = sum(
-        bool(e.nights) and not facts.on(Sort.BEDS, e.place, e.first) for e in cares
+        bool(e.nights) and not facts.on(FraudFactKind.BEDS, e.place, e.first) for e in cares
     )
-    found[Rule.ONE_PHONE] = sum(not facts.of(Sort.PHONE, each.member) for each in cares)
+    found[Rule.ONE_PHONE] = sum(not facts.of(FraudFactKind.PHONE, each.member) for each in cares)
     found[Rule.OVERCHARGED] = sum(each.charged is None for each in cares)
     found[Rule.PRICE_CLASS] = sum(any(e.listed is None for e in each.lines) for each in cares)
     unsorted = sum(any(not line.kind for line in each.lines) for each in cares)

@@ -9,23 +9,28 @@ from typing import Final
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.desk import Days, Desk
 from p2pmed.functions.sheet_tables import Sheet, with_name
-from p2pmed.functions.typed_lookups import calendar_day, own_place
+from p2pmed.functions.typed_lookups import own_place, parse_clinic_date
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.medical.insurance.fraud.facts import NO_END, Fact, Sort
+from p2pmed.medical.insurance.fraud.facts import NO_END, Fact, FraudFactKind
 from p2pmed.medical.insurance.fraud.rules import FACTS_MAX
 from p2pmed.medical.insurance.fraud.signs import PHONE_FAMILIES
-from p2pmed.medical.insurance.scheme import NAMES, Book
-from p2pmed.medical.offices import stands_for
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.medical.insurance.scheme import NAMES, SchemeBook
+from p2pmed.medical.offices import holds_office
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.sentences import say
 
 CHARS_MAX: Final = 4_000_000
 PHONE_DIGITS: Final = 9
 """The last ones are compared, so that a country's prefix makes no other number."""
-OF_PLACE: Final = (Sort.BEDS, Sort.CLASS, Sort.OUTBREAK, Sort.STOCK_OUT)
-OF_MEMBER: Final = (Sort.DIED, Sort.AWAY, Sort.PHONE)
-UNDATED: Final = (Sort.PACKAGE, Sort.PHONE, Sort.COMMON_PHONE)
-SPANS: Final = (Sort.OUTBREAK, Sort.STOCK_OUT, Sort.AWAY)
+OF_PLACE: Final = (
+    FraudFactKind.BEDS,
+    FraudFactKind.CLASS,
+    FraudFactKind.OUTBREAK,
+    FraudFactKind.STOCK_OUT,
+)
+OF_MEMBER: Final = (FraudFactKind.DIED, FraudFactKind.AWAY, FraudFactKind.PHONE)
+UNDATED: Final = (FraudFactKind.PACKAGE, FraudFactKind.PHONE, FraudFactKind.COMMON_PHONE)
+SPANS: Final = (FraudFactKind.OUTBREAK, FraudFactKind.STOCK_OUT, FraudFactKind.AWAY)
 
 
 def digits_of(phone: str) -> str:
@@ -40,10 +45,10 @@ def shared_phones(members: Mapping[str, str], common: set[str], prefix: str) -> 
         groups[digits].append(member)
     for number, (digits, sharing) in enumerate(groups.items()):
         group = f"{prefix}{number}" if len(sharing) >= PHONE_FAMILIES else ""
-        yield from (Fact(Sort.PHONE, member, group) for member in sharing)
+        yield from (Fact(FraudFactKind.PHONE, member, group) for member in sharing)
         is_filler = len(set(digits)) <= 2 or digits in "01234567890" or digits in "09876543210"
         if group and (is_filler or digits in common):
-            yield Fact(Sort.COMMON_PHONE, group)
+            yield Fact(FraudFactKind.COMMON_PHONE, group)
 
 
 def read_facts(desk: Desk, text: str) -> tuple[Fact, ...]:
@@ -51,8 +56,10 @@ def read_facts(desk: Desk, text: str) -> tuple[Fact, ...]:
 
     Raises ``Invalid`` or ``NotFound`` with the line.
     """
-    products = [each.terms for each in Book(desk).products() if stands_for(desk, each.insurer)]
-    places = {e.place.casefold(): e.place for _, e in MEMBERS.scan(desk.state()) if e.place}
+    products = [
+        each.terms for each in SchemeBook(desk).products() if holds_office(desk, each.insurer)
+    ]
+    places = {e.place.casefold(): e.place for _, e in MEMBER_TABLE.scan(desk.state()) if e.place}
     return facts_of(
         text,
         desk.days,
@@ -74,24 +81,24 @@ def facts_of(
     found, phones, common = [], {}, set()
     for row in SHEET.find(text).rows:
         where, about, value = row.where, row["about"], row["value"]
-        if (fact := "-".join(row["fact"].casefold().split())) not in tuple(Sort):
-            raise Invalid(say("{0}: a fact is one of {1}", where, ", ".join(Sort)))
-        sort = Sort(fact)
-        if sort in OF_PLACE or sort is Sort.PACKAGE:
+        if (fact := "-".join(row["fact"].casefold().split())) not in tuple(FraudFactKind):
+            raise Invalid(say("{0}: a fact is one of {1}", where, ", ".join(FraudFactKind)))
+        sort = FraudFactKind(fact)
+        if sort in OF_PLACE or sort is FraudFactKind.PACKAGE:
             about = _known(places if sort in OF_PLACE else items, about, where)
         elif sort in OF_MEMBER and (about := about.lower()) not in members:
             raise NotFound(say("{0}: no member has this number", where))
-        if sort in (Sort.PACKAGE, Sort.STOCK_OUT):
+        if sort in (FraudFactKind.PACKAGE, FraudFactKind.STOCK_OUT):
             value = _known(items, value, where)
-        if sort is Sort.BEDS:
+        if sort is FraudFactKind.BEDS:
             if (
                 beds := whole_number(value, say("{0}: {1}", where, "value"))
             ) is None or beds >= NO_END:
                 raise Invalid(say("{0}: the value is the number of beds", where))
             value = str(beds)
-        if sort is Sort.PHONE:
+        if sort is FraudFactKind.PHONE:
             phones[about] = digits_of(value)
-        elif sort is Sort.COMMON_PHONE:
+        elif sort is FraudFactKind.COMMON_PHONE:
             common.add(digits_of(about))
         else:
             found.append(Fact(sort, about, value[:64], *_days(days, sort, row, where)))
@@ -106,15 +113,15 @@ def _known(names: Mapping[str, str], cell: str, where: str) -> str:
     return names[cell.casefold()]
 
 
-def _days(days: Days, sort: Sort, row: Mapping[str, str], where: str) -> tuple[int, int]:
+def _days(days: Days, sort: FraudFactKind, row: Mapping[str, str], where: str) -> tuple[int, int]:
     if sort in UNDATED:
         return 0, NO_END
-    first = calendar_day(days, row["from"], say("{0}: {1}", where, "from"))
+    first = parse_clinic_date(days, row["from"], say("{0}: {1}", where, "from"))
     if first < 0:
         raise Invalid(say("{0}: not a date", say("{0}: {1}", where, "from")), code="not-a-date")
     if not row["until"]:
-        return first, first if sort is Sort.AWAY else NO_END
-    if (last := calendar_day(days, row["until"], say("{0}: {1}", where, "until"))) < first:
+        return first, first if sort is FraudFactKind.AWAY else NO_END
+    if (last := parse_clinic_date(days, row["until"], say("{0}: {1}", where, "until"))) < first:
         raise Invalid(say("{0}: the end is before the start", where))
     return first, last if sort in SPANS else NO_END
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.identity.roles import Role
@@ -20,7 +20,14 @@ FUNCTION: Final = Function(
     help="an insurer's books: what is owed, payments, statements, sealed quarters",
     service="p2pmed.medical.insurance.payments.service:Payments",
     attribute="payments",
-    places=(*CLINICS, Role.PHARMACY, Role.INSURER, Role.COUNTY, Role.AUTHORITY, Role.REGULATOR),
+    places=(
+        *CLINIC_DEVICE_ROLES,
+        Role.PHARMACY,
+        Role.INSURER,
+        Role.COUNTY,
+        Role.AUTHORITY,
+        Role.REGULATOR,
+    ),
     needs=("scheme",),
     kinds=("p2pmed.medical.insurance.payments.rules",),
     local=("p2pmed.medical.insurance.payments.branches",),

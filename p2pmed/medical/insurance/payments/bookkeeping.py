@@ -30,7 +30,7 @@ from p2pmed.medical.insurance.payments.overlaps import new_lines
 from p2pmed.medical.insurance.payments.statements import Line, Statement, at_line, tags
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 REFERENCE: Final = re.compile(r"PM[0-9A-F]{10}")
 """Twelve capitals and digits."""
@@ -254,7 +254,7 @@ class Bookkeeper:
                     hint="load the missing statement first; --gap books the difference as capital",
                 )
         day = lines[0].day if lines else self._today
-        source = load and digest("statement line", load + f"{bank} {day}".encode())[:16]
+        source = load and labelled_digest("statement line", load + f"{bank} {day}".encode())[:16]
         named = {"note": bank, "source": source, "about": load}
         self._post(Event.OPENING, day, Account.BANK, Account.CAPITAL, opening - had, **named)
 

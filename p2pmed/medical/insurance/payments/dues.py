@@ -12,17 +12,17 @@ from typing import TYPE_CHECKING
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import clinic_day_at, own_place
-from p2pmed.medical.insurance.claims import CLAIMS, policy_row, product_row
+from p2pmed.medical.insurance.claims import CLAIM_TABLE, policy_row, product_row
 from p2pmed.medical.insurance.payments.bookkeeping import Due, Received
 from p2pmed.medical.insurance.payments.rules import books_for, books_of
-from p2pmed.medical.offices import stands_for
+from p2pmed.medical.offices import holds_office
 from p2pmed.mesh.colleagues import facility_places, place_when
 from p2pmed.mesh.membership import member
 from p2pmed.values import Redacted, replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
-    from p2pmed.medical.insurance.scheme import Book
+    from p2pmed.medical.insurance.scheme import SchemeBook
 
 
 class Found(Redacted, kw_only=True):
@@ -37,7 +37,7 @@ class Found(Redacted, kw_only=True):
 
 
 def _tag(key: bytes, *parts: bytes) -> bytes:
-    return digest("booked", key + b"".join(parts))[:16]
+    return labelled_digest("booked", key + b"".join(parts))[:16]
 
 
 def _as_totals(dues: list[Due]) -> list[Due]:
@@ -52,7 +52,7 @@ def _as_totals(dues: list[Due]) -> list[Due]:
 class Dues:
     """Finds the decisions to book: all of them for their insurer, a provider's own for it."""
 
-    def __init__(self, desk: Desk, book: Book) -> None:
+    def __init__(self, desk: Desk, book: SchemeBook) -> None:
         self._desk, self._book = desk, book
         self._free: set[bytes] = set()
         """Decisions that were opened, and move no money."""
@@ -133,7 +133,7 @@ class Dues:
         """Claims of ``node.claims``, untagged. They count when final, as their ceiling does."""
         desk, place = self._desk, own_place(self._desk)
         number = 0
-        async for claim, row in desk.rows(CLAIMS):
+        async for claim, row in desk.rows(CLAIM_TABLE):
             if not (number := number + 1) % 50:
                 await desk.give_way()
             state = desk.state()
@@ -142,7 +142,7 @@ class Dues:
             author = member(state, row.author)
             if not product or not author:
                 continue
-            if author.place != place and not stands_for(desk, product.terms.insurer):
+            if author.place != place and not holds_office(desk, product.terms.insurer):
                 continue
             entry = desk.find(row.adjudicated)
             if entry and desk.news_ms() is not None and not desk.receipt(entry.id).final_place:

@@ -23,7 +23,7 @@ from p2pmed.medical.insurance.payments.rules import (
     EXTRACTS,
     HASHES,
     PARTS_MAX,
-    SEALS,
+    QUARTER_SEAL_TABLE,
     SHARES,
     JournalEntry,
     JournalPart,
@@ -65,7 +65,9 @@ class SealContents(Wire):
 
 
 def _derived(key: bytes, what: bytes, salt: bytes) -> bytes:
-    return sealing.derive(key, salt=salt, info=b"p2pmed/1 journal " + what)[: sealing.KEY_BYTES]
+    return sealing.derive_hkdf(key, salt=salt, info=b"p2pmed/1 journal " + what)[
+        : sealing.KEY_BYTES
+    ]
 
 
 def quarter_key(root: bytes, quarter: int) -> bytes:
@@ -93,7 +95,7 @@ def open_seal(
     state: Readable, insurer: bytes, quarter: int, reader: bytes, secrets: Secrets
 ) -> SealContents | None:
     """A seal's contents, for the insurer and for the auditors with whom it was shared."""
-    row = SEALS.get(state, insurer, at(quarter))
+    row = QUARTER_SEAL_TABLE.get(state, insurer, at(quarter))
     shares = (SHARES.get(state, insurer, at(quarter), e) for e in with_predecessors(state, reader))
     share = next(filter(None, shares), None)
     if root := root_key(state, insurer, secrets):

@@ -14,7 +14,7 @@ from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED, Concerns
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED, Concerns
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
@@ -35,7 +35,7 @@ from p2pmed.mesh.extracts import (
 from p2pmed.mesh.successors import continued, in_office
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 PARTS_MAX: Final = 64
 Quarter: TypeAlias = Annotated[int, msgspec.Meta(ge=1970 * 4, le=4000 * 4)]
@@ -161,7 +161,7 @@ EXTRACTS: Final = Table("journal_extract", JournalEntry, b"Xj")
 """Entries that are known without the journal. Key: insurer (32) + hybrid clock (8) + hash (32)."""
 HASHES: Final = Table("quarter_hash", HashRow, b"Mh")
 """Key: insurer (32) + quarter (4)."""
-SEALS: Final = Table("quarter_seal", SealRow, b"Ms")
+QUARTER_SEAL_TABLE: Final = Table("quarter_seal", SealRow, b"Ms")
 """Key: insurer (32) + quarter (4)."""
 SHARES: Final = Table("seal_share", SealShare, b"Mk")
 """Key: insurer (32) + quarter (4) + auditor (32)."""
@@ -183,13 +183,13 @@ def journal_row(state: Readable, insurer: bytes) -> JournalRow:
 
 def last_sealed(state: Readable, insurer: bytes) -> int:
     """The last quarter whose seal is known here, with or without the journal; or 0."""
-    keys = (key for key, _ in state.scan(SEALS.key(insurer)))
+    keys = (key for key, _ in state.scan(QUARTER_SEAL_TABLE.key(insurer)))
     return int.from_bytes(max(keys, default=b"")[-4:], "big")
 
 
 def entry_hash(entry: JournalEntry) -> bytes:
     """What the next entry or seal names."""
-    return digest("journal entry", codec.encode(entry))
+    return labelled_digest("journal entry", codec.encode(entry))
 
 
 def books_of(state: Readable, device: bytes) -> bytes:
@@ -204,7 +204,9 @@ def books_for(state: Readable, insurer: bytes) -> bytes:
 
 def _has_books(state: Readable, device: bytes) -> bool:
     """A village may know a journal only by its extracts or seals."""
-    return any(any(state.scan(table.key(device))) for table in (JOURNALS, SEALS, EXTRACTS))
+    return any(
+        any(state.scan(table.key(device))) for table in (JOURNALS, QUARTER_SEAL_TABLE, EXTRACTS)
+    )
 
 
 def _books(act: Act[Any], view: Readable) -> bytes:
@@ -227,7 +229,9 @@ def _apply_post(act: Act[JournalEntry], view: View) -> None:
     ENTRIES.put(view, EntryRow(hash=own, entry=body), insurer, at(journal.entries))
     for part in body.parts:
         before = HASHES.get(view, insurer, at(part.quarter))
-        after = digest("quarter", (before.hash if before else bytes(32)) + codec.encode(part))
+        after = labelled_digest(
+            "quarter", (before.hash if before else bytes(32)) + codec.encode(part)
+        )
         HASHES.put(view, HashRow(hash=after), insurer, at(part.quarter))
     JOURNALS.put(view, JournalRow(journal.entries + 1, own, journal.sealed), insurer)
     address(view, act.entry, (part.to for part in body.parts))
@@ -250,23 +254,25 @@ def _check_seal(act: Act[QuarterSeal], view: View) -> Checked:
 def _apply_seal(act: Act[QuarterSeal], view: View) -> None:
     insurer, body = _books(act, view), act.body
     journal = journal_row(view, insurer)
-    before = SEALS.get(view, insurer, at(journal.sealed))
+    before = QUARTER_SEAL_TABLE.get(view, insurer, at(journal.sealed))
     covered = [before.hash if before else bytes(32)]
     covered += [row.hash for key, row in HASHES.scan(view, insurer) if key <= at(body.quarter)]
-    whole = digest("quarter seal", b"".join(covered) + codec.encode(body))
-    SEALS.put(view, SealRow(id=act.entry.id, hash=whole, seal=body), insurer, at(body.quarter))
+    whole = labelled_digest("quarter seal", b"".join(covered) + codec.encode(body))
+    QUARTER_SEAL_TABLE.put(
+        view, SealRow(id=act.entry.id, hash=whole, seal=body), insurer, at(body.quarter)
+    )
     JOURNALS.put(view, msgspec.structs.replace(journal, sealed=body.quarter), insurer)
     address_all(view, act.entry, whole)
 
 
 def _keep_seal(act: Act[QuarterSeal], view: View, whole: bytes) -> None:
     key = _books(act, view), at(act.body.quarter)
-    if whole and SEALS.get(view, *key) is None:
-        SEALS.put(view, SealRow(id=act.entry.id, hash=whole, seal=act.body), *key)
+    if whole and QUARTER_SEAL_TABLE.get(view, *key) is None:
+        QUARTER_SEAL_TABLE.put(view, SealRow(id=act.entry.id, hash=whole, seal=act.body), *key)
 
 
 def _check_share(act: Act[SealShare], view: View) -> Checked:
-    is_sealed = SEALS.get(view, _books(act, view), at(act.body.quarter)) is not None
+    is_sealed = QUARTER_SEAL_TABLE.get(view, _books(act, view), at(act.body.quarter)) is not None
     return None if is_sealed else Rejection.REFERENCE_MISMATCH
 
 
@@ -317,7 +323,7 @@ def _kind(
         everywhere=True,
         roles=who,
         refusals=PaymentRefusal,
-        concerns=_in_accounts(_ALONE.get(name)) if who == _INSURER else INVOLVED,
+        concerns=_in_accounts(_ALONE.get(name)) if who == _INSURER else CONCERNS_INVOLVED,
         since=6,
         rules=rules,
         traits=traits,

@@ -20,9 +20,9 @@ from p2pmed.functions.importing.choices import ImportChoices, fingerprint
 from p2pmed.functions.importing.column_mapping import table_in
 from p2pmed.functions.importing.loads import Choose, Load, Run, begin, last_written
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, BILLING
+from p2pmed.functions.roles import ADMIN_ROLES, BILL_ROLES
 from p2pmed.functions.typed_dates import DateOrder
-from p2pmed.functions.typed_lookups import find_one, own_place, validated_body
+from p2pmed.functions.typed_lookups import find_by_id_prefix, own_place, validated_body
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.roles import Role
@@ -67,7 +67,7 @@ from p2pmed.medical.insurance.payments.rules import (
     EXTRACTS,
     JOURNALS,
     PAY_TO,
-    SEALS,
+    QUARTER_SEAL_TABLE,
     Attestation,
     JournalPart,
     PayTo,
@@ -87,7 +87,7 @@ from p2pmed.medical.offices import must_have_succeeded
 from p2pmed.medical.record.access.parties import pharmacy_keys_at
 from p2pmed.medical.record.facilities import shared_wrap_entries
 from p2pmed.mesh.colleagues import facility_places, present_place
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.successors import with_predecessors
 from p2pmed.sentences import say, say_check
 from p2pmed.values import replace
@@ -241,7 +241,7 @@ class _Funds:
             for keeper in self.keepers.values()
             for tag in (*keeper.books.open_lines, *keeper.books.matches)
         }
-        tag = find_one(known, digits, "line", SEE)
+        tag = find_by_id_prefix(known, digits, "line", SEE)
         return known[tag], tag
 
 
@@ -264,7 +264,7 @@ class Payments:
 
     # --- what is owed ----------------------------------------------------------------------
 
-    @act(BILLING, words=formatters.debts)
+    @act(BILL_ROLES, words=formatters.debts)
     async def owed(self) -> answers.Debts:
         """Show what each provider is owed, and since when.
 
@@ -295,7 +295,7 @@ class Payments:
             discarded=branches.was_discarded(desk),
         )
 
-    @act(ADMINISTRATOR, example="KE12-3456-7890")
+    @act(ADMIN_ROLES, example="KE12-3456-7890")
     async def account(
         self,
         number: Annotated[
@@ -309,13 +309,13 @@ class Payments:
 
     # --- the insurer pays ------------------------------------------------------------------
 
-    @act(ADMINISTRATOR, words=formatters.booked)
+    @act(ADMIN_ROLES, words=formatters.booked)
     async def book(self, *, alone: Alone = False) -> answers.Booked:
         """Write settled claims, reversals and premiums into the journal."""
         async with self._writing:
             return await self._booked(await self._to_write(alone=alone))
 
-    @act(ADMINISTRATOR, example="shan/mu --amount 250.00", words=formatters.ordered)
+    @act(ADMIN_ROLES, example="shan/mu --amount 250.00", words=formatters.ordered)
     async def pay(
         self,
         provider: Facility | None = None,
@@ -346,7 +346,7 @@ class Payments:
                 raise Conflict("nothing is left to pay", hint="see `p2pmed payments owed`")
             return answers.Ordered(receipt=await self._write(funds), payments=tuple(orders))
 
-    @act(ADMINISTRATOR, example="PM3F2A91B0C4", words=formatters.booked)
+    @act(ADMIN_ROLES, example="PM3F2A91B0C4", words=formatters.booked)
     async def confirm(self, reference: Reference) -> answers.Booked:
         """Note that a payment was made, in cash or before a statement shows it."""
         async with self._writing:
@@ -354,7 +354,7 @@ class Payments:
             keeper.confirm(payment)
             return await self._booked(funds)
 
-    @act(ADMINISTRATOR, example="PM3F2A91B0C4 account-closed", words=formatters.booked)
+    @act(ADMIN_ROLES, example="PM3F2A91B0C4 account-closed", words=formatters.booked)
     async def fail(
         self,
         reference: Reference,
@@ -366,7 +366,7 @@ class Payments:
             keeper.fail(payment, reason)
             return await self._booked(funds)
 
-    @act(ADMINISTRATOR, example="shan/mu 12.50 late-payment-interest", words=formatters.booked)
+    @act(ADMIN_ROLES, example="shan/mu 12.50 late-payment-interest", words=formatters.booked)
     async def adjust(
         self,
         provider: Facility,
@@ -384,7 +384,7 @@ class Payments:
             funds, state = await self._to_write(), self._desk.state()
             name = funds.currency(currency)
             place = present_place(state, provider)
-            if not because and all(row.place != place for _, row in MEMBERS.scan(state)):
+            if not because and all(row.place != place for _, row in MEMBER_TABLE.scan(state)):
                 raise NotFound(say("no device is known at {0}", provider))
             if not _signed(amount, name):
                 raise Invalid(say("{0}: {1} is not an amount", "amount", repr(amount)))
@@ -394,7 +394,7 @@ class Payments:
 
     # --- statements ------------------------------------------------------------------------
 
-    @act(ADMINISTRATOR, example="statement.xml", words=formatters.reconciled)
+    @act(ADMIN_ROLES, example="statement.xml", words=formatters.reconciled)
     async def reconcile(
         self,
         statement: File,
@@ -475,7 +475,7 @@ class Payments:
                 await self._write(funds)
             return [say("taken back: {0}", count)]
 
-    @act(ADMINISTRATOR, example="3f2a --payment PM3F2A91B0C4", words=formatters.booked)
+    @act(ADMIN_ROLES, example="3f2a --payment PM3F2A91B0C4", words=formatters.booked)
     async def match(
         self,
         line: LineTag,
@@ -501,7 +501,7 @@ class Payments:
                 keeper.match(tag, kind or Account.OWED, provider or "")
             return await self._booked(funds)
 
-    @act(ADMINISTRATOR, example="3f2a", words=formatters.booked)
+    @act(ADMIN_ROLES, example="3f2a", words=formatters.booked)
     async def unmatch(self, line: LineTag) -> answers.Booked:
         """Take back what a line of a statement was matched with."""
         async with self._writing:
@@ -509,7 +509,7 @@ class Payments:
             keeper.unmatch(tag)
             return await self._booked(funds)
 
-    @act(ADMINISTRATOR, words=formatters.trial_balance)
+    @act(ADMIN_ROLES, words=formatters.trial_balance)
     async def books(self) -> answers.TrialBalance:
         """Show the insurer's balances, and the lines of statements that are open."""
         funds, sealed = await self._own(), journal_row(self._desk.state(), self.own_books).sealed
@@ -529,7 +529,7 @@ class Payments:
     # --- quarters --------------------------------------------------------------------------
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example='2026-Q3 --auditor "Audit office"',
         words=formatters.sealed,
         does="Seal",
@@ -576,7 +576,7 @@ class Payments:
                 open_lines=sum(quarter_of(line.day) <= last for line in left),
             )
 
-    @act(ADMINISTRATOR, example='2026-Q3 "Audit office"')
+    @act(ADMIN_ROLES, example='2026-Q3 "Audit office"')
     async def share(self, quarter: QuarterName, auditor: DeviceKey) -> Written:
         """Let an auditor read a sealed quarter and those before it."""
         desk = self._desk
@@ -584,15 +584,17 @@ class Payments:
         root = root_key(desk.state(), self.own_books, desk.secrets())
         return Written(receipt=await desk.submit(self._share(root, _quarter(quarter), auditor)))
 
-    @act(ADMINISTRATOR, words=formatters.seals)
+    @act(ADMIN_ROLES, words=formatters.seals)
     def seals(self) -> answers.Seals:
         """List the sealed quarters, and who has attested them."""
-        rows = sorted(SEALS.scan(self._desk.state()), key=lambda each: -each[1].seal.quarter)
+        rows = sorted(
+            QUARTER_SEAL_TABLE.scan(self._desk.state()), key=lambda each: -each[1].seal.quarter
+        )
         return answers.Seals(
             seals=tuple(book_answers.seal_of(self._desk, k[:32], r) for k, r in rows)
         )
 
-    @act(ADMINISTRATOR, example='"Good Insurance" 2026-Q3', words=formatters.checked, good="good")
+    @act(ADMIN_ROLES, example='"Good Insurance" 2026-Q3', words=formatters.checked, good="good")
     async def check(
         self,
         insurer: DeviceKey,
@@ -643,7 +645,7 @@ class Payments:
         shown = partial(book_answers.checked, whole=True, bank=bool(statement))
         return await aside(shown, seal, journal, last, findings)
 
-    @act(ADMINISTRATOR, example='"Good Insurance" 2026-Q3', words=formatters.attested, does="Sign")
+    @act(ADMIN_ROLES, example='"Good Insurance" 2026-Q3', words=formatters.attested, does="Sign")
     async def attest(
         self,
         insurer: DeviceKey,
@@ -822,7 +824,7 @@ class Payments:
         return row.account if row and by and not by.revoked else ""
 
     def _seal(self, insurer: bytes, quarter: int) -> SealRow:
-        row = SEALS.get(self._desk.state(), insurer, at(quarter))
+        row = QUARTER_SEAL_TABLE.get(self._desk.state(), insurer, at(quarter))
         if row is None:
             raise NotFound(
                 say("no seal of {0} is known here", quarter_text(quarter)),

@@ -14,8 +14,8 @@ from typing import Final
 from p2pmed.errors import INPUT_ERRORS, Invalid
 from p2pmed.functions.columns import DECIMALS
 from p2pmed.functions.importing.choices import ImportChoices, how_to_answer, open_question
-from p2pmed.functions.importing.column_mapping import NO_VALUE, MappedSheet, Row, table_in
-from p2pmed.functions.importing.fields import Fields, folded_name
+from p2pmed.functions.importing.column_mapping import NO_VALUE, MappedSheet, SheetRow, table_in
+from p2pmed.functions.importing.fields import ImportFields, folded_name
 from p2pmed.functions.importing.spellings import MARKS
 from p2pmed.functions.importing.unread import read_lines
 from p2pmed.functions.typed_dates import DateOrder
@@ -30,7 +30,7 @@ from p2pmed.medical.insurance.payments.statements import (
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
-STATEMENT: Final = Fields.beside(__name__, "statement.toml")
+STATEMENT: Final = ImportFields.beside(__name__, "statement.toml")
 _NUMBERS: Final = ("amount", "in", "out", "fee", "balance")
 _KNOWN: Final = {*DECIMALS, *" ".join(SYMBOLS.values()).split(), "元", "€"}
 _OUT: Final = "\n"
@@ -190,7 +190,7 @@ def _confirm_balances(table: MappedSheet) -> None:
             places["text"], places["balance"] = sorted(places["text"] + places["balance"]), []
 
 
-def _is_balance(table: MappedSheet, row: Row) -> bool:
+def _is_balance(table: MappedSheet, row: SheetRow) -> bool:
     is_empty = not any(table.cell(row, name) for name in ("amount", "in", "out", "id"))
     return is_empty and bool(table.cell(row, "balance"))
 
@@ -211,7 +211,7 @@ def _ask_about_sums(table: MappedSheet, amounts: Sequence[int]) -> None:
     table.ask_about("/sums", like, "keep")
 
 
-def _currency(table: MappedSheet, row: Row) -> str:
+def _currency(table: MappedSheet, row: SheetRow) -> str:
     """What the line's own cell says, or else the name of its amount's column."""
     unit = STATEMENT.parted(table.head[table.columns(*_NUMBERS)[0]])[1].upper()
     named = table.cell(row, "currency").upper()[:8] or unit * (unit in _KNOWN)
@@ -295,7 +295,7 @@ def _ask_sign(table: MappedSheet, field: str, proposed: str, usual: str, is_prov
     return answer
 
 
-def _is_sided(table: MappedSheet, row: Row) -> bool:
+def _is_sided(table: MappedSheet, row: SheetRow) -> bool:
     return bool(table.cell(row, "in") or table.cell(row, "out"))
 
 
@@ -311,7 +311,7 @@ def _mark(table: MappedSheet, currency: str) -> str:
 
 
 def _step(
-    table: MappedSheet, row: Row, currency: str, mark: str, signs: Mapping[str, int]
+    table: MappedSheet, row: SheetRow, currency: str, mark: str, signs: Mapping[str, int]
 ) -> tuple[list[Line], str]:
     """A line with its fee, and the balance that it states."""
     if (other := _currency(table, row)) and currency not in other.split():

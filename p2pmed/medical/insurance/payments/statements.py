@@ -18,7 +18,7 @@ from p2pmed.functions.typed_lookups import day_text
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
 from p2pmed.wire import cbor
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 CHARS_MAX: Final = 8_000_000
 LINES_MAX: Final = 10_000
@@ -66,7 +66,7 @@ def tags(account: str, lines: Sequence[Line]) -> Iterator[bytes]:
 def tag_of(account: str, day: int, amount: int, name: str, count: int = 1) -> bytes:
     """``name`` is the line's number or text, and ``count`` tells equal lines apart."""
     named = [account, day, amount, name.encode("utf-8", "replace"), count]
-    return digest("statement line", cbor.encode(named))[:16]
+    return labelled_digest("statement line", cbor.encode(named))[:16]
 
 
 def summary_of(files: Sequence[Statement]) -> Summary:

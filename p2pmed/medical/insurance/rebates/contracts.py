@@ -18,7 +18,7 @@ from p2pmed.functions.typed_lookups import clinic_day_at
 from p2pmed.kinds.fields import Currency, Day, Gtin, Serial
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.insurance.rebates.rules import acts_for
-from p2pmed.medical.supply.drugs import SHIPMENTS, pedigree
+from p2pmed.medical.supply.drugs import SHIPMENT_TABLE, pedigree
 from p2pmed.values import Redacted, Value
 from p2pmed.wire.codec import NonNegativeInt, OptionalId, Text, Wire
 
@@ -301,7 +301,7 @@ class Movements:
             if sender:
                 moves.append(self._moves[sender, step])
                 sender = b""
-            elif shipment := SHIPMENTS.get(self._state, step):
+            elif shipment := SHIPMENT_TABLE.get(self._state, step):
                 sender = shipment.sender
         return [move for move in moves if move]
 

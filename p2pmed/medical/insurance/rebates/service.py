@@ -14,7 +14,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR
+from p2pmed.functions.roles import ADMIN_ROLES
 from p2pmed.functions.sheet_tables import LIST_CHARS_MAX
 from p2pmed.functions.table_files import table_lines
 from p2pmed.functions.typed_lookups import day_text, find_by_digits, validated_body
@@ -50,7 +50,7 @@ from p2pmed.medical.insurance.rebates.rules import (
 from p2pmed.medical.insurance.rebates.table_file import read_rates
 from p2pmed.medical.supply.drugs import passing
 from p2pmed.medical.supply.products import product_of
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
 from p2pmed.wire.compressed_tables import compress, decompress, fits
@@ -96,7 +96,7 @@ class Rebates:
         self._desk = desk
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example='"Shan Wholesale" terms.csv --start 2026-01-01 --end 2026-12-31',
         words=table_lines,
     )
@@ -125,7 +125,7 @@ class Rebates:
         receipt = await write_table(desk, table_file.TERMS, [body], left_out.taken)
         return answers.Offered(receipt=receipt, left_out=left_out)
 
-    @act(ADMINISTRATOR, example="3f2a")
+    @act(ADMIN_ROLES, example="3f2a")
     async def accept(self, contract: ContractId) -> Written:
         """Accept terms that were offered."""
         opened = await self._own(contract, pays=False, accepted=False)
@@ -134,7 +134,7 @@ class Rebates:
             raise Conflict("this offer is no longer open", hint=SEE)
         return Written(receipt=await self._write(opened, self._note(opened, Step.ACCEPT)))
 
-    @act(ADMINISTRATOR, example="3f2a", words=formatters.reconciled)
+    @act(ADMIN_ROLES, example="3f2a", words=formatters.reconciled)
     async def claim(
         self,
         contract: ContractId,
@@ -162,7 +162,7 @@ class Rebates:
             left=0 if listed else len(packs) - len(note.packs),
         )
 
-    @act(ADMINISTRATOR, example="3f2a", words=formatters.reconciled)
+    @act(ADMIN_ROLES, example="3f2a", words=formatters.reconciled)
     async def answer(self, contract: ContractId) -> answers.Reconciled:
         """Answer the oldest claim by the packs that really moved, and take off what went back."""
         opened = await self._own(contract, pays=True)
@@ -178,7 +178,7 @@ class Rebates:
             left=len(opened.contract.open),
         )
 
-    @act(ADMINISTRATOR, example="3f2a 250.00 --reference CN-1042")
+    @act(ADMIN_ROLES, example="3f2a 250.00 --reference CN-1042")
     async def paid(
         self,
         contract: ContractId,
@@ -201,7 +201,7 @@ class Rebates:
         note = self._note(opened, Step.PAID, amount=signed, reference=reference)
         return Written(receipt=await self._write(opened, note))
 
-    @act(ADMINISTRATOR, example="3f2a", does="End")
+    @act(ADMIN_ROLES, example="3f2a", does="End")
     async def end(self, contract: ContractId) -> Written:
         """End a contract with today, or take back or decline an offer.
 
@@ -211,7 +211,7 @@ class Rebates:
         self._desk.days.must_be_sure()
         return Written(receipt=await self._write(opened, self._note(opened, Step.END)))
 
-    @act(ADMINISTRATOR, example="3f2a", words=formatters.contracts)
+    @act(ADMIN_ROLES, example="3f2a", words=formatters.contracts)
     async def show(self, contract: ContractId | None = None) -> answers.Contracts:
         """Show this facility's contracts: terms, claims, and what is owed since when."""
         rows = [(key, row) for key, row in self._rows() if contract in (None, key)]
@@ -227,7 +227,7 @@ class Rebates:
 
     def _boxes(self, party: bytes) -> list[bytes]:
         state = self._desk.state()
-        rows = sorted(MEMBERS.scan(state), key=lambda each: each[0] != party)
+        rows = sorted(MEMBER_TABLE.scan(state), key=lambda each: each[0] != party)
         own = [row.box_key for key, row in rows if not row.revoked and acts_for(state, key, party)]
         return own[: READERS_MAX // 2]
 

@@ -7,7 +7,7 @@ from typing import Final
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.importing.cells import RowCells, cannot_be
+from p2pmed.functions.importing.cells import RowCells, invalid_cell_error
 from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.functions.typed_numbers import typed_number
@@ -30,7 +30,7 @@ def read_rates(desk: Desk, text: str) -> tuple[str, tuple[Rate, ...], IgnoredCon
         with line:
             customer = desk.device(line["customer"]) if line["customer"] else b""
             if (packs := line.count("from_packs") or 1) > 10**9:
-                raise cannot_be(where, "from_packs", line["from_packs"])
+                raise invalid_cell_error(where, "from_packs", line["from_packs"])
             if not 0 < (scaled := _scaled(where, line)) <= 2**60:
                 raise Invalid(say("{0}: nothing would be paid for a pack, or too much", where))
         rate = Rate(gtin_in(line["gtin"], where), customer, packs, scaled)

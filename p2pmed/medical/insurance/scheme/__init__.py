@@ -10,14 +10,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 from p2pmed.functions.function import Function
 from p2pmed.functions.hooks import Switch
 from p2pmed.identity.roles import Role
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.insurance.scheme.argument_types import ClaimId
-    from p2pmed.medical.insurance.scheme.book import Book, by_family, charged_ms
+    from p2pmed.medical.insurance.scheme.book import SchemeBook, by_family, charged_ms
     from p2pmed.medical.insurance.scheme.charge_items import ListedCharge, VisitClaim
     from p2pmed.medical.insurance.scheme.claim_answers import (
         JudgedClaim,
@@ -45,13 +45,13 @@ __all__ = [
     "FUNCTION",
     "HEADS",
     "NAMES",
-    "Book",
     "ClaimId",
     "JudgedClaim",
     "Kept",
     "ListedCharge",
     "Order",
     "Scheme",
+    "SchemeBook",
     "SchemeReport",
     "SchemeShow",
     "Status",
@@ -66,7 +66,7 @@ __all__ = [
     "order",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="scheme",

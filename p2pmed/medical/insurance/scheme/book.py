@@ -41,11 +41,11 @@ from p2pmed.medical.insurance.scheme.scheme_keys import (
     unlock,
 )
 from p2pmed.medical.insurance.scheme.terms import CoverTerms, unpacked
-from p2pmed.medical.offices import stands_for
+from p2pmed.medical.offices import holds_office
 from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.keyring import WrappedKeys
-from p2pmed.medical.record.records import first_version
+from p2pmed.medical.record.records import first_record_version
 from p2pmed.medical.supply.shops import is_in_drawer
 from p2pmed.mesh.colleagues import facility_places
 from p2pmed.mesh.successors import acts_as_device, with_predecessors
@@ -57,11 +57,11 @@ NOBODY: Final = bytes(16)
 
 _OF_A_FAMILY: Final = (
     *(rules.POLICIES, rules.MEMBERS, rules.PREMIUMS, rules.STATUS_ROWS),
-    *(rules.CLAIMS, rules.SETTLED, rules.ORDERS),
+    *(rules.CLAIMS, rules.SETTLEMENT_TABLE, rules.ORDERS),
 )
 
 
-class Book:
+class SchemeBook:
     """``node.scheme.book``: the read side of a scheme."""
 
     def __init__(self, desk: Desk, lent: Callable[[bytes, bytes], bytes] = lambda *_: b"") -> None:
@@ -255,7 +255,7 @@ class Book:
                     continue
                 opened = opened or self._family(family, row.body.insurer, claimed.family_key)
                 name = claimed.bill.member
-                if stands_for(self._desk, row.body.insurer) and name not in tag_keys:
+                if holds_office(self._desk, row.body.insurer) and name not in tag_keys:
                     reported = (each.told for each in self._entries(family) if each.name == name)
                     own = (
                         k for k in self._unwrap(reported, family) if k[:KEY] == claimed.family_key
@@ -271,7 +271,7 @@ class Book:
     ) -> Iterator[bytes]:
         if member and (door := unlock(member.key, row.body.door, Key)):
             yield door.key
-        if stands_for(self._desk, row.body.insurer):
+        if holds_office(self._desk, row.body.insurer):
             yield from (each[:KEY] for each in self._unwrap(row.body.told, row.body.family))
         yield from (key for key, _ in self._kept(claim))
         for _, shown in rules.SHOWN.scan(self._desk.state(), claim):
@@ -295,7 +295,7 @@ class Book:
         row = rules.CLAIMS.get(state, family, claim)
         if row is None:
             return None
-        own = [e for e in facts(state, rules.SETTLED, family) if e[1].body.claim == claim]
+        own = [e for e in facts(state, rules.SETTLEMENT_TABLE, family) if e[1].body.claim == claim]
         own = [each for each in own if acts_as_device(state, each[1].by.author, row.body.insurer)]
         own.sort(key=lambda each: each[1].body.turn)
         for key in self._unwrap(row.body.told, family):
@@ -315,7 +315,7 @@ class Book:
     def was_decided_twice(self, family: bytes, insurer: bytes) -> bool:
         """Whether an insurer used a turn of this family twice, as a restored device does."""
         state = self._desk.state()
-        rows = (row for _, row in rules.SETTLED.scan(state, family))
+        rows = (row for _, row in rules.SETTLEMENT_TABLE.scan(state, family))
         positions = [row.body.turn for row in rows if acts_as_device(state, row.by.author, insurer)]
         return len(set(positions)) < len(positions)
 
@@ -425,7 +425,7 @@ def charged_ms(desk: Desk, record: bytes, day: int) -> int:
     """The moment whose prices a record is billed at: when it was first written, within its day."""
     last, entry = (
         desk.days.begins_ms(day + 1) - 1,
-        record and desk.find(first_version(desk.state(), record)),
+        record and desk.find(first_record_version(desk.state(), record)),
     )
     return max(desk.days.begins_ms(day), min(entry.envelope.hlc >> 16, last)) if entry else last
 

@@ -10,16 +10,16 @@ from fractions import Fraction
 from typing import Final
 
 from p2pmed.medical.care.visits import Charge, ChargedVisit, ChargeKind
-from p2pmed.medical.catalogue import Catalogue, Certainty, shipped_catalogue
-from p2pmed.medical.catalogue.rows import SUBSTANCE
-from p2pmed.medical.fhir.common_elements import own_codes
+from p2pmed.medical.catalogue import Certainty, ConceptCatalogue, shipped_catalogue
+from p2pmed.medical.catalogue.rows import SUBSTANCE_SYSTEM
+from p2pmed.medical.fhir.common_elements import resource_codes
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.insurance.scheme.claim_answers import JudgedClaim
 from p2pmed.medical.insurance.scheme.terms import CoverTerms, Item
 from p2pmed.medical.insurance.scheme.ties import items_by_key, listed_key, medicine_key
 from p2pmed.medical.patient.chart import diagnoses_in
-from p2pmed.medical.supply.medicines import LIST
+from p2pmed.medical.supply.medicines import MEDICINE_LIST_SYSTEM
 from p2pmed.values import Redacted, replace
 
 UNITS_MAX: Final = 10_000
@@ -69,14 +69,14 @@ class VisitClaim(Redacted, kw_only=True):
 
 
 def is_excluded(
-    product: CoverTerms, visit: ChargedVisit, catalogue: Catalogue | None = None
+    product: CoverTerms, visit: ChargedVisit, catalogue: ConceptCatalogue | None = None
 ) -> bool:
     """Whether the product excludes one of the visit's diagnoses."""
     codes = (
         code.upper().replace(".", "")
         for item, meant in diagnoses_in(visit.parts, catalogue or shipped_catalogue())
         if meant.certainty != Certainty.RULED_OUT
-        for code in (*own_codes(item.resource), *meant.codes)
+        for code in (*resource_codes(item.resource), *meant.codes)
     )
     return any(code.startswith(product.terms.excluded) for code in codes)
 
@@ -85,7 +85,7 @@ def in_product(
     product: CoverTerms | None,
     charges: Iterable[Charge],
     in_pack: Callable[[str], int],
-    catalogue: Catalogue,
+    catalogue: ConceptCatalogue,
 ) -> Iterator[ListedCharge]:
     """Match each charge to the item that covers it in the insurance plan ``product``.
 
@@ -106,7 +106,7 @@ def in_product(
             )
 
 
-def _items(product: CoverTerms, charge: Charge, catalogue: Catalogue) -> list[Item]:
+def _items(product: CoverTerms, charge: Charge, catalogue: ConceptCatalogue) -> list[Item]:
     """The item by its code, else by its name, else by a tie; several if no word tells them apart.
 
     A substance says nothing of the strength, and so of the price.
@@ -114,7 +114,9 @@ def _items(product: CoverTerms, charge: Charge, catalogue: Catalogue) -> list[It
     if kind := _FIRST_OF_KIND.get(charge.kind):
         return [each for each in product.terms.items if each.kind == kind][:1]
     text, name = concept_text(charge.concept), charge.name
-    codings = [each for each in codings_of(charge.concept) if each.get("system") != SUBSTANCE]
+    codings = [
+        each for each in codings_of(charge.concept) if each.get("system") != SUBSTANCE_SYSTEM
+    ]
     words = [text_or_empty(each.get(field)) for field in ("code", "display") for each in codings]
     words += text, name, name.partition(",")[0]
     found = (product.meanings.get(each.casefold()) for each in words if each)
@@ -123,7 +125,7 @@ def _items(product: CoverTerms, charge: Charge, catalogue: Catalogue) -> list[It
     listed = (
         listed_key(text_or_empty(each.get("code")))
         for each in codings
-        if each.get("system") == LIST
+        if each.get("system") == MEDICINE_LIST_SYSTEM
     )
     exact = map(medicine_key, (name, text.partition(",")[0]))
     keys = [charge.row] if charge.row else [*listed, *exact]

@@ -31,7 +31,7 @@ from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.insurance.scheme import views
 from p2pmed.medical.insurance.scheme.answers import Quote, Unclaimed
 from p2pmed.medical.insurance.scheme.argument_types import counted
-from p2pmed.medical.insurance.scheme.book import Book, charged_ms
+from p2pmed.medical.insurance.scheme.book import SchemeBook, charged_ms
 from p2pmed.medical.insurance.scheme.charge_items import (
     ListedCharge,
     VisitClaim,
@@ -62,14 +62,14 @@ from p2pmed.medical.patient.chart import (
     OpenedChart,
     SourceRecord,
     age_of,
-    days_of,
+    chart_origins,
     diagnoses_in,
-    origins_of,
+    fhir_date_range,
 )
 from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.access.refiled_categories import written_ms
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.records import first_version
+from p2pmed.medical.record.records import first_record_version
 from p2pmed.medical.supply.drugs import HANDED, KIND, PACK_SYSTEM, ReturnPack, pedigree
 from p2pmed.medical.supply.medicines import donated_in, units_in_pack
 from p2pmed.mesh.colleagues import facility_places, place_when
@@ -94,7 +94,7 @@ class Draft(Redacted, kw_only=True):
 class Claiming:
     """Visits, and the claims that they make."""
 
-    def __init__(self, node: SchemeContext, insuring: Insuring, book: Book) -> None:
+    def __init__(self, node: SchemeContext, insuring: Insuring, book: SchemeBook) -> None:
         self._node, self._desk, self._insuring, self._book = node, node.desk, insuring, book
 
     async def open(self, patient: bytes) -> OpenedChart:
@@ -120,7 +120,7 @@ class Claiming:
     def _counter(self, day: int, record: bytes) -> bytes:
         """Name a day without a visit by where ``record`` was written, also after an admission."""
         state = self._desk.state()
-        entry = self._desk.find(first_version(state, record))
+        entry = self._desk.find(first_record_version(state, record))
         place = place_when(state, entry.author, entry.envelope.hlc) if entry else ""
         return _counter_name(
             day, place if is_own_place(self._desk, place) else own_place(self._desk)
@@ -130,7 +130,7 @@ class Claiming:
         """What a visit's name is made of; it stays the same when its records are amended."""
         if visit.at_counter:
             return self._counter(visit.first_day, visit.record)
-        return first_version(self._desk.state(), visit.record)
+        return first_record_version(self._desk.state(), visit.record)
 
     def _claims(self, families: Sequence[tuple[Family, MemberKeys]]) -> dict[bytes, bytes]:
         """The claims that stand, by their insurer's name for the visit."""
@@ -239,13 +239,13 @@ class Claiming:
         place = own_place(self._desk)
         own = {e.id for e in opened.items if self._desk.describe(e.author).place == place}
         state = self._desk.state()
-        records = [each for each in opened.records if first_version(state, each[0]) in own]
+        records = [each for each in opened.records if first_record_version(state, each[0]) in own]
         stays = self._stays(families, records) | ({stay.record: stay.last_day} if stay else {})
         records = [each for each in records if not self._is_back(each)]
         names, firsts = self._claimed(families), dict[bytes | int, bytes]()
         for record, members in records if names else ():
             if members.get("resourceType") == "Encounter":
-                firsts[record] = first_version(state, record)
+                firsts[record] = first_record_version(state, record)
             elif (day := day_of_care(members)) is not None:
                 firsts.setdefault(day, self._counter(day, record))
         claimed = [
@@ -268,7 +268,7 @@ class Claiming:
             if use.counts or claim in family.open
             for record, members in records
             if members.get("resourceType") == "Encounter"
-            if use.visit == keys.visit(first_version(state, record))
+            if use.visit == keys.visit(first_record_version(state, record))
             if (judged := self._book.claim(claim))
         }
 
@@ -332,7 +332,7 @@ class Claiming:
 
     def names_of(self, patient: bytes, record: bytes) -> list[bytes]:
         """The pseudonyms under which the patient's insurers know a visit."""
-        first = first_version(self._desk.state(), record)
+        first = first_record_version(self._desk.state(), record)
         return [keys.visit(first) for _, keys in self._families(patient)]
 
     def counter_names(self, patient: bytes, day: int) -> list[bytes]:
@@ -350,7 +350,9 @@ class Claiming:
 
         ``record`` may be the id of any version of the visit's record.
         """
-        return self._is_claimed(self._families(patient), first_version(self._desk.state(), record))
+        return self._is_claimed(
+            self._families(patient), first_record_version(self._desk.state(), record)
+        )
 
     def changed(self, patient: bytes, opened: OpenedChart) -> set[bytes]:
         """Find this facility's insurance claims for a patient that no longer match their visit."""
@@ -377,8 +379,8 @@ class Claiming:
     def undone(self, patient: bytes, opened: OpenedChart) -> set[bytes]:
         """The patient's claims from here that stand although their visit was withdrawn."""
         state = self._desk.state()
-        current = {first_version(state, record) for record, _ in opened.records}
-        every = {first_version(state, e.id) for e in opened.items if e.kind == "Encounter"}
+        current = {first_record_version(state, record) for record, _ in opened.records}
+        every = {first_record_version(state, e.id) for e in opened.items if e.kind == "Encounter"}
         return self._valid_claims(patient, every - current)
 
     def all_undone(self) -> set[bytes]:
@@ -715,9 +717,9 @@ class Claiming:
                 raise NotFound(say("No visit here is waiting for an insurance claim."))
             return waiting[0]
         state, families = self._desk.state(), self._insuring.families(patient)
-        record = origins_of(opened).visit.get(record, record)
+        record = chart_origins(opened).visit.get(record, record)
         for each in self._own_visits(families, opened):
-            if first_version(state, each.record) == first_version(state, record):
+            if first_record_version(state, each.record) == first_record_version(state, record):
                 if self._is_claimed(families, self._first(each)):
                     self._must_not_wait(families, self._first(each))
                     raise Conflict(
@@ -731,7 +733,7 @@ class Claiming:
 
 
 def _must_have_lived(patient: bytes, died: str, day: int) -> None:
-    if (days := days_of(died)) and (days[1] - EPOCH).days < day:
+    if (days := fhir_date_range(died)) and (days[1] - EPOCH).days < day:
         reported = say("patient {0} has died", patient.hex()[:8])
         raise Invalid(reported, hint="correct the day of the visit, or of the death")
 

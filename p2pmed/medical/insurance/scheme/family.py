@@ -198,7 +198,11 @@ class Family:
     @cached_property
     def turns(self) -> list[tuple[bytes, rules.SettleRow, Use | None]]:
         """The insurer's decisions in their order, each with what its claim then takes."""
-        rows = [each for each in facts(self._state, rules.SETTLED, self.id) if self._signs(each[1])]
+        rows = [
+            each
+            for each in facts(self._state, rules.SETTLEMENT_TABLE, self.id)
+            if self._signs(each[1])
+        ]
         return [
             (key, row, self._use(row.body.taken))
             for key, row in sorted(rows, key=lambda each: each[1].body.turn)

@@ -5,7 +5,7 @@ The product's code joins the item's other names, by which every facility's recor
 
 from __future__ import annotations
 
-from p2pmed.functions.importing.column_mapping import MappedSheet, Row
+from p2pmed.functions.importing.column_mapping import MappedSheet, SheetRow
 from p2pmed.medical.supply.medicines import without_pack
 from p2pmed.medical.supply.medicines.table_import.known_products import KnownProducts
 from p2pmed.medical.supply.medicines.table_import.table_products import ProductStep, TableOf
@@ -34,7 +34,7 @@ def counted_name(name: str, units: int) -> str:
     return without_pack(name) if units > 1 else name
 
 
-def _is_medicine(table: MappedSheet, row: Row, known: KnownProducts) -> bool:
+def _is_medicine(table: MappedSheet, row: SheetRow, known: KnownProducts) -> bool:
     name, kind = table.cell(row, "name"), table.cell(row, "kind").lower()
     codes = f"{table.cell(row, 'code')};{table.cell(row, 'also')}".split(";")
     # An item with a GTIN is priced and counted by the pack.
@@ -47,7 +47,7 @@ def _is_medicine(table: MappedSheet, row: Row, known: KnownProducts) -> bool:
     return bool(described.substances and described.has_strength)
 
 
-def _put(table: MappedSheet, row: Row, field: str, text: str) -> None:
+def _put(table: MappedSheet, row: SheetRow, field: str, text: str) -> None:
     if not table.places[field]:
         table.add_column(field)
     row.cells[table.places[field][0]] = text

@@ -21,7 +21,7 @@ from p2pmed.errors import INPUT_ERRORS, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.columns import money_text
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.typed_lookups import calendar_day, day_text, own_place
+from p2pmed.functions.typed_lookups import day_text, own_place, parse_clinic_date
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.insurance.scheme import formatters
 from p2pmed.medical.insurance.scheme.answers import Offer, Quote, Sent
@@ -32,14 +32,14 @@ from p2pmed.medical.insurance.scheme.item_products import counted_name
 from p2pmed.medical.insurance.scheme.reasons import who_text
 from p2pmed.medical.insurance.scheme.rules import MEMBERS_MAX, insurer_of
 from p2pmed.medical.insurance.scheme.service import LISTED_MAX
-from p2pmed.medical.offices import stands_for
+from p2pmed.medical.offices import holds_office
 from p2pmed.medical.pages.find import by_card
-from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
+from p2pmed.medical.pages.form_page import FormPage, TypedFormFields, add_form
 from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import ButtonResult, StoreroomForm, button_result, show_result
 from p2pmed.medical.record.access.parties import is_own_place
-from p2pmed.medical.supply.medicines import Medicine, Unit, unit_in
+from p2pmed.medical.supply.medicines import Medicine, Unit, unit_in_medicine_name
 from p2pmed.medical.supply.medicines.formulary import medicines_at
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -109,7 +109,9 @@ def _priced_amount(
     item = found.items.get(code) if found else None
     names = (*item.also, item.name) if item else ()
     listed = (rows()[each].unit for each in names if each in rows())
-    return next(filter(None, chain(listed, map(unit_in, names))), Unit.PIECE).many(units)
+    return next(filter(None, chain(listed, map(unit_in_medicine_name, names))), Unit.PIECE).many(
+        units
+    )
 
 
 def helpers(site: Site) -> dict[str, Any]:
@@ -177,7 +179,11 @@ async def _for_patient(site: Site, request: web.Request, typed: StoreroomForm) -
             done = await scheme.pay(patient, *paid, back=bool(typed["back"]), product=product)
         case "join":
             newcomer = await _named(site, typed["new_card"])
-            day = calendar_day(node.desk.days, typed["joined"], "date") if typed["joined"] else None
+            day = (
+                parse_clinic_date(node.desk.days, typed["joined"], "date")
+                if typed["joined"]
+                else None
+            )
             done = await scheme.join(patient, newcomer, date=day, product=product)
         case "renew":
             staying = await _all_named(site, typed["other_card"])
@@ -234,8 +240,8 @@ def _draft(
     chosen = next((e for e in visits if handle(e.record) == wanted), visits[0] if visits else None)
     chosen = None if wanted == "planned" else chosen
     known: dict[str, Any] = {"visits": visits, "visit": chosen, "quote": None, "fault": None}
-    same = Fields(product=typed["product"]) if typed["other"] else typed
-    for form in (same, Fields(product=typed["product"]))[: 2 * has_policy]:
+    same = TypedFormFields(product=typed["product"]) if typed["other"] else typed
+    for form in (same, TypedFormFields(product=typed["product"]))[: 2 * has_policy]:
         try:
             items, more = _choices(form)
             draft = scheme.drafts.draft(person.patient, person.opened, chosen, items, **more)
@@ -305,7 +311,9 @@ async def _desk(site: Site, request: web.Request, typed: StoreroomForm) -> dict[
     waiting = scheme.book.waiting(AT_ONCE_MAX)
     uncertain = [each for each in waiting if each.status is Status.UNCERTAIN]
     ready = [
-        e for e in waiting if e.status is not Status.UNCERTAIN and stands_for(node.desk, e.insurer)
+        e
+        for e in waiting
+        if e.status is not Status.UNCERTAIN and holds_office(node.desk, e.insurer)
     ]
     sums = Counter[str]()
     for each in ready:
@@ -313,7 +321,7 @@ async def _desk(site: Site, request: web.Request, typed: StoreroomForm) -> dict[
     offers = scheme.products().products
     signs = any(_is_shared(each, place) for each in offers)
     silent = Counter(
-        one for each in uncertain if stands_for(node.desk, each.insurer) for one in each.waits_for
+        one for each in uncertain if holds_office(node.desk, each.insurer) for one in each.waits_for
     )
     changed = await scheme.drafts.all_changed()
     shown: dict[str, Any] = {
@@ -415,7 +423,7 @@ async def _claim(site: Site, request: web.Request, typed: StoreroomForm) -> dict
     node = site.node
     claim = node.scheme.show(site.handles.patient(request.match_info["claim"]))
     assert isinstance(claim, JudgedClaim)  # one was named
-    is_insurer = stands_for(node.desk, claim.insurer)
+    is_insurer = holds_office(node.desk, claim.insurer)
     others = (key for _, key in node.scheme.book.to_do() if key != claim.claim)
     is_own = is_own_place(node.desk, claim.provider)
     return {

@@ -12,13 +12,19 @@ from p2pmed.errors import Conflict, Denied, Invalid, NotFound, Unavailable
 from p2pmed.functions.columns import money_text
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.typed_lookups import day_text, find_one, find_row, own_place, validated_body
+from p2pmed.functions.typed_lookups import (
+    day_text,
+    find_by_id_prefix,
+    find_row,
+    own_place,
+    validated_body,
+)
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.identity.keys import unknown_device
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.insurance.scheme import rules, scheme_drafts, views
 from p2pmed.medical.insurance.scheme.answers import Enrolled, Insurance, Left
-from p2pmed.medical.insurance.scheme.book import Book
+from p2pmed.medical.insurance.scheme.book import SchemeBook
 from p2pmed.medical.insurance.scheme.claim_prices import Note, used
 from p2pmed.medical.insurance.scheme.context import SchemeContext
 from p2pmed.medical.insurance.scheme.family import Family, premiums
@@ -52,7 +58,7 @@ def is_child(age: Age, terms: Terms) -> bool | None:
 class Insuring:
     """Products, families and premiums at one node."""
 
-    def __init__(self, node: SchemeContext, book: Book) -> None:
+    def __init__(self, node: SchemeContext, book: SchemeBook) -> None:
         self._node, self._desk, self._book = node, node.desk, book
 
     def insurer_name(self, product: CoverTerms) -> str:
@@ -318,7 +324,7 @@ class Insuring:
         """A policy of this insurer, by its first digits. Raises ``Invalid`` or ``NotFound``."""
         state = self._desk.state()
         families = {key[16:]: key[:16] for key, _ in rules.POLICIES.scan(state)}
-        key = find_one(families, text, "policy", "see `p2pmed scheme policies`")
+        key = find_by_id_prefix(families, text, "policy", "see `p2pmed scheme policies`")
         family = self._book.insured_here(families[key])
         policy = (
             next((each for each in family.policies if each.id == key), None) if family else None

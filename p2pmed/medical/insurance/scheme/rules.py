@@ -331,7 +331,7 @@ OPEN: Final = Table("scheme_open", Head, b"Ie")
 """The heads of claims without a decision."""
 _SIGNED: Final = Table("scheme_signed", DayRow, b"Ii")
 """Key: claim + the device that decided about it, perhaps before the claim came."""
-SETTLED: Final = Table("scheme_settled", SettleRow, b"Is")
+SETTLEMENT_TABLE: Final = Table("scheme_settled", SettleRow, b"Is")
 ORDERS: Final = Table("scheme_order", OrderRow, b"Id")
 _DISPUTED: Final = Table("scheme_disputed", DayRow, b"Ix")
 """Key: claim + dispute + one byte, 0 for its beginning and 1 for its end."""
@@ -351,7 +351,7 @@ def order(
 ) -> None:
     """Oblige the insurer to carry out an arbiter's decision, in place of any with a lower ``hlc``.
 
-    The caller checks who may decide. ``locked`` is from ``Book.lock_award``.
+    The caller checks who may decide. ``locked`` is from ``SchemeBook.lock_award``.
     """
     head = claim_head(view, claim)
     if head is not None:
@@ -458,7 +458,7 @@ def _check_settle(act: Act[SchemeSettle], view: View) -> Checked:
 
 def _settle(act: Act[SchemeSettle], view: View) -> None:
     """A place that is new to the family gets the decisions before this one, too."""
-    rows = SETTLED.scan(view, act.body.family) if len(act.body.to) > 1 else ()
+    rows = SETTLEMENT_TABLE.scan(view, act.body.family) if len(act.body.to) > 1 else ()
     earlier = [
         (key, row.body.to)
         for key, row in rows
@@ -472,7 +472,7 @@ def _settle(act: Act[SchemeSettle], view: View) -> None:
 
 
 def _keep_decision(act: Act[SchemeSettle], view: View, note: bytes = b"") -> None:
-    _kept(SETTLED)(act, view)
+    _kept(SETTLEMENT_TABLE)(act, view)
     _SIGNED.put(view, DayRow(), act.body.claim, act.entry.author)
     head = OPEN.get(view, act.body.claim)
     if head and acts_as_device(view, act.entry.author, head.insurer):

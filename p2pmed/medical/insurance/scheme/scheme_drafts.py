@@ -9,7 +9,7 @@ from p2pmed.errors import NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.context import Records
-from p2pmed.medical.insurance.scheme.book import KEY, NOBODY, Book
+from p2pmed.medical.insurance.scheme.book import KEY, NOBODY, SchemeBook
 from p2pmed.medical.insurance.scheme.claim_prices import Case, Verdict
 from p2pmed.medical.insurance.scheme.family import Family, Opened
 from p2pmed.medical.insurance.scheme.family_claims import Step
@@ -33,14 +33,14 @@ from p2pmed.medical.insurance.scheme.scheme_keys import (
     lock,
     sums_key,
 )
-from p2pmed.medical.offices import holder_of
+from p2pmed.medical.offices import office_holder
 from p2pmed.medical.record.access.medicine_names import entries_under_names, open_category_keys
-from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
+from p2pmed.medical.record.named_things import UnlinkableNameUse, next_unlinkable_names
 from p2pmed.sentences import say
 
 
 def _box(desk: Desk, device: bytes) -> bytes:
-    row = holder_of(desk.state(), device)
+    row = office_holder(desk.state(), device)
     if row is None or row.revoked:
         raise NotFound(
             say("the insurer's computer is not known here, or was blocked"),
@@ -51,7 +51,12 @@ def _box(desk: Desk, device: bytes) -> bytes:
 
 
 def insured(
-    desk: Desk, book: Book, insurer: bytes, family_key: bytes, keys: MemberKeys, adult_from: int = 0
+    desk: Desk,
+    book: SchemeBook,
+    insurer: bytes,
+    family_key: bytes,
+    keys: MemberKeys,
+    adult_from: int = 0,
 ) -> Insured:
     """Somebody's entry in a policy."""
     family = family_of(family_key, insurer)
@@ -65,12 +70,12 @@ def insured(
 
 def claim_name(node: Records, patient: bytes) -> bytes:
     """A subject that an erasure of the patient finds, and that nobody else can tell is theirs."""
-    key = next(open_category_keys(node, patient, NameUse.CLAIM.category), None)
+    key = next(open_category_keys(node, patient, UnlinkableNameUse.CLAIM.category), None)
     if key is None:
         return node.desk.entropy.token(16)
     name = b""
     for name, entries in entries_under_names(
-        node, key, patient, partial(next_unlinkable_names, NameUse.CLAIM)
+        node, key, patient, partial(next_unlinkable_names, UnlinkableNameUse.CLAIM)
     ):
         if not entries:
             return name
@@ -79,7 +84,7 @@ def claim_name(node: Records, patient: bytes) -> bytes:
 
 def claim(
     desk: Desk,
-    book: Book,
+    book: SchemeBook,
     family: Family,
     keys: MemberKeys,
     case: Case,

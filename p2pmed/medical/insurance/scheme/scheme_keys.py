@@ -23,7 +23,7 @@ from p2pmed.medical.record.keys.keyring import Category, KeyRing
 from p2pmed.values import Redacted
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes32, Labelled
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 DOMAIN: Final = "scheme"
 STEP_BYTES: Final = 512
@@ -65,7 +65,7 @@ def member_keys(ring: KeyRing, insurer: bytes) -> MemberKeys:
 
 def lent_name(insurer: bytes) -> bytes:
     """Derive the 32-byte id of a patient's encryption key for one insurer within a referral."""
-    return digest("scheme member", insurer)
+    return labelled_digest("scheme member", insurer)
 
 
 def as_lent(keys: MemberKeys, insurer: bytes) -> RecordKey:

@@ -13,19 +13,19 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.argument_types import Day, Facility, Patient, PatientRecord
-from p2pmed.functions.function import Says, act, counts_as
+from p2pmed.functions.function import Says, act, counts_as_operation
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, BILLING
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, BILL_ROLES
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.roles import Role
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.catalogue.results import TESTS
+from p2pmed.medical.catalogue.results import TEST_KINDS
 from p2pmed.medical.insurance.scheme import formatters, rules, scheme_drafts, ties, views
 from p2pmed.medical.insurance.scheme.answers import (
     Changed,
@@ -57,7 +57,7 @@ from p2pmed.medical.insurance.scheme.argument_types import (
     WhichProduct,
     Why,
 )
-from p2pmed.medical.insurance.scheme.book import KEY, Book, by_family
+from p2pmed.medical.insurance.scheme.book import KEY, SchemeBook, by_family
 from p2pmed.medical.insurance.scheme.claim_answers import JudgedClaim, Order, Status, is_taken_back
 from p2pmed.medical.insurance.scheme.claim_draft import Claiming, item_code
 from p2pmed.medical.insurance.scheme.claim_prices import LINES_MAX, Cut, apportion
@@ -81,7 +81,7 @@ from p2pmed.medical.insurance.scheme.rules import (
 from p2pmed.medical.insurance.scheme.scheme_keys import as_lent
 from p2pmed.medical.insurance.scheme.table_file import SHEET, terms_at
 from p2pmed.medical.insurance.scheme.terms import CoverTerms, Terms, packed
-from p2pmed.medical.offices import stands_for
+from p2pmed.medical.offices import holds_office
 from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.access.refiled_categories import closed_since
 from p2pmed.medical.record.keys.case_keys import RecordKey
@@ -102,7 +102,7 @@ class Scheme:
 
     def __init__(self, node: SchemeContext) -> None:
         self._node, self._desk = node, node.desk
-        self.book = Book(node.desk, node.opener.lent_records.for_claims)
+        self.book = SchemeBook(node.desk, node.opener.lent_records.for_claims)
         self._insuring = Insuring(node, self.book)
         self.drafts = Claiming(node, self._insuring, self.book)
         self._new_product = asyncio.Event()
@@ -122,7 +122,7 @@ class Scheme:
 
     # --- products and policies -------------------------------------------------------------
 
-    @act(ADMINISTRATOR, example="basic.xlsx", words=formatters.offered)
+    @act(ADMIN_ROLES, example="basic.xlsx", words=formatters.offered)
     async def publish(self, table: TermsTable) -> Offered:
         """Publish an insurance product, as the insurer.
 
@@ -153,7 +153,7 @@ class Scheme:
         raw = await self._desk.by_size(size, lambda: packed(validated_body(lambda: terms)))
         return validated_body(lambda: SchemeProduct(terms=raw))
 
-    @act(ADMINISTRATOR, example="basic", words=formatters.signed)
+    @act(ADMIN_ROLES, example="basic", words=formatters.signed)
     async def sign(self, product: ProductName) -> SignedProduct:
         """Sign up to an insurance product, and list its items that match none of ours."""
         found, place = self._insuring.product(product), own_place(self._desk)
@@ -185,7 +185,7 @@ class Scheme:
                 await self._node.codes.define(rows[at : at + 100])
         return SignedProduct(receipt=receipt, untied=self._untied(found))
 
-    @act(ADMINISTRATOR, example="basic t1 'Malaria test'", words=formatters.signed, does="Save")
+    @act(ADMIN_ROLES, example="basic t1 'Malaria test'", words=formatters.signed, does="Save")
     async def tie(
         self,
         product: ProductName,
@@ -201,7 +201,7 @@ class Scheme:
     ) -> SignedProduct:
         """Link an insurance product's item to one of our tests, services or medicines."""
         found, catalogue = self._insuring.product(product), await self._node.codes.current()
-        row = catalogue.rows.get(to) or catalogue.named(to, TESTS)
+        row = catalogue.rows.get(to) or catalogue.named(to, TEST_KINDS)
         rows = self._node.medicines.rows().values()
         to = next((e.name for e in rows if to in spellings_of(e)), to)
         key = row.id if row else ties.medicine_key(to)
@@ -221,7 +221,7 @@ class Scheme:
 
     def claimable(self) -> dict[str, str]:
         """The names of this place's tests, services and medicines, by the keys of ``ties``."""
-        rows = {row.id: row.name() for row in self._node.codes.catalogue().of(*TESTS)}
+        rows = {row.id: row.name() for row in self._node.codes.catalogue().of(*TEST_KINDS)}
         return rows | {
             ties.medicine_key(e.name): e.name for e in self._node.medicines.rows().values()
         }
@@ -260,7 +260,7 @@ class Scheme:
         return Offers(products=tuple(found))
 
     @act(
-        BILLING,
+        BILL_ROLES,
         example="basic --member 3f2a --member 77c0",
         words=formatters.enrolled,
         reads_to="show",
@@ -286,7 +286,7 @@ class Scheme:
         receipt = await self._insuring.begin(found, key, day, start, entries)
         return self._insuring.enrolled(receipt, self.book.family(found.insurer, key), receipt.id)
 
-    @act(BILLING, example="3f2a", words=formatters.enrolled, reads_to="show")
+    @act(BILL_ROLES, example="3f2a", words=formatters.enrolled, reads_to="show")
     async def renew(
         self,
         patient: Patient,
@@ -320,7 +320,7 @@ class Scheme:
         renewed = self._insuring.enrolled(receipt, family, receipt.id)
         return replace(renewed, died=len(staying) - len(living))
 
-    @act(BILLING, example="3f2a 91ab", words=formatters.enrolled, reads_to="show")
+    @act(BILL_ROLES, example="3f2a 91ab", words=formatters.enrolled, reads_to="show")
     async def join(
         self,
         patient: Patient,
@@ -344,7 +344,7 @@ class Scheme:
         receipts = [await self._insuring.write(each, each.policy) for each in bodies]
         return self._insuring.enrolled(receipts[0], family, policies[0].id)
 
-    @act(BILLING, example="3f2a", words=formatters.enrolled)
+    @act(BILL_ROLES, example="3f2a", words=formatters.enrolled)
     async def leave(
         self,
         patient: Patient,
@@ -371,7 +371,7 @@ class Scheme:
         receipts = [await self._insuring.write(each, each.policy) for each in bodies]
         return self._insuring.enrolled(receipts[0], family, policies[0].id)
 
-    @act(BILLING, example="3f2a", words=formatters.enrolled)
+    @act(BILL_ROLES, example="3f2a", words=formatters.enrolled)
     async def cancel(self, patient: Patient, *, product: WhichProduct = "") -> Enrolled:
         """Take back a family's policy that was made by mistake: it has never covered anybody."""
         family, policy, _ = self._insuring.policy(patient, product)
@@ -387,7 +387,7 @@ class Scheme:
         receipt = await self._insuring.write(body, policy.id)
         return self._insuring.enrolled(receipt, family, policy.id)
 
-    @act(BILLING, example="3f2a 100.00 R-2041", words=formatters.enrolled)
+    @act(BILL_ROLES, example="3f2a 100.00 R-2041", words=formatters.enrolled)
     async def pay(
         self,
         patient: Patient,
@@ -408,7 +408,7 @@ class Scheme:
         self._insuring.in_force(family.insurer, policy.product.code, max(day, policy.start))
         return await self._insuring.take_premium(family, policy, amount, receipt, day, back=back)
 
-    @act(BILLING, example="3f2a", reads=True, words=formatters.covered, reads_to="show")
+    @act(BILL_ROLES, example="3f2a", reads=True, words=formatters.covered, reads_to="show")
     def cover(self, patient: Patient) -> Covered:
         """Show what a patient is insured for, what is left, and the claims."""
         day, place, found = self._desk.days.this_day(), own_place(self._desk), []
@@ -426,7 +426,7 @@ class Scheme:
 
     def veiled(self, claim: JudgedClaim, patient: bytes | None = None) -> JudgedClaim:
         """A claim that tells a secret has no lines for a provider's staff who read no records."""
-        if stands_for(self._desk, claim.insurer):
+        if holds_office(self._desk, claim.insurer):
             return claim
         later = self.closed_later(claim.claim, patient, claim.first_day)
         claim = replace(claim, closed=True) if later else claim
@@ -447,7 +447,7 @@ class Scheme:
         day = day or (judged.first_day if (judged := self.book.claim(claim)) else 1)
         return closed_since(self._node, patient, entry, self._desk.days.begins_ms(day))
 
-    @act(ADMINISTRATOR, words=formatters.policies)
+    @act(ADMIN_ROLES, words=formatters.policies)
     def policies(
         self, *, unpaid: Annotated[bool, Says(help="only policies not paid in full")] = False
     ) -> Policies:
@@ -479,21 +479,21 @@ class Scheme:
             ]
         return Policies(policies=tuple(sorted(found, key=lambda each: (each.start, each.policy))))
 
-    @act(ADMINISTRATOR, example="5d01", words=formatters.enrolled)
+    @act(ADMIN_ROLES, example="5d01", words=formatters.enrolled)
     async def accept(self, policy: PolicyName) -> Enrolled:
         """Start a policy's cover today, although its premium is not paid in full."""
         family, found = self._insuring.insured_here(policy)
         body = SchemeStanding(family.id, found.id, self._insuring.day(None), ends=False)
         return self._insuring.enrolled(await self._insuring.write(body, found.id), family, found.id)
 
-    @act(ADMINISTRATOR, example="5d01", words=formatters.enrolled)
+    @act(ADMIN_ROLES, example="5d01", words=formatters.enrolled)
     async def end(self, policy: PolicyName) -> Enrolled:
         """End a policy after today."""
         family, found = self._insuring.insured_here(policy)
         body = SchemeStanding(family.id, found.id, self._insuring.day(None), ends=True)
         return self._insuring.enrolled(await self._insuring.write(body, found.id), family, found.id)
 
-    @act(ADMINISTRATOR, example="5d01 100.00 QK71X2", words=formatters.enrolled)
+    @act(ADMIN_ROLES, example="5d01 100.00 QK71X2", words=formatters.enrolled)
     async def receive(
         self,
         policy: PolicyName,
@@ -510,7 +510,9 @@ class Scheme:
 
     # --- claiming --------------------------------------------------------------------------
 
-    @act(BILLING, example="3f2a --item xray", reads=True, words=formatters.quote, reads_to="show")
+    @act(
+        BILL_ROLES, example="3f2a --item xray", reads=True, words=formatters.quote, reads_to="show"
+    )
     async def quote(
         self,
         patient: Patient,
@@ -529,7 +531,7 @@ class Scheme:
         )
         return made.quote
 
-    @act(BILLING, example="3f2a", words=formatters.sent, reads_to="show")
+    @act(BILL_ROLES, example="3f2a", words=formatters.sent, reads_to="show")
     async def claim(
         self,
         patient: Patient,
@@ -586,7 +588,7 @@ class Scheme:
         receipt = await self._insuring.write(body, *refs, name=name, after=back)
         return Sent(receipt=receipt, quote=made.quote)
 
-    @act(BILLING, example="c4c4", does="Withdraw")
+    @act(BILL_ROLES, example="c4c4", does="Withdraw")
     async def withdraw(self, claim: ClaimId) -> Written:
         """Withdraw a claim of this facility. If it was settled, the insurer reverses that."""
         return Written(receipt=await self._insuring.write(self._withdrawal(claim), claim))
@@ -606,7 +608,7 @@ class Scheme:
             )
         return SchemeWithdraw(head.family, claim)
 
-    @act(BILLING, example="")
+    @act(BILL_ROLES, example="")
     async def report(
         self, *, date: Annotated[Day | None, Says(help="yesterday if empty")] = None
     ) -> Written:
@@ -619,7 +621,7 @@ class Scheme:
 
     # --- settling --------------------------------------------------------------------------
 
-    @act(ADMINISTRATOR, example="", words=formatters.decided, does="Settle")
+    @act(ADMIN_ROLES, example="", words=formatters.decided, does="Settle")
     async def settle(self, *, claims: OneOrMore[ClaimId] = ()) -> Decided:
         """Settle all claims whose amount is final, or only those that you name; for the insurer.
 
@@ -629,7 +631,7 @@ class Scheme:
         """
         today, named, state = self._insuring.day(None), set(claims), self._desk.state()
         heads = ((f, c, rules.claim_head(state, c)) for f, c in self.book.to_do())
-        to_do = by_family((f, c) for f, c, h in heads if h and stands_for(self._desk, h.insurer))
+        to_do = by_family((f, c) for f, c, h in heads if h and holds_office(self._desk, h.insurer))
         if not to_do or not named <= {claim for some in to_do.values() for claim in some}:
             self._must_be_insurer(named)
         bodies, unjudged = list[SchemeSettle](), set[bytes]()
@@ -663,7 +665,7 @@ class Scheme:
     def _must_be_insurer(self, claims: set[bytes]) -> None:
         for claim in claims:
             self._ours(claim)
-        if not any(stands_for(self._desk, each.insurer) for each in self.book.products()):
+        if not any(holds_office(self._desk, each.insurer) for each in self.book.products()):
             raise Invalid(say("The insurer settles this claim on its own computer."))
 
     def _must_not_be_arbitrated(self, family: bytes, claim: bytes) -> None:
@@ -675,7 +677,7 @@ class Scheme:
 
     def _ours(self, claim: bytes) -> tuple[Family, Opened, Waiting]:
         head = rules.claim_head(self._desk.state(), claim)
-        if head is None or not stands_for(self._desk, head.insurer):
+        if head is None or not holds_office(self._desk, head.insurer):
             raise (NotFound if head is None else Invalid)(
                 say("The insurer settles this claim on its own computer.")
             )
@@ -715,7 +717,7 @@ class Scheme:
         return self._shown(claim)
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example='c4c4 2 0 "not in the record"',
         words=formatters.shown,
         does="Settle",
@@ -741,7 +743,7 @@ class Scheme:
         return await self._decide(claim, Order.REOPEN, [*cuts, Cut(line - 1, units, reason)])
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example='c4c4 "the patient was not there"',
         words=formatters.shown,
         does="Reverse",
@@ -755,12 +757,12 @@ class Scheme:
             raise Invalid(say("{0} is needed", "reason"), code="required")
         return await self._decide(claim, Order.REVERSE, why=reason)
 
-    @act(ADMINISTRATOR, example="c4c4", words=formatters.shown, does="Settle", reads_to="show")
+    @act(ADMIN_ROLES, example="c4c4", words=formatters.shown, does="Settle", reads_to="show")
     async def reopen(self, claim: ClaimId) -> JudgedClaim:
         """Recalculate a settled claim without reductions; the difference is paid or taken back."""
         return await self._decide(claim, Order.REOPEN)
 
-    @act(ADMINISTRATOR, example="shan/mu")
+    @act(ADMIN_ROLES, example="shan/mu")
     async def waive(
         self,
         place: Facility,
@@ -782,7 +784,7 @@ class Scheme:
         if found is None:
             is_unknown = rules.claim_head(self._desk.state(), claim) is None
             raise (NotFound if is_unknown else Invalid)("this computer has no access to this claim")
-        if not stands_for(self._desk, found.insurer):
+        if not holds_office(self._desk, found.insurer):
             self.audit([claim])
         return self.veiled(found)
 
@@ -831,7 +833,7 @@ class Scheme:
         lines = [(e.item, e.units, e.total_asked) for e in shown.lines]
         return patient, shown.currency, lines, shown.status in (Status.WITHDRAWN, Status.REVERSED)
 
-    @act(BILLING, name="show", example="c4c4", words=formatters.shown, reads_to="list")
+    @act(BILL_ROLES, name="show", example="c4c4", words=formatters.shown, reads_to="list")
     async def review(self, claim: ClaimId | None = None) -> ReviewedClaim | Listed:
         """Show one claim line by line, or list those that wait and the last ones.
 
@@ -846,7 +848,7 @@ class Scheme:
         is_undone = is_own and claim in self.drafts.all_undone()
         return ReviewedClaim(**asdict(shown), is_undone=is_undone, is_changed=claim in differing)
 
-    @counts_as("review")
+    @counts_as_operation("review")
     @reads_to("list")
     def show(self, claim: ClaimId | None = None) -> JudgedClaim | Listed:
         """Show one claim or list the claims, without checking them against patients' records.
@@ -863,7 +865,7 @@ class Scheme:
             *self.book.waiting(LISTED_MAX),
             *self.book.newest(LISTED_MAX),
         )
-        self.audit(each.claim for each in found if not stands_for(self._desk, each.insurer))
+        self.audit(each.claim for each in found if not holds_office(self._desk, each.insurer))
         return Listed(
             claims=tuple({each.claim: self.veiled(each) for each in found}.values()),
             undone=tuple(each.claim for each in undone),
@@ -875,7 +877,7 @@ class Scheme:
         found = filter(None, map(self.book.claim, self.drafts.all_undone()))
         return sorted(map(self.veiled, found), key=lambda each: (each.first_day, each.claim))
 
-    @act(ADMINISTRATOR, example="basic-2.xlsx", words=formatters.tried)
+    @act(ADMIN_ROLES, example="basic-2.xlsx", words=formatters.tried)
     async def trial(self, table: TermsTable) -> Tried:
         """Test an insurance product on past claims; nothing is saved.
 
@@ -903,7 +905,7 @@ class Scheme:
         )
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example="export/ TZS --place JMHOS001=shan/county",
         words=formatters.loaded,
         does="Load",
@@ -959,7 +961,7 @@ class Scheme:
         )
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example="basic 7000.00 --first 2026-01-01 --last 2026-03-31",
         words=formatters.shares,
     )
@@ -973,7 +975,7 @@ class Scheme:
     ) -> Shares:
         """Preview how a fixed fund is shared among providers, by their settled claims."""
         found, weights = self._insuring.product(product), Counter[str]()
-        if not stands_for(self._desk, found.insurer):
+        if not holds_office(self._desk, found.insurer):
             raise Invalid(say("The insurer settles this claim on its own computer."))
         versions = {
             e.id for e in self.book.products() if (e.insurer, e.code) == (found.insurer, found.code)

@@ -21,7 +21,7 @@ from p2pmed.functions.importing.cells import RowCells, one_of
 from p2pmed.functions.importing.column_mapping import MappedSheet
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import IgnoredContent
-from p2pmed.functions.typed_lookups import calendar_day, validated_body
+from p2pmed.functions.typed_lookups import parse_clinic_date, validated_body
 from p2pmed.functions.typed_numbers import decimal_mark, decimal_meanings
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.medical.insurance.scheme.claim_prices import CAPS, PRICE_MAX
@@ -43,7 +43,7 @@ from p2pmed.medical.insurance.scheme.terms import (
 )
 from p2pmed.medical.supply.medicines.table_import.known_products import KnownProducts
 from p2pmed.medical.supply.medicines.table_import.table_products import PACK_MAX
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
@@ -345,11 +345,13 @@ def read_terms(
 
 def terms_at(desk: Desk, text: str) -> tuple[Terms, IgnoredContent]:
     """``read_terms`` with this node's places and calendar."""
-    return read_terms(text, desk.facility, lambda cell, name: calendar_day(desk.days, cell, name))
+    return read_terms(
+        text, desk.facility, lambda cell, name: parse_clinic_date(desk.days, cell, name)
+    )
 
 
 def _preparing(desk: Desk) -> Callable[[MappedSheet], None]:
-    known, members = KnownProducts(desk, with_shipped=True), MEMBERS.scan(desk.state())
+    known, members = KnownProducts(desk, with_shipped=True), MEMBER_TABLE.scan(desk.state())
     facilities = {row.place for _, row in members if not CARE_ROLES.isdisjoint(row.roles)}
     facilities |= {*desk.listed_places()}
 

@@ -11,9 +11,14 @@ from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.visits import FINISHED
 from p2pmed.medical.fhir.display.stored_summary import describe_person
-from p2pmed.medical.insurance.scheme.rules import HEADS, PREMIUMS, SETTLED
+from p2pmed.medical.insurance.scheme.rules import HEADS, PREMIUMS, SETTLEMENT_TABLE
 from p2pmed.medical.record.access.opener import REFILED
-from p2pmed.medical.record.records import RecordAmend, RecordRetract, all_versions, record_row
+from p2pmed.medical.record.records import (
+    RecordAmend,
+    RecordRetract,
+    all_record_versions,
+    record_row,
+)
 from p2pmed.mesh.colleagues import facility_places, is_at_facility
 from p2pmed.mesh.successors import acts_as_device, with_predecessors
 
@@ -36,7 +41,7 @@ DECIDED: Final = View(
     name="scheme_decided",
     tables={"scheme_decided": "claim BLOB, author BLOB, because BLOB"},
     indexes=("scheme_decided (claim)", "scheme_decided (because)"),
-    source=SETTLED,
+    source=SETTLEMENT_TABLE,
     state=lambda desk, key, row: [
         ("scheme_decided", row.body.claim, row.by.author, row.body.because)
     ],
@@ -87,7 +92,9 @@ def retracted(desk: Desk, place: str) -> dict[bytes, set[bytes]]:
             and is_at_facility(state, place, row.place)
             and not row.superseded_by
         ):
-            versions = all_versions(state, record)  # one of two that were made apart may stay
+            versions = all_record_versions(
+                state, record
+            )  # one of two that were made apart may stay
             rows = (record_row(state, each) for each in versions if each != record)
             if all(each is None or each.retracted or each.superseded_by for each in rows):
                 found.setdefault(row.subject, set()).add(versions[0])

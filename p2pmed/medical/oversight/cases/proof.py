@@ -39,7 +39,7 @@ from p2pmed.limits import ENTRY_BYTES_MAX, RECORD_BYTES_MAX
 from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.records import RecordAdd, RecordAmend
 from p2pmed.medical.record.sealed_body import SealedContent, commitment
-from p2pmed.mesh.copies import named_by
+from p2pmed.mesh.copies import entries_taken_by
 from p2pmed.mesh.county import ANCHOR_TYPE, Anchor
 from p2pmed.mesh.ground import Ground
 from p2pmed.mesh.proofs import Anchored as Anchored
@@ -224,7 +224,7 @@ def _signed(ground: Ground, raw: bytes, chain: Chain) -> tuple[Entry, Credential
 def _taken(ground: Ground, proof: CopyProof, take: ProvenVerdict) -> ProvenVerdict:
     """Check that a take names the copy. No block holds a copy's verdict, so it is ``carried``."""
     entry, author = _signed(ground, proof.entry, proof.chain)
-    if take.verdict != APPLIED or all(each.id != entry.id for each in named_by(take.entry)):
+    if take.verdict != APPLIED or all(each.id != entry.id for each in entries_taken_by(take.entry)):
         raise CredentialError("a copy that the block does not take")
     return replace(
         take,

@@ -19,8 +19,8 @@ from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR
-from p2pmed.functions.typed_lookups import find_by_digits, find_one
+from p2pmed.functions.roles import ADMIN_ROLES
+from p2pmed.functions.typed_lookups import find_by_digits, find_by_id_prefix
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.identity.retired_roots import wrap
 from p2pmed.ledger.drafts import Draft
@@ -89,7 +89,7 @@ class Cases:
     # --- opening ------------------------------------------------------------------------------
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="open",
         example="--surgery 77c0 --reviewer 5d1e... --reason complication",
         wrote="case",
@@ -117,7 +117,8 @@ class Cases:
             raise Invalid("patient is needed", hint="whose records are they?")
         here = {entry.id for entry in self._node.patients.about(patient)} if records else ()
         named = [
-            find_one(here, each, "record", "see `p2pmed patient timeline`") for each in records
+            find_by_id_prefix(here, each, "record", "see `p2pmed patient timeline`")
+            for each in records
         ]
         return await self.open(reviewers=reviewers, reason=reason, surgery=surgery, records=named)
 
@@ -218,7 +219,7 @@ class Cases:
             entropy=self._node.desk.entropy,
         )
 
-    @act(ADMINISTRATOR, name="export", example="77c0 surgery.case", words=exported, reads_to="show")
+    @act(ADMIN_ROLES, name="export", example="77c0 surgery.case", words=exported, reads_to="show")
     async def write(
         self,
         case: Annotated[IdOrHex, Says(help="the referral's reference number", find=_case)],

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 from p2pmed.functions.function import Function
 
 if TYPE_CHECKING:  # what other functions may import
@@ -16,7 +16,7 @@ if TYPE_CHECKING:  # what other functions may import
 
 __all__ = ["FUNCTION", "is_last_at_place", "loose_goods"]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="closure",

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.medical.oversight.closure.holdings import loose_goods, packs_in
 from p2pmed.medical.supply.drugs import (
     CONTENTS,
-    UNITS_MAX,
+    PACKS_PER_ENTRY_MAX,
     DestroyPacks,
     Pack,
     PackContents,
@@ -23,7 +23,7 @@ from p2pmed.medical.supply.stockbook import (
     MovementEndKind,
     MovementReason,
     StockMove,
-    moves_of,
+    moves_per_donation,
 )
 
 if TYPE_CHECKING:
@@ -52,7 +52,10 @@ def pack_moves(
 
 
 def _portions(packs: Sequence[Pack]) -> Iterator[tuple[Pack, ...]]:
-    return (tuple(packs[at : at + UNITS_MAX]) for at in range(0, len(packs), UNITS_MAX))
+    return (
+        tuple(packs[at : at + PACKS_PER_ENTRY_MAX])
+        for at in range(0, len(packs), PACKS_PER_ENTRY_MAX)
+    )
 
 
 def loose_moves(desk: NodeDesk, place: str, to: str, *, write_off: bool) -> Iterator[StockMove]:
@@ -60,7 +63,7 @@ def loose_moves(desk: NodeDesk, place: str, to: str, *, write_off: bool) -> Iter
     today = desk.days.this_day()
     for each in loose_goods(desk, place):
         wasted = write_off and 0 < each.expiry < today
-        moves = moves_of(
+        moves = moves_per_donation(
             desk.state(),
             item=each.item,
             lot=each.lot,

@@ -10,20 +10,32 @@ from itertools import groupby
 from typing import TYPE_CHECKING
 
 from p2pmed.aio.loop_yield import yield_to_loop
-from p2pmed.functions.function import CLINICS
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES
 from p2pmed.identity.sealing import public_key_id
-from p2pmed.medical.insurance.claims import CLAIMS
+from p2pmed.medical.insurance.claims import CLAIM_TABLE
 from p2pmed.medical.record.access.closed_places import LASTING
 from p2pmed.medical.record.consent import Grant
 from p2pmed.medical.record.delegation import delegation_holds
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.facilities import FacilityKey, facility_keys
-from p2pmed.medical.record.patients import GRANTS, REGISTRATION_PURPOSE
-from p2pmed.medical.record.referrals import REFERRALS
-from p2pmed.medical.supply.drugs import UNITS, Pack, PackState, pack_key, shelf_of, stock
+from p2pmed.medical.record.patients import GRANT_TABLE, REGISTRATION_PURPOSE
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
+from p2pmed.medical.supply.drugs import (
+    PACK_TABLE,
+    Pack,
+    PackState,
+    devices_sharing_shelf,
+    pack_key,
+    stock,
+)
 from p2pmed.medical.supply.shops import facility_of, store_of
-from p2pmed.medical.supply.stockbook import KEEPERS, SHELF_ENDS, LotOnShelf, shelves_now
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.medical.supply.stockbook import (
+    SHELF_END_KINDS,
+    STOCK_KEEPER_ROLES,
+    LotOnShelf,
+    shelves_now,
+)
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 
 if TYPE_CHECKING:
     from p2pmed.node.desk import NodeDesk
@@ -53,12 +65,18 @@ class Readership:
         self._desk = desk
         staying = [
             device
-            for device, row in MEMBERS.scan(desk.state())
-            if device not in leaving and not row.revoked and not set(CLINICS).isdisjoint(row.roles)
+            for device, row in MEMBER_TABLE.scan(desk.state())
+            if device not in leaving
+            and not row.revoked
+            and not set(CLINIC_DEVICE_ROLES).isdisjoint(row.roles)
         ]
         self._ours, self._others = keys_of(desk, leaving), keys_of(desk, staying)
         # A village may know another clinic only from its county's list.
-        listed = (e for e in desk.listed_places().values() if not set(CLINICS).isdisjoint(e.roles))
+        listed = (
+            e
+            for e in desk.listed_places().values()
+            if not set(CLINIC_DEVICE_ROLES).isdisjoint(e.roles)
+        )
         self._others |= {public_key_id(key) for each in listed for key in each.keys}
 
     async def patients(self) -> AsyncIterator[tuple[bytes, list[Grant], list[Grant]]]:
@@ -67,7 +85,7 @@ class Readership:
         """
         for first in range(256):
             await yield_to_loop()
-            rows = list(GRANTS.scan(self._desk.state(), bytes([first])))
+            rows = list(GRANT_TABLE.scan(self._desk.state(), bytes([first])))
             for rest, own in groupby(rows, key=lambda each: each[0][:15]):
                 patient = bytes([first]) + rest
                 every = [Grant(id=key[15:], row=row) for key, row in own]
@@ -90,7 +108,7 @@ class Readership:
         """Whether a grant was written in one submission with a referral, whose closing ends it."""
         if grant.row.purpose == REGISTRATION_PURPOSE:
             return False
-        sent = [self._desk.find(key) for key, _ in REFERRALS.scan(self._desk.state(), patient)]
+        sent = [self._desk.find(key) for key, _ in REFERRAL_TABLE.scan(self._desk.state(), patient)]
         given = self._desk.find(grant.row.entry) if sent else None
         return given is not None and any(
             each is not None
@@ -103,8 +121,8 @@ class Readership:
 def is_last_at_place(desk: NodeDesk, leaving: Collection[bytes], place: str) -> bool:
     """Whether no device that keeps stock stays at ``place``."""
     return bool(place) and not any(
-        row.place == place and not row.revoked and not KEEPERS.isdisjoint(row.roles)
-        for device, row in MEMBERS.scan(desk.state())
+        row.place == place and not row.revoked and not STOCK_KEEPER_ROLES.isdisjoint(row.roles)
+        for device, row in MEMBER_TABLE.scan(desk.state())
         if device not in leaving
     )
 
@@ -113,7 +131,7 @@ def shelf_left(desk: NodeDesk, device: bytes, leaving: Collection[bytes]) -> str
     """The place in the stock book of a device's shelf, if nobody stays to keep it; else empty."""
     state = desk.state()
     own = store_of(state, device)
-    apart = (each for each, _ in MEMBERS.scan(state) if store_of(state, each) != own)
+    apart = (each for each, _ in MEMBER_TABLE.scan(state) if store_of(state, each) != own)
     return own if is_last_at_place(desk, {*leaving, *apart}, facility_of(own)) else ""
 
 
@@ -121,19 +139,19 @@ def packs_in(desk: NodeDesk, devices: Collection[bytes], wanted: PackState) -> l
     """The packs of ``devices`` that are in one state."""
     state = desk.state()
     packs = (pack for device in devices for pack, _ in stock(state, device))
-    rows = ((pack, UNITS.get(state, pack_key(pack.gtin, pack.serial))) for pack in packs)
+    rows = ((pack, PACK_TABLE.get(state, pack_key(pack.gtin, pack.serial))) for pack in packs)
     return [pack for pack, row in rows if row is not None and row.state is wanted]
 
 
 def loose_goods(desk: NodeDesk, place: str) -> list[LotOnShelf]:
     """The lots that lie at a place."""
     found = shelves_now(desk, place)
-    return [each for each in found if each.end.kind in SHELF_ENDS and each.quantity > 0]
+    return [each for each in found if each.end.kind in SHELF_END_KINDS and each.quantity > 0]
 
 
 def open_claims(desk: NodeDesk, devices: Collection[bytes]) -> int:
     """How many claims of ``devices`` are neither settled nor withdrawn."""
-    rows = CLAIMS.scan(desk.state())
+    rows = CLAIM_TABLE.scan(desk.state())
     return sum(row.author in devices and not row.adjudicated for _, row in rows)
 
 
@@ -143,7 +161,7 @@ async def medical_holdings(node: DeskPort, device: bytes) -> dict[str, int]:
     async for _, _, others in Readership(desk, (device,)).patients():
         only, shared = only + (not others), shared + bool(others)
     state, place = desk.state(), shelf_left(desk, device, (device,))
-    shelf = shelf_of(state, device)
+    shelf = devices_sharing_shelf(state, device)
     stays = any(
         each != device and (row := member(state, each)) and not row.revoked for each in shelf
     )

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.argument_types import DeviceKey, Patient
-from p2pmed.functions.function import CLINICS, Says, act
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Says, act
 from p2pmed.functions.hooks import load
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, FRONT_DESK_ROLES
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, FRONT_DESK_ROLES
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.ledger.author_log import accounts_log_of
 from p2pmed.ledger.drafts import Draft
@@ -29,9 +29,9 @@ from p2pmed.medical.care.prescriptions import (
     PRESCRIPTIONS,
     Facts,
     PrescriptionRelease,
-    facts_of,
     is_voided,
     number_of,
+    prescription_facts,
 )
 from p2pmed.medical.functions import functions
 from p2pmed.medical.oversight.closure import formatters
@@ -46,20 +46,20 @@ from p2pmed.medical.oversight.closure.holdings import open_claims, packs_in, she
 from p2pmed.medical.oversight.closure.patients import WITHHELD, Patients, reader_key, sort_patients
 from p2pmed.medical.record.access.guard import for_all_patients
 from p2pmed.medical.record.records import record_row
-from p2pmed.medical.record.referrals import REFERRALS, as_it_stands
+from p2pmed.medical.record.referrals import REFERRAL_TABLE, as_it_stands
 from p2pmed.medical.supply.drugs import (
-    OPENED,
-    SHIPMENTS,
+    OPENED_PACK_TABLE,
+    SHIPMENT_TABLE,
     DestroyPacks,
     PackState,
     Ship,
+    devices_sharing_shelf,
     pack_key,
-    shelf_of,
 )
 from p2pmed.medical.supply.shops import facility_of
 from p2pmed.medical.supply.stockbook import MovementEndKind, StockMove, cite_deliveries, shelves
 from p2pmed.mesh.county import absorbing_ledger
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.seats import STANDING, validator_keys
 from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import say, say_check
@@ -121,7 +121,7 @@ class Closure:
         return await self._plan(closing, patients, counts)
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example="'Tam clinic'",
         words=formatters.progress,
         confirm="plan",
@@ -173,7 +173,7 @@ class Closure:
                 waits += (say("some patients or goods are still here: refused, or new"),)
             return ClosureProgress(**asdict(plan), waits=waits, finished=not (waits or plan.to_do))
 
-    @act(FRONT_DESK_ROLES | ADMINISTRATOR, example="3f2a", does="Save")
+    @act(FRONT_DESK_ROLES | ADMIN_ROLES, example="3f2a", does="Save")
     async def withhold(
         self,
         patient: Patient,
@@ -210,7 +210,7 @@ class Closure:
             raise (NotFound if successor is None else Invalid).of(
                 "to", "name another clinic, hospital or pharmacy that is not revoked"
             )
-        shelf = shelf_of(state, me)
+        shelf = devices_sharing_shelf(state, me)
         revoked = tuple(each for each in shelf if (row := member(state, each)) and row.revoked)
         leaving = (me, *revoked) if alone or to in shelf else shelf
         place = shelf_left(self._desk, me, leaving)
@@ -219,7 +219,7 @@ class Closure:
     async def _patients(self, closing: _Closing) -> Patients:
         patients = await sort_patients(self._node, closing.leaving, closing.to)
         successor = member(self._node.state(), closing.to)
-        if patients.grants and successor and set(CLINICS).isdisjoint(successor.roles):
+        if patients.grants and successor and set(CLINIC_DEVICE_ROLES).isdisjoint(successor.roles):
             raise Invalid.of("to", "only a clinic or a hospital takes over patients")
         return patients
 
@@ -255,7 +255,7 @@ class Closure:
     def _open_prescriptions(self) -> list[Facts]:
         state, day = self._node.state(), self._desk.days.this_day()
         valid = [key for key, row in PRESCRIPTIONS.scan(state) if day <= row.terms.until]
-        every = (facts_of(state, key) for key in valid)
+        every = (prescription_facts(state, key) for key in valid)
         return [f for f in every if f.state(day) not in OVER and not is_voided(self._desk, f)]
 
     # --- what people are told -----------------------------------------------------------------
@@ -308,7 +308,7 @@ class Closure:
             yield say(
                 "give or end the prescriptions that only this place may fill: {0}", _some(named)
             )
-        referrals = ((key, as_it_stands(state, key, r)) for key, r in REFERRALS.scan(state))
+        referrals = ((key, as_it_stands(state, key, r)) for key, r in REFERRAL_TABLE.scan(state))
         if sent := [
             key[16:20].hex() for key, r in referrals if r.to == place != "" and not r.closed
         ]:
@@ -320,7 +320,7 @@ class Closure:
     def _goods_to_do(self, closing: _Closing) -> Iterator[str]:
         state, leaving, place = self._node.state(), closing.leaving, closing.place
         coming = [
-            k[:4].hex() for k, r in SHIPMENTS.scan(state) if r.to in leaving and not r.received
+            k[:4].hex() for k, r in SHIPMENT_TABLE.scan(state) if r.to in leaving and not r.received
         ]
         lots = shelves(state, place) if place else ()
         coming += [
@@ -363,7 +363,7 @@ class Closure:
             yield say(
                 "open packs, which count as full if a mesh is not updated: {0}", _some(opened)
             )
-        referrals = (as_it_stands(state, key, r) for key, r in REFERRALS.scan(state))
+        referrals = (as_it_stands(state, key, r) for key, r in REFERRAL_TABLE.scan(state))
         if sent := sum(r.author in leaving and not r.closed for r in referrals):
             yield say("referrals from here, whose results will not reach the successor: {0}", sent)
         if packs := packs_in(self._desk, leaving, PackState.IN_TRANSIT):
@@ -382,7 +382,7 @@ class Closure:
             f"{pack.serial} ({row.left}/{row.size})"
             for each in kept
             for pack in packs_in(self._desk, closing.leaving, each)
-            if (row := OPENED.get(state, pack_key(pack.gtin, pack.serial)))
+            if (row := OPENED_PACK_TABLE.get(state, pack_key(pack.gtin, pack.serial)))
         ]
 
     # --- the seat, and waiting ----------------------------------------------------------------
@@ -398,7 +398,7 @@ class Closure:
             return False
         return bool(open_claims(self._desk, closing.leaving)) or any(
             device not in closing.leaving and not row.revoked
-            for device, row in MEMBERS.scan(self._node.state())
+            for device, row in MEMBER_TABLE.scan(self._node.state())
             if self._ledger_of(device) == self._node.ledger
         )
 

@@ -9,8 +9,8 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import minute_text, verdict_lines
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
-from p2pmed.functions.typed_lookups import find_one, validated_body
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
+from p2pmed.functions.typed_lookups import find_by_id_prefix, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.medical.oversight.discrepancies import formatters
 from p2pmed.medical.oversight.discrepancies.decisions import HAPPENED, meanings
@@ -81,7 +81,7 @@ def _name(row: Mapping[str, Any]) -> bytes:
 def _found(desk: Desk, text: str) -> bytes:
     waiting = {_name(each) for each in desk.discrepancies()}
     decided = {each.id for each in decided_discrepancies(desk.state())}
-    return find_one(waiting | decided, text, "contradiction", "see `p2pmed discrepancies`")
+    return find_by_id_prefix(waiting | decided, text, "contradiction", "see `p2pmed discrepancies`")
 
 
 def _place(fact: Fact) -> str:
@@ -169,7 +169,7 @@ class Discrepancies:
             id=entry_id, kind=self._desk.titled(entry.kind), by=by, wall=entry.envelope.wall
         )
 
-    @act(ADMINISTRATOR, example="9a31 first scanned-twice", alone=True, words=verdict_lines)
+    @act(ADMIN_ROLES, example="9a31 first scanned-twice", alone=True, words=verdict_lines)
     async def resolve(
         self,
         discrepancy: Annotated[IdOrHex, Says(help="its reference number", find=_found)],

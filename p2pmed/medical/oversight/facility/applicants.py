@@ -10,8 +10,8 @@ from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.medical.oversight.facility.rules import open_admissions
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.parties import devices_at
-from p2pmed.mesh.colleagues import JOINED, REQUESTS, is_dropped, last_answer
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.colleagues import JOINED_FACILITY_TABLE, REQUESTS, has_lost_admission, last_answer
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
 
 if TYPE_CHECKING:
@@ -40,13 +40,13 @@ def is_waiting(desk: NodeDesk, device: bytes) -> bool:
     if answer is not None and (request is None or answer.hlc > request.hlc):
         return bool(answer.key) and _is_void(desk, device, answer.admitter)
     if request is not None:  # a successor joins without an answer
-        return all(row.hlc < request.hlc for _, row in JOINED.scan(state, device))
+        return all(row.hlc < request.hlc for _, row in JOINED_FACILITY_TABLE.scan(state, device))
     return clinic_of(desk, device).needs_admission
 
 
 def is_last_dropped(desk: NodeDesk) -> bool:
     """Whether this device lost its admission with a theft, and its clinic has no other."""
-    if not (is_dropped(desk.state(), desk.key) and is_waiting(desk, desk.key)):
+    if not (has_lost_admission(desk.state(), desk.key) and is_waiting(desk, desk.key)):
         return False
     with suppress(*REQUEST_ERRORS):  # several claim that place
         return not devices_at(desk, named_clinic(desk, desk.key))
@@ -70,13 +70,16 @@ def arriving_at(desk: NodeDesk, place: str) -> list[bytes]:
 def _is_void(desk: NodeDesk, device: bytes, admitter: bytes) -> bool:
     """Whether an admission that a device accepted has ended with a theft."""
     state = desk.state()
-    return is_dropped(state, device) and JOINED.get(state, device, admitter) is not None
+    return (
+        has_lost_admission(state, device)
+        and JOINED_FACILITY_TABLE.get(state, device, admitter) is not None
+    )
 
 
 def waiting_at(desk: NodeDesk, place: str) -> list[bytes]:
     """The other devices that wait to be admitted to the clinic at ``place``."""
     state = desk.state()
     applicant = (device for device, row in REQUESTS.scan(state) if row.place == place)
-    enrolled = (device for device, row in MEMBERS.scan(state) if row.place == place)
+    enrolled = (device for device, row in MEMBER_TABLE.scan(state) if row.place == place)
     others = (each for each in dict.fromkeys((*applicant, *enrolled)) if each != desk.key)
     return [e for e in others if named_clinic(desk, e) == place and is_waiting(desk, e)]

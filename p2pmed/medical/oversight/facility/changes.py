@@ -20,9 +20,14 @@ from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.consent import AccessGrant, AccessRevoke, grant_row
 from p2pmed.medical.record.facilities import facility_of_key, holders_named
 from p2pmed.medical.record.patients import patient_row
-from p2pmed.medical.supply.stockbook import StockCount, StockMove, item_of, stock_quantity_text
+from p2pmed.medical.supply.stockbook import (
+    StockCount,
+    StockMove,
+    stock_item_of,
+    stock_quantity_text,
+)
 from p2pmed.mesh.departures import CHANGES, STATED, ChangeState, may_agree
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.sentences import join_sentences, say, say_as
 from p2pmed.values import replace
 
@@ -97,7 +102,7 @@ def _ended_key(node: FacilitiesContext, change: WaitingChange) -> bytes:
 
 def _place_of(node: FacilitiesContext, key: bytes) -> str:
     places = (
-        row.place for _, row in MEMBERS.scan(node.state()) if public_key_id(row.box_key) == key
+        row.place for _, row in MEMBER_TABLE.scan(node.state()) if public_key_id(row.box_key) == key
     )
     return facility_of_key(node.state(), key) or next(places, "")
 
@@ -162,7 +167,7 @@ def _goods_in(node: FacilitiesContext, body: Any) -> str:
         return ""
     lines = []
     for each in body.counted if isinstance(body, StockCount) else body.moves:
-        item = item_of(node.state(), each.item)
+        item = stock_item_of(node.state(), each.item)
         name = say_as("medicine", item.name if item else each.item)
         name = say("{0}{1}", name, say(", lot {0}", each.lot)) if each.lot else name
         lines.append(say("{0}: {1}", name, stock_quantity_text(item, each.quantity)))
@@ -200,5 +205,5 @@ def _holder(node: FacilitiesContext, key: bytes) -> str:
     if place := facility_of_key(state, key):
         return holders_named(state, place)
     return next(
-        (row.name for _, row in MEMBERS.scan(state) if public_key_id(row.box_key) == key), ""
+        (row.name for _, row in MEMBER_TABLE.scan(state) if public_key_id(row.box_key) == key), ""
     )

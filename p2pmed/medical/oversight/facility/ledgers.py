@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.mesh.colleagues import JOINED, last_answer
+from p2pmed.mesh.colleagues import JOINED_FACILITY_TABLE, last_answer
 
 if TYPE_CHECKING:
     from p2pmed.medical.oversight.facility.context import FacilitiesContext
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 async def share_ledger(node: FacilitiesContext) -> bool:
     """Take this device's next step towards one ledger; return whether none is left for it."""
     state, colleagues, is_done = node.state(), node.consent.facility.holders(), True
-    for key, joined in list(JOINED.scan(state)):
+    for key, joined in list(JOINED_FACILITY_TABLE.scan(state)):
         answer = last_answer(state, key[:32], joined.place)
         if key[:32] in colleagues and answer is not None:
             ledgers = ledger_of(node, joined.id), ledger_of(node, answer.id)

@@ -20,9 +20,9 @@ from p2pmed.medical.supply.stockbook import (
     MovementEndKind,
     MovementReason,
     StockMove,
-    moves_of,
+    moves_per_donation,
 )
-from p2pmed.mesh.colleagues import JOIN, JOINED, Admission, last_answer
+from p2pmed.mesh.colleagues import JOIN, JOINED_FACILITY_TABLE, Admission, last_answer
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ def open_admission(desk: NodeDesk) -> Admission | None:
     answer = last_answer(state, desk.key, place)
     if answer is None or not answer.key:
         return None
-    accepted = JOINED.get(state, desk.key, answer.admitter)
+    accepted = JOINED_FACILITY_TABLE.get(state, desk.key, answer.admitter)
     if accepted is not None and accepted.hlc > answer.hlc:
         return None
     # Somebody who only claims that place is not the clinic that was meant.
@@ -90,7 +90,7 @@ def _stock_moves(desk: NodeDesk, former: str, place: str) -> Iterator[tuple[Stoc
     """For each lot, its dispatch from the former place and its receipt at the clinic."""
     today, way = desk.days.this_day(), MovementEnd(place=place, kind=MovementEndKind.WAY)
     for lot in loose_goods(desk, former):
-        sent = moves_of(
+        sent = moves_per_donation(
             desk.state(),
             item=lot.item,
             lot=lot.lot,

@@ -19,9 +19,9 @@ from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.leaver_rules import RULES
 from p2pmed.mesh.departures import LOGS_MAX, POINT, STATED, LogEnds
-from p2pmed.mesh.expulsions import is_put_out, valid_expulsions
+from p2pmed.mesh.expulsions import is_expelled, valid_expulsions
 from p2pmed.mesh.lost_work import stolen_since
-from p2pmed.mesh.membership import MEMBERS, is_distrusted, member
+from p2pmed.mesh.membership import MEMBER_TABLE, is_distrusted, member
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -56,8 +56,8 @@ async def due_points(node: Records) -> list[Draft]:
     if not (clinic.has_key and node.desk.knows(POINT, 1)) or is_distrusted(state, node.key):
         return []
     drafts = list[Draft]()
-    for device, row in [pair for pair in MEMBERS.scan(state) if pair[1].place == clinic.place]:
-        if is_put_out(node.state(), row):
+    for device, row in [pair for pair in MEMBER_TABLE.scan(state) if pair[1].place == clinic.place]:
+        if is_expelled(node.state(), row):
             drafts += _of_put_out(node, device) or _of_earlier_put_out(node, device, row)
         if is_distrusted(node.state(), device) and clinic_of(node.desk).had(device):
             drafts += await _of_theft(node, device)

@@ -19,7 +19,7 @@ from p2pmed.kinds.roles import CARE_ROLES, SUPERVISOR_ROLES
 from p2pmed.kinds.tables import put_newest
 from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.record.facilities import HOLDERS, facility_keys, holds_key
+from p2pmed.medical.record.facilities import KEY_HOLDER_TABLE, facility_keys, holds_key
 from p2pmed.mesh.colleagues import (
     ADMISSIONS,
     ADMIT,
@@ -172,7 +172,7 @@ def _admission(act: Act[FacilityJoin], view: Readable) -> Admission | None:
     """The admission or succession that a join names, if it is one for its author."""
     device, name = act.entry.author, act.body.admission
     if row := ADMISSIONS.get(view, device, name):
-        given = HOLDERS.get(view, row.key)
+        given = KEY_HOLDER_TABLE.get(view, row.key)
         return row if given and public_key_id(act.member.box_key) in given.holders else None
     return next((each for each, _ in successions(view, device) if each.id == name), None)
 
@@ -243,7 +243,7 @@ def _is_answer(act: Act[FacilityExpel], view: Readable) -> bool:
 
 
 def _holders(view: Readable, key: bytes) -> tuple[bytes, ...]:
-    return given.holders if (given := HOLDERS.get(view, key)) else ()
+    return given.holders if (given := KEY_HOLDER_TABLE.get(view, key)) else ()
 
 
 @transaction(

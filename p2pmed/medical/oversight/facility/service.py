@@ -11,9 +11,9 @@ from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import DeviceKey, NamedFacility
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.functions.typed_lookups import find_by_digits, own_place
-from p2pmed.functions.upkeep import Upkeep
+from p2pmed.functions.upkeep import JobWaker
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.identity.keys import short_id
 from p2pmed.ledger.drafts import Draft
@@ -44,12 +44,12 @@ from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.exposed_keys import exposed_keys
 from p2pmed.medical.record.access.parties import is_emergency_key_old
 from p2pmed.medical.record.facilities import FacilityKey
-from p2pmed.medical.record.facility_notes import NOTE
+from p2pmed.medical.record.facility_notes import FACILITY_NOTE_TYPE
 from p2pmed.medical.record.keys.fresh_secrets import FRESH
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.keys.lost_keys import granted_to
 from p2pmed.medical.record.traits import SealedFor
-from p2pmed.mesh.colleagues import REQUESTS, FacilityAsk, is_dropped
+from p2pmed.mesh.colleagues import REQUESTS, FacilityAsk, has_lost_admission
 from p2pmed.mesh.departures import CHANGES, points
 from p2pmed.mesh.expulsions import EXPEL
 from p2pmed.mesh.membership import device_names, member
@@ -78,7 +78,7 @@ class Facilities:
 
     def __init__(self, node: FacilitiesContext) -> None:
         self._node, self._desk = node, node.desk
-        self._upkeep = Upkeep(node, "facility.", "mesh.", "device.succeed", "credential.")
+        self._upkeep = JobWaker(node, "facility.", "mesh.", "device.succeed", "credential.")
         self._settling = asyncio.Lock()
         self._has_colleagues = False
         self._staff = ClinicStaff(node)
@@ -116,7 +116,7 @@ class Facilities:
     async def _count_to_come(self) -> int:
         return await self._node.consent.own_place.count_awaited() + count_erased_here(self._node)
 
-    @act(ADMINISTRATOR, example="'Mu clinic'", does="Send", words=clinic_lines, reads_to="list")
+    @act(ADMIN_ROLES, example="'Mu clinic'", does="Send", words=clinic_lines, reads_to="list")
     async def join(self, clinic: NamedFacility) -> ClinicComputers:
         """Ask for this computer to join a clinic, bringing its patients and stock.
 
@@ -141,15 +141,13 @@ class Facilities:
             await self._staff.applicants.send_own()
         return await self.show()
 
-    @act(ADMINISTRATOR, does="Withdraw", words=clinic_lines, reads_to="list")
+    @act(ADMIN_ROLES, does="Withdraw", words=clinic_lines, reads_to="list")
     async def withdraw(self) -> ClinicComputers:
         """Withdraw this computer's request to join a clinic."""
         await self._write(FacilityAsk(""))
         return await self.show()
 
-    @act(
-        ADMINISTRATOR, example="'Mu clinic, desk'", does="Save", words=clinic_lines, reads_to="list"
-    )
+    @act(ADMIN_ROLES, example="'Mu clinic, desk'", does="Save", words=clinic_lines, reads_to="list")
     async def admit(self, device: DeviceKey) -> ClinicComputers:
         """Admit a computer that asked to join this clinic: it then shares all its records.
 
@@ -170,9 +168,7 @@ class Facilities:
             return shown
         return replace(shown, arriving=(*shown.arriving, admitted))  # it is at this place already
 
-    @act(
-        ADMINISTRATOR, example="'Mu clinic, desk'", does="Save", words=clinic_lines, reads_to="list"
-    )
+    @act(ADMIN_ROLES, example="'Mu clinic, desk'", does="Save", words=clinic_lines, reads_to="list")
     async def refuse(self, device: DeviceKey) -> ClinicComputers:
         """Refuse a computer's request to join; it remains a separate clinic."""
         node = self._node
@@ -188,7 +184,7 @@ class Facilities:
         return await self.show()
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="put-out",
         example="'Mu clinic, desk'",
         does="Put it out",
@@ -245,7 +241,7 @@ class Facilities:
         count = sum(exposed.has_newest_keys(each, only_left=True) for each in ours)
         return replace(await self.show(), patients_with_old_keys=count)
 
-    @act(ADMINISTRATOR, example="77c0", does="Agree", words=clinic_lines, reads_to="list")
+    @act(ADMIN_ROLES, example="77c0", does="Agree", words=clinic_lines, reads_to="list")
     async def agree(self, change: ChangeId) -> ClinicComputers:
         """Accept a change made by a computer that has left this clinic.
 
@@ -254,7 +250,7 @@ class Facilities:
         """
         return await self._decide(change, agrees=True)
 
-    @act(ADMINISTRATOR, example="77c0", does="Dismiss", words=clinic_lines, reads_to="list")
+    @act(ADMIN_ROLES, example="77c0", does="Dismiss", words=clinic_lines, reads_to="list")
     async def dismiss(self, change: ChangeId) -> ClinicComputers:
         """Reject a change made by a computer that has left this clinic."""
         return await self._decide(change, agrees=False)
@@ -353,7 +349,9 @@ class Facilities:
         """Wake the background task if these new transactions may give it work."""
         note_arrivals(self._node, entries)
         # Each visit here writes a note about the shelf, which gives this task nothing to do.
-        self._upkeep.heard(e for e in entries if e.kind != NOTE or e.author != self._node.key)
+        self._upkeep.heard(
+            e for e in entries if e.kind != FACILITY_NOTE_TYPE or e.author != self._node.key
+        )
         kinds = dict.fromkeys(each.kind for each in entries)
         sealed_for = (self._node.desk.types.trait(kind, SealedFor) for kind in kinds)
         if self._has_colleagues and any(each in _FOR_COLLEAGUES for each in sealed_for):
@@ -402,7 +400,7 @@ class Facilities:
                 device=each,
                 name=device_names(state, [each]),
                 short_id=short_id(each),
-                was_dropped=is_dropped(state, each),
+                was_dropped=has_lost_admission(state, each),
                 accounts=self._staff.applicants.accounts_of(each),
             )
             for each in waiting_at(desk, me.place)

@@ -20,7 +20,7 @@ from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.medical.insurance.scheme import Kept
 from p2pmed.medical.oversight.reports import Wrap
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.access.ended_access import has_ended
+from p2pmed.medical.record.access.ended_access import has_access_ended
 from p2pmed.medical.record.consent import patient_grants
 from p2pmed.medical.record.declines import DECLINE, AccessDecline
 from p2pmed.medical.record.facilities import WRAPS, facility_keys
@@ -121,7 +121,7 @@ class WrapSharing:
         ended = [row.revoked for row in rows if row.grantee in self._shared]
         if ended and all(ended):
             return True
-        return has_ended(self._node.desk, patient) or entry.id in self._revoked_sheets
+        return has_access_ended(self._node.desk, patient) or entry.id in self._revoked_sheets
 
     @cached_property
     def _revoked_sheets(self) -> set[bytes]:

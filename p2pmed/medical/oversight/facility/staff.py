@@ -14,14 +14,14 @@ from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.oversight.facility.staff_applicants import ApplicantAccounts
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
-from p2pmed.medical.record.facility_notes import NOTE
-from p2pmed.mesh.colleagues import JOINED, has_admission
+from p2pmed.medical.record.facility_notes import FACILITY_NOTE_TYPE
+from p2pmed.mesh.colleagues import JOINED_FACILITY_TABLE, has_admission
 from p2pmed.mesh.departures import is_beyond_point, points
 from p2pmed.mesh.successors import acts_as_device, with_predecessors
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
@@ -156,7 +156,7 @@ class ClinicStaff:
         return not is_known and entry.envelope.hlc > self._last_join(entry.author)[0]
 
     def _last_join(self, device: bytes) -> tuple[int, bytes]:
-        rows = JOINED.scan(self._desk.state(), device)
+        rows = JOINED_FACILITY_TABLE.scan(self._desk.state(), device)
         return max(((row.hlc, row.id) for _, row in rows), default=(0, b""))
 
     def _take(self, staff: StaffList, notes: Sequence[tuple[Entry, bytes]]) -> None:
@@ -191,7 +191,7 @@ class ClinicStaff:
 
     async def send(self) -> None:
         """Send the whole list and this laptop's report, if they are new or have new readers."""
-        if self._node.sessions._home is None or not self._desk.knows(NOTE, 1):
+        if self._node.sessions._home is None or not self._desk.knows(FACILITY_NOTE_TYPE, 1):
             return
         await self.applicants.send_own()
         staff, colleagues = self._accounts.stored(), self._colleagues()
@@ -203,10 +203,12 @@ class ClinicStaff:
         reports = [self._accounts.report_of(each) for each in colleagues]
         texts = [*self._texts(staff)]
         place = own_place(desk)
-        joins = tuple(row.id for _, row in JOINED.scan(desk.state()) if row.place == place)
+        joins = tuple(
+            row.id for _, row in JOINED_FACILITY_TABLE.scan(desk.state()) if row.place == place
+        )
         # A colleague that was updated, or began again, could not keep what was sent before.
         readers = (desk.readers_at(place), joins, [each and each.since for each in reports])
-        if SENT.get(desk.disk) == (mark := digest("name", codec.encode((texts, readers)))):
+        if SENT.get(desk.disk) == (mark := labelled_digest("name", codec.encode((texts, readers)))):
             return
         # A reader trusts the note only once it knows of the admissions.
         if drafts := note_drafts(desk, TOPIC, texts, PADDED_TO):

@@ -16,7 +16,7 @@ from p2pmed.medical.record.access.parties import claimants
 from p2pmed.mesh.colleagues import REQUESTS
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -53,7 +53,7 @@ class ApplicantAccounts:
                 return
             text = codec.encode(_Accounts(tuple(accounts)))
             readers = self._readers()
-            mark = digest("name", b"".join((text, *readers)))
+            mark = labelled_digest("name", b"".join((text, *readers)))
             if readers and SENT.get(desk.disk) != mark:
                 await self._node.submit_drafts([note_for(desk, readers, TOPIC, text, PADDED_TO)])
                 SENT.put(desk.disk, b"", mark)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import ClassVar
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.desk import Device
 from p2pmed.values import Moment, Value, field
 
@@ -83,5 +83,5 @@ class AllQualifications(Value):
 
     qualifications: tuple[KnownQualification, ...]
     elsewhere: tuple[Withdrawn, ...] = ()
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""

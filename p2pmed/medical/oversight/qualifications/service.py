@@ -14,8 +14,8 @@ from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
-from p2pmed.functions.typed_lookups import find_one, moment_ms, validated_body
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
+from p2pmed.functions.typed_lookups import find_by_id_prefix, parse_clinic_time, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, IntOrDate
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.shown_things import Thing
@@ -49,7 +49,7 @@ from p2pmed.mesh.qualifications import (
     qualifications,
     withdrawn_elsewhere,
 )
-from p2pmed.mesh.questions import Lookup
+from p2pmed.mesh.questions import QuestionState
 from p2pmed.values import Moment, Value, replace
 
 if TYPE_CHECKING:
@@ -80,16 +80,16 @@ def _person(desk: Desk, text: str) -> bytes:
         return Arguments({"person": wanted}).key("person")
     known = dict.fromkeys([*staff, *(who for who, _ in holders(desk.state()))])
     hint = "give the whole key, as `p2pmed staff add` and `p2pmed card person` print it"
-    return find_one(known, wanted, "person", hint)
+    return find_by_id_prefix(known, wanted, "person", hint)
 
 
 def _qualification(desk: Desk, text: str) -> bytes:
     known = [item.id for _, item in holders(desk.state())]
-    return find_one(known, text, "qualification", "see `p2pmed qual list`")
+    return find_by_id_prefix(known, text, "qualification", "see `p2pmed qual list`")
 
 
 def _since(desk: Desk, text: str) -> int:
-    return moment_ms(desk.days, text, "since")
+    return parse_clinic_time(desk.days, text, "since")
 
 
 Person: TypeAlias = Annotated[
@@ -119,7 +119,7 @@ def _shown(desk: Desk, person: str) -> Thing | None:
     return _thing(_person(desk, person)) if person else None
 
 
-def look_up_practitioner(lookup: Lookup, arguments: Sequence[bytes]) -> None:
+def look_up_practitioner(lookup: QuestionState, arguments: Sequence[bytes]) -> None:
     """At a county: all that a person holds; its issuers may withdraw it."""
     [person] = arguments
     for item in qualifications(lookup.general, person):
@@ -132,9 +132,7 @@ class Qualifications:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(
-        ADMINISTRATOR, example="5d1e... --role doctor --scope record", words=issued, confirm="stops"
-    )
+    @act(ADMIN_ROLES, example="5d1e... --role doctor --scope record", words=issued, confirm="stops")
     async def issue(
         self,
         person: Person,
@@ -196,7 +194,7 @@ class Qualifications:
         )
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example="77c0 --until 2027-03-31 --reason inquiry",
         does="Suspend",
         reads_to="decide",
@@ -217,12 +215,12 @@ class Qualifications:
             )
         )
 
-    @act(ADMINISTRATOR, example="77c0 --reason cleared", reads_to="decide")
+    @act(ADMIN_ROLES, example="77c0 --reason cleared", reads_to="decide")
     async def lift(self, qualification: QualificationId, *, reason: ReasonGiven) -> Receipt:
         """End the suspension of a qualification."""
         return await self.suspend(qualification, until_ms=0, reason=reason)
 
-    @act(ADMINISTRATOR, example="77c0 --reason struck-off", does="Withdraw", reads_to="decide")
+    @act(ADMIN_ROLES, example="77c0 --reason struck-off", does="Withdraw", reads_to="decide")
     async def revoke(self, qualification: QualificationId, *, reason: ReasonGiven) -> Receipt:
         """Revoke a qualification permanently."""
         return await self._node.submit(

@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.identity.roles import Role
 
 if TYPE_CHECKING:  # what other functions may import
@@ -27,7 +27,13 @@ if TYPE_CHECKING:  # what other functions may import
         read_lines,
     )
     from p2pmed.medical.oversight.reports.events import History, has_name, illness_of
-    from p2pmed.medical.oversight.reports.facts import FACTS, FEVER, Fact, Person, ordinal
+    from p2pmed.medical.oversight.reports.facts import (
+        FEVER,
+        REPORT_FACTS_VIEW,
+        Person,
+        ReportFact,
+        ordinal,
+    )
     from p2pmed.medical.oversight.reports.formatters import uncounted_lines
     from p2pmed.medical.oversight.reports.periods import Period, period_named, period_on
     from p2pmed.medical.oversight.reports.rules import (
@@ -44,22 +50,22 @@ if TYPE_CHECKING:  # what other functions may import
 
 __all__ = [
     "COMPRESSED_BYTES_MAX",
-    "FACTS",
     "FEVER",
     "FUNCTION",
     "LONG_LINES_MAX",
     "OTHER",
+    "REPORT_FACTS_VIEW",
     "SHEET",
     "WAITS",
     "Cell",
     "Cells",
-    "Fact",
     "History",
     "Line",
     "NotCounted",
     "Period",
     "Person",
     "ReportDefine",
+    "ReportFact",
     "ReportSign",
     "Sums",
     "Wrap",
@@ -78,14 +84,14 @@ __all__ = [
     "uncounted_lines",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="reports",
     help="the register; weekly and monthly reports; the county's totals; DHIS2",
     service="p2pmed.medical.oversight.reports.service:Reports",
     attribute="reports",
-    places=(*CLINICS, Role.COUNTY),
+    places=(*CLINIC_DEVICE_ROLES, Role.COUNTY),
     context="records",
     needs=(
         "charts",
@@ -104,7 +110,7 @@ FUNCTION: Final = Function(
         "p2pmed.medical.oversight.reports.undeducted_medicines:undeducted",
     ),
     kinds=("p2pmed.medical.oversight.reports.rules",),
-    views=("p2pmed.medical.oversight.reports.facts:FACTS",),
+    views=("p2pmed.medical.oversight.reports.facts:REPORT_FACTS_VIEW",),
     pages=(
         "p2pmed.medical.oversight.reports.pages:add_reports",
         "p2pmed.medical.oversight.reports.pages:add_coding",

@@ -11,10 +11,10 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.catalogue import shipped_catalogue
 from p2pmed.medical.fhir.resources import read_resource
-from p2pmed.medical.oversight.reports.facts import FACTS, Fact, facts_in
+from p2pmed.medical.oversight.reports.facts import REPORT_FACTS_VIEW, ReportFact, facts_in
 from p2pmed.medical.patient.importing import WayBack
 from p2pmed.medical.record.access.record_batch import RecordBatch
-from p2pmed.medical.record.records import RecordAmend, first_version
+from p2pmed.medical.record.records import RecordAmend, first_record_version
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ class CodingChoice(Redacted):
 
 async def recent_choices(node: ReportsContext) -> list[CodingChoice]:
     """This facility's choices of the last ``UNDO_DAYS``, the newest first."""
-    await node.views.refresh(FACTS)
+    await node.views.refresh(REPORT_FACTS_VIEW)
     found = defaultdict(list)
     async for pair in node.desk.paced([*_amendments(node)], 4):
         async with node.reader.reading(pair):
@@ -61,9 +61,12 @@ async def undo_choice(node: ReportsContext, choice: CodingChoice) -> None:
     """Give each entry its earlier content again, so that its words wait to be coded."""
     sql = "SELECT record FROM report_further WHERE patient = ? AND origin = ?"
     for each in choice.entries:
-        written, first = RecordBatch(node, each.patient), first_version(node.state(), each.record)
+        written, first = (
+            RecordBatch(node, each.patient),
+            first_record_version(node.state(), each.record),
+        )
         written.add(each.before, instead=each.record, reason="corrected")
-        for (further,) in node.views.query(FACTS, sql, (each.patient, first.hex())):
+        for (further,) in node.views.query(REPORT_FACTS_VIEW, sql, (each.patient, first.hex())):
             written.withdraw(further, each.patient, reason="entered-in-error")
         [receipt] = await written.write()
         WayBack(node).follow(each.patient, each.record, receipt.id)
@@ -73,7 +76,9 @@ async def undo_choice(node: ReportsContext, choice: CodingChoice) -> None:
 def _amendments(node: ReportsContext) -> Iterator[tuple[Entry, Entry]]:
     """The version before and the current one, of each record whose last change was a coding."""
     sql = "SELECT record FROM report_amended WHERE written_ms >= ? ORDER BY written_ms DESC"
-    for (record,) in node.views.query(FACTS, sql, (node.desk.now_ms() - UNDO_DAYS * DAY_MS,)):
+    for (record,) in node.views.query(
+        REPORT_FACTS_VIEW, sql, (node.desk.now_ms() - UNDO_DAYS * DAY_MS,)
+    ):
         new = node.find(record)
         body = node.body(new) if new else None
         is_coding = isinstance(body, RecordAmend) and body.reason == CODED
@@ -81,7 +86,7 @@ def _amendments(node: ReportsContext) -> Iterator[tuple[Entry, Entry]]:
             yield old, new
 
 
-def _facts(raw: bytes) -> list[Fact]:
+def _facts(raw: bytes) -> list[ReportFact]:
     ids: dict[str, Any] = {"id": b"", "first": b"", "patient": b"", "author": b""}
     kind = read_resource(raw).type
     return [
@@ -89,11 +94,11 @@ def _facts(raw: bytes) -> list[Fact]:
     ]
 
 
-def _waiting(facts: list[Fact]) -> set[str]:
+def _waiting(facts: list[ReportFact]) -> set[str]:
     return {each.text for each in facts if each.what == "uncoded"}
 
 
-def _codes(facts: list[Fact]) -> set[str]:
+def _codes(facts: list[ReportFact]) -> set[str]:
     """The ids of the catalogue's rows, or else the codes."""
     chosen = (each for each in facts if each.what != "uncoded" and not each.is_proposed)
     codes = (code for each in chosen for code in ([each.row] if each.row else each.codes))

@@ -16,7 +16,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.catalogue import Catalogue, Certainty, ConceptRow, LabResult
+from p2pmed.medical.catalogue import Certainty, ConceptCatalogue, ConceptRow, LabResult
 from p2pmed.medical.catalogue.choices import SUBSTANCES, meaning_of, picked, typed
 from p2pmed.medical.catalogue.name_spelling import normalised_name as folded
 from p2pmed.medical.catalogue.topics import can_wait
@@ -27,12 +27,12 @@ from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.oversight.reports import formatters, period_reader
 from p2pmed.medical.oversight.reports.answers import Coded, ToBeCoded, Uncoded
 from p2pmed.medical.oversight.reports.chosen_codes import CODED
-from p2pmed.medical.oversight.reports.facts import CODED_WITH, FACTS, IS_DIAGNOSED
+from p2pmed.medical.oversight.reports.facts import CODED_WITH, IS_DIAGNOSED, REPORT_FACTS_VIEW
 from p2pmed.medical.patient.importing import WayBack, restricting_after
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.returned_records import CORRECTED, returned_entry
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
-from p2pmed.medical.record.records import first_version
+from p2pmed.medical.record.records import first_record_version
 from p2pmed.medical.supply.medicines import all_allergens, all_substances, kept_name, medicine_name
 from p2pmed.sentences import say
 from p2pmed.values import asdict
@@ -74,7 +74,7 @@ class Coding:
             raise Denied(say("this needs one of these roles: {0}", "nurse, prescriber"))
         await self._node.catch_up()
         await self._node.codes.current()
-        await self._node.views.refresh(FACTS, patience_s=patience_s)
+        await self._node.views.refresh(REPORT_FACTS_VIEW, patience_s=patience_s)
         # No index has prescriptions, so who cannot wait counts without them.
         names = self._node.prescriptions.uncoded(shown=shown) if patience_s is None else ()
         returned = Counter(await self._read_returned(is_all=patience_s is None))
@@ -115,7 +115,7 @@ class Coding:
                 waiting.pop(("medicine", medicine_name(row.name)), None)
         return len(waiting) > BACKLOG or not all(can_wait(catalogue, *each) for each in waiting)
 
-    def _catalogue(self, kind: str) -> Catalogue:
+    def _catalogue(self, kind: str) -> ConceptCatalogue:
         if kind == "medicine":
             return all_substances(self._node.medicines.tables)
         held = self._node.codes.catalogue()
@@ -126,13 +126,16 @@ class Coding:
         sql = f"""SELECT DISTINCT record, patient FROM report_uncoded WHERE kind = ? AND words = ?
             AND patient = coalesce(?, patient) ORDER BY {IS_DIAGNOSED}, day DESC"""  # noqa: S608
         returned = (e for e in self._returned.get((kind, text), ()) if patient in (None, e[1]))
-        requested = (self._node.views.query(FACTS, e, (kind, text, patient)) for e in (sql, _NAMED))
+        requested = (
+            self._node.views.query(REPORT_FACTS_VIEW, e, (kind, text, patient))
+            for e in (sql, _NAMED)
+        )
         return [*returned, *chain(*requested)]
 
     async def _codable(self) -> Counter[tuple[str, str]]:
         """All that ``code`` takes: also words that need no code, or count by a known name."""
         waiting = Counter(await self._waiting(None, every_complaint=True))
-        named = self._node.views.query(FACTS, "SELECT kind, words FROM report_named")
+        named = self._node.views.query(REPORT_FACTS_VIEW, "SELECT kind, words FROM report_named")
         return waiting + Counter((kind, text) for kind, text in named)
 
     async def _source(self, patient: bytes, record: bytes) -> bytes | None:
@@ -275,7 +278,7 @@ class Coding:
         self, patient: bytes, kind: str, text: str, rows: tuple[str, ...], sure: str
     ) -> list[Receipt]:
         node, written = self._node, RecordBatch(self._node, patient)
-        await node.views.refresh(FACTS, patients=[patient])
+        await node.views.refresh(REPORT_FACTS_VIEW, patients=[patient])
         await self._read_returned()
         # Looked up again: closing one entry gives its copies new versions too.
         record = next((each for each, _ in self._entries(kind, text, patient)), b"")
@@ -290,7 +293,7 @@ class Coding:
         if category in RESTRICTED_CATEGORIES and not (was_closed or is_returned):
             await node.closing.close(patient, record, category=category)  # the words tell it too
         written.add(encode_json(first), instead=record, reason=CORRECTED if is_returned else CODED)
-        origin = {"source": CODED_WITH + first_version(node.state(), record).hex()}
+        origin = {"source": CODED_WITH + first_record_version(node.state(), record).hex()}
         for each in more:
             each["meta"] = each.get("meta", {}) | origin
             written.add(encode_json(each), about=record if was_closed else b"")

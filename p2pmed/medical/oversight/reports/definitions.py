@@ -9,10 +9,10 @@ from typing import Final
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import Calendar
-from p2pmed.functions.importing.cells import RowCells, cannot_be
+from p2pmed.functions.importing.cells import RowCells, invalid_cell_error
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import IgnoredContent
-from p2pmed.medical.countries import GENERAL, country_of, file_of
+from p2pmed.medical.countries import GENERAL_COUNTRY, country_of, file_of
 from p2pmed.medical.oversight.reports.rules import LONG_LINES_MAX, Line, ReportDefine
 from p2pmed.sentences import say
 from p2pmed.wire.keyboards import ascii_form
@@ -50,7 +50,7 @@ _ILLNESS: Final = re.compile(
 _BAND: Final = re.compile(r"([0-9]{1,3})(?:-<([0-9]{1,3})([my])|([my])\+)")
 
 
-def starter_text(name: str, country: str = GENERAL) -> str:
+def starter_text(name: str, country: str = GENERAL_COUNTRY) -> str:
     """The spreadsheet ``month`` or ``week`` of the starter set."""
     return file_of(country, f"{name}.csv")
 
@@ -67,7 +67,7 @@ SHEET: Final = Sheet(
 
 
 @cache
-def starter(*, weekly: bool, country: str = GENERAL) -> ReportDefine:
+def starter(*, weekly: bool, country: str = GENERAL_COUNTRY) -> ReportDefine:
     """What is counted where no county has published a definition."""
     lines, _ = read_lines(starter_text("week" if weekly else "month", country))
     return ReportDefine(weekly=weekly, calendar=Calendar.GREGORIAN.value, since=0, lines=lines)
@@ -93,7 +93,7 @@ def read_lines(
 def must_be_understood(definition: ReportDefine) -> None:
     """Raises ``Invalid`` for a definition that another program, or a later one, published."""
     if definition.calendar not in tuple(Calendar):
-        raise cannot_be("report.define", "calendar", definition.calendar)
+        raise invalid_cell_error("report.define", "calendar", definition.calendar)
     earlier: dict[str, Line] = {}
     for line in definition.lines:
         _must_fit(line, "report.define", earlier, None)
@@ -124,27 +124,27 @@ def _must_fit(
     line: Line, where: str, earlier: Mapping[str, Line], known: Collection[str] | None
 ) -> None:
     if not _ROW.fullmatch(line.row) or line.row == OTHER or line.row in earlier:
-        raise cannot_be(where, "row", line.row)
+        raise invalid_cell_error(where, "row", line.row)
     if line.count not in COUNTS:
-        raise cannot_be(where, "count", line.count, COUNTS)
+        raise invalid_cell_error(where, "count", line.count, COUNTS)
     for word in line.only:
         if word not in COUNTS[line.count]:
-            raise cannot_be(where, "only", word, COUNTS[line.count])
+            raise invalid_cell_error(where, "only", word, COUNTS[line.count])
     if line.count in (NO_CODES if line.codes else NEED_CODES):
-        raise cannot_be(where, "codes", " ".join(line.codes))
+        raise invalid_cell_error(where, "codes", " ".join(line.codes))
     for code in line.codes:
         match = _ILLNESS.fullmatch(code)
         is_illness = match is not None and (match[1] or "") <= (match[2] or "")
         if (line.count in BY_ILLNESS and not is_illness) or (
             known is not None and code not in known
         ):
-            raise cannot_be(where, "codes", code)
+            raise invalid_cell_error(where, "codes", code)
     if line.of and (line.of not in earlier or "stock" in (line.count, earlier[line.of].count)):
-        raise cannot_be(where, "of", line.of)
+        raise invalid_cell_error(where, "of", line.of)
     if line.days and line.count != "cases":
-        raise cannot_be(where, "days", str(line.days))
+        raise invalid_cell_error(where, "days", str(line.days))
     if line.count == "stock" and (line.ages or line.by_sex):
-        raise cannot_be(where, "ages", " ".join(line.ages))
+        raise invalid_cell_error(where, "ages", " ".join(line.ages))
     bands = [months_of(each) for each in line.ages]
     starts = [0, *(band[1] for band in bands if band)]
     if bands and (None in bands or [*(band[0] for band in bands if band), None] != starts):

@@ -18,7 +18,7 @@ from p2pmed.aio.threads import in_thread, in_thread_if_large
 from p2pmed.discovery.web_addresses import system_proxy
 from p2pmed.errors import INPUT_ERRORS, ConfigError, Denied, Invalid
 from p2pmed.functions.calendars import Calendar
-from p2pmed.functions.importing.cells import cannot_be
+from p2pmed.functions.importing.cells import invalid_cell_error
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.medical.oversight.reports.answers import Delivery
 from p2pmed.medical.oversight.reports.periods import Period
@@ -81,10 +81,10 @@ def read_ids(text: str) -> Ids:
     found: dict[str, tuple[str, str]] = {}
     for row in IDS.find(text).rows:
         if row["name"] in found:
-            raise cannot_be(row.where, "name", row["name"])
+            raise invalid_cell_error(row.where, "name", row["name"])
         for column in ("id", "combo") if row["combo"] else ("id",):
             if not _UID.fullmatch(row[column]):
-                raise cannot_be(row.where, column, row[column])
+                raise invalid_cell_error(row.where, column, row[column])
         found[row["name"]] = row["id"], row["combo"]
     if "data set" not in found:
         raise Invalid.of("ids", "a line must be named {0}", "'data set'")

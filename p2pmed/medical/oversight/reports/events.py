@@ -16,11 +16,11 @@ import msgspec
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.vaccines import TD, Shot, Vaccine, Verdict, accepts, schedule_progress
-from p2pmed.medical.catalogue import Catalogue, ConceptRow, shipped_catalogue
+from p2pmed.medical.catalogue import ConceptCatalogue, ConceptRow, shipped_catalogue
 from p2pmed.medical.catalogue.name_spelling import every_word, normalised_name
 from p2pmed.medical.catalogue.results import key_of_test
 from p2pmed.medical.oversight.reports.definitions import WAITS, has_illness
-from p2pmed.medical.oversight.reports.facts import Fact, Person, born_on
+from p2pmed.medical.oversight.reports.facts import Person, ReportFact, born_on
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import Line
 from p2pmed.medical.patient.chart import (
@@ -28,7 +28,7 @@ from p2pmed.medical.patient.chart import (
     Pregnancy,
     Says,
     age_of,
-    days_of,
+    fhir_date_range,
     pregnancy_by,
     problems_of,
 )
@@ -64,7 +64,7 @@ class Event(Redacted, kw_only=True):
     count: str
     """The word of ``count`` that takes it."""
     day: int
-    fact: Fact | None = None
+    fact: ReportFact | None = None
     marks: tuple[str, ...] = ()
     """The words of ``only`` that are true of it."""
     codes: tuple[str, ...] = ()
@@ -86,9 +86,9 @@ class History:
     def __init__(
         self,
         person: Person,
-        facts: Iterable[Fact],
+        facts: Iterable[ReportFact],
         lines: Sequence[Line],
-        catalogue: Catalogue | None = None,
+        catalogue: ConceptCatalogue | None = None,
         substances: Mapping[str, Substance] = MappingProxyType({}),
     ) -> None:
         self._substances = substances
@@ -104,7 +104,7 @@ class History:
         if self.of("denial"):
             self.facts = [self._final(at, each) for at, each in enumerate(self.facts)]
 
-    def _final(self, at: int, fact: Fact) -> Fact:
+    def _final(self, at: int, fact: ReportFact) -> ReportFact:
         """A diagnosis in its final class: report, outbreak and line list all count by this."""
         if fact.what != "illness" or fact.mark == "confirmed":
             return fact
@@ -116,11 +116,11 @@ class History:
             return replace(fact, codes=("A09",), row="")
         return replace(fact, is_ruled_out=True)
 
-    def illnesses(self, *also: str) -> list[Fact]:
+    def illnesses(self, *also: str) -> list[ReportFact]:
         """The diagnoses that were not ruled out, and facts of the kinds ``also``."""
         return [each for each in self.of("illness", *also) if not each.is_ruled_out]
 
-    def uncounted(self, period: Period, illness: Sequence[str] = ()) -> Iterator[Fact]:
+    def uncounted(self, period: Period, illness: Sequence[str] = ()) -> Iterator[ReportFact]:
         """What may be a case and counts as none: a test here that is not known to be negative, for
         an illness that nobody has diagnosed, and an imported diagnosis or positive test that nobody
         has called our own. With the codes of an ``illness``, tests for others are left out.
@@ -136,36 +136,36 @@ class History:
                 if is_asked and not self._is_cleared(fact, codes):
                     yield fact
 
-    def _is_cleared(self, test: Fact, codes: Sequence[str]) -> bool:
+    def _is_cleared(self, test: ReportFact, codes: Sequence[str]) -> bool:
         """Whether a diagnosis, a denial or a repeat answers a test for these codes."""
         said = (each for each in self.of("illness", "denial") if has_illness(codes, each.codes))
         return any(self._explains(each, test) for each in said) or self._was_repeated(test)
 
-    def _was_repeated(self, test: Fact) -> bool:
+    def _was_repeated(self, test: ReportFact) -> bool:
         """Whether an unclear test was done again with a clear result."""
         later = self.facts[self.facts.index(test) + 1 :] if test.mark == "unclear" else ()
         return any(e.row == test.row and e.mark in ("positive", "negative") for e in later)
 
-    def _tested_for(self, test: Fact) -> tuple[str, ...]:
+    def _tested_for(self, test: ReportFact) -> tuple[str, ...]:
         """The codes that a test confirms; of a screening test, those of the illness in its id."""
         if (row := self.row(test)) is None or row.about:
             return tuple(each for each in row.about if each[0] != "Z") if row else ()
         illness = self.catalogue.rows.get(row.id.removesuffix("-test"))
         return (illness.code[:3],) if illness and illness.notify else ()
 
-    def _explains(self, said: Fact, test: Fact) -> bool:
+    def _explains(self, said: ReportFact, test: ReportFact) -> bool:
         """Whether a diagnosis goes with a positive test, or somebody ruled it out all the same."""
         if said.what == "denial":
             return said.day >= test.day
         is_near = test.day - said.day in CONFIRMS_DAYS or said.day > test.day
         return not said.is_ruled_out and (is_near or self._goes_on(said, test.day))
 
-    def row(self, fact: Fact) -> ConceptRow | None:
+    def row(self, fact: ReportFact) -> ConceptRow | None:
         """The row of an illness or a test in the catalogue."""
         rows = (self.catalogue.rows.get(fact.row), *map(self.catalogue.by_code, fact.codes))
         return next(filter(None, rows), None)
 
-    def is_called(self, fact: Fact, wanted: Sequence[str]) -> bool:
+    def is_called(self, fact: ReportFact, wanted: Sequence[str]) -> bool:
         """Whether a definition means a fact: by a code, or by a row's id or part of its name.
 
         A medicine may also be given by its exact name, or as a product: ``paracetamol 500``.
@@ -193,13 +193,13 @@ class History:
             return row
         return ConceptRow(id=code, kind="allergen", en=code, names=self._substances[code].names)
 
-    def of(self, *whats: str) -> list[Fact]:
+    def of(self, *whats: str) -> list[ReportFact]:
         """Its facts of some kinds."""
         return [each for each in self.facts if each.what in whats]
 
     def months(self, day: int) -> int | None:
         """The age on a day; the middle of an uncertain one, and unknown before the birth."""
-        if (born := days_of(self.person.birth)) and day < born[0].toordinal():
+        if (born := fhir_date_range(self.person.birth)) and day < born[0].toordinal():
             return None
         return age_of(self.person.birth, date.fromordinal(day)).middle
 
@@ -215,13 +215,13 @@ class History:
         yield from self._infants(period, vaccines)
         yield from self._tests(done)
         yield from self._referrals(period)
-        died = [day.toordinal() for day in days_of(self.person.died) or ()]
+        died = [day.toordinal() for day in fhir_date_range(self.person.died) or ()]
         if died and all(map(period.has, died)):
             yield Event(count="deaths", day=sum(died) // 2)
 
-    def _tests(self, done: Sequence[Fact]) -> Iterator[Event]:
+    def _tests(self, done: Sequence[ReportFact]) -> Iterator[Event]:
         """A test that a visit repeats counts once: as positive if it ever was, else as the last."""
-        counted = dict[object, Fact]()
+        counted = dict[object, ReportFact]()
         for fact in (each for each in done if each.what == "test"):
             named = self.visits_named(fact.day) if fact.visit else {}
             visit = named.get(fact.visit) or next(iter(named.values()), None)
@@ -265,7 +265,7 @@ class History:
                 proposed=tuple(code for code in codes if code not in coded),
             )
 
-    def diagnoses(self, visit: Fact) -> list[Fact]:
+    def diagnoses(self, visit: ReportFact) -> list[ReportFact]:
         """Those of a visit, and the earlier ones that it names as its reason: a follow-up."""
         beside = self.beside(visit)
         own = [each for each in beside if each.what == "illness"]
@@ -277,12 +277,12 @@ class History:
             last.pop(illness_of(each), None)
         return [*own, *(e for e in last.values() if self._goes_on(e, visit.day))]
 
-    def _goes_on(self, illness: Fact, day: int) -> bool:
+    def _goes_on(self, illness: ReportFact, day: int) -> bool:
         """Whether the chart of that day still has it."""
         row = self.row(illness)
         return illness.what == "illness" and not (row and 0 < row.days < day - illness.day)
 
-    def attendance(self, visit: Fact) -> str:
+    def attendance(self, visit: ReportFact) -> str:
         """A visit is ``new`` if an illness is new at it, and else a ``repeat``."""
         if ill := [each for each in self.beside(visit) if each.what == "illness"]:
             return "new" if any(self._is_new(each, self._days(each)) for each in ill) else "repeat"
@@ -292,11 +292,11 @@ class History:
         earlier = visits[: visits.index(visit)]
         return "repeat" if earlier and visit.day - earlier[-1].day <= BACK_DAYS else "new"
 
-    def _days(self, illness: Fact) -> int:
+    def _days(self, illness: ReportFact) -> int:
         rows = (each for each in self._lines if each.count == "cases" and each.days)
         return next((each.days for each in rows if has_illness(each.codes, illness.codes)), 0)
 
-    def beside(self, visit: Fact) -> list[Fact]:
+    def beside(self, visit: ReportFact) -> list[ReportFact]:
         """What was done at a visit; what names no visit of its day belongs to the first."""
         day = [each for each in self.facts if each.day == visit.day and each.here]
         visits = [each for each in day if each.what == "visit"]
@@ -305,12 +305,12 @@ class History:
         said = (each for each in said if not self._is_lone_outcome(each))
         return [each for each in said if named.get(each.visit, visits[0]) is visit]
 
-    def _is_lone_outcome(self, fact: Fact) -> bool:
+    def _is_lone_outcome(self, fact: ReportFact) -> bool:
         """Whether it is the end of a pregnancy that was recorded apart from any visit."""
         row = self.row(fact) if fact.what == "illness" and not fact.visit else None
         return row is not None and row.kind == "outcome"
 
-    def visits_named(self, day: int) -> dict[str, Fact]:
+    def visits_named(self, day: int) -> dict[str, ReportFact]:
         """This facility's visits of a day, by their ids and by those of their later treatments."""
         named = {e.visit: e for e in self.of("visit") if e.day == day and e.here and e.visit}
         for _ in range(2):  # what one follows may have been joined to another laptop's visit
@@ -334,7 +334,7 @@ class History:
                     count="cases", day=fact.day, fact=fact, marks=reported, codes=fact.codes
                 )
 
-    def _is_confirmed(self, suspected: Fact, period: Period, days: int) -> bool:
+    def _is_confirmed(self, suspected: ReportFact, period: Period, days: int) -> bool:
         """Whether this episode is confirmed here before the period ends."""
         same = self._same(suspected)
         for each in same[same.index(suspected) + 1 :]:
@@ -344,11 +344,11 @@ class History:
                 return True
         return False
 
-    def _same(self, fact: Fact) -> list[Fact]:
+    def _same(self, fact: ReportFact) -> list[ReportFact]:
         key = illness_of(fact)
         return [each for each in self.illnesses("cure") if illness_of(each) == key]
 
-    def _is_new(self, fact: Fact, days: int = 0, *, of_confirmed: bool = False) -> bool:
+    def _is_new(self, fact: ReportFact, days: int = 0, *, of_confirmed: bool = False) -> bool:
         same = self._same(fact)
         if fact.is_ruled_out:  # its visit was new, unless one for the same suspicion came before
             same = [each for each in self.of("illness") if illness_of(each) == illness_of(fact)]
@@ -379,7 +379,7 @@ class History:
         is_so = any(self.of("clue")) and self._pregnancy(day).state in ("known", "conflict")
         return ("pregnant",) if is_so else ()
 
-    def _contacts(self, done: Sequence[Fact]) -> Iterator[Event]:
+    def _contacts(self, done: Sequence[ReportFact]) -> Iterator[Event]:
         """One a day; the first is that of the pregnancy, wherever the earlier ones were."""
         for day, fact in {each.day: each for each in done if each.mark == "contact"}.items():
             pregnancy = self._pregnancy(day, without=self._ended_apart(day))
@@ -398,12 +398,12 @@ class History:
         of_visits = {e.record for e in self.facts if e.visit or e.what == "visit"}
         return ends - of_visits - {each.record for each in clues if each.day < day}
 
-    def ends(self, period: Period) -> Iterator[tuple[Fact, int]]:
+    def ends(self, period: Period) -> Iterator[tuple[ReportFact, int]]:
         """Once a pregnancy, the record here of its end, and the day after which it began.
 
         That is the first record whose ``mark`` says how it ended, if any does.
         """
-        ended: list[list[Fact]] = []
+        ended: list[list[ReportFact]] = []
         for fact in (e for e in self.of("clue") if e.day and e.numbers[0] == Says.ENDED):
             gap = fact.day - ended[-1][-1].day if ended else PREGNANCY_DAYS
             if gap >= PREGNANCY_DAYS or (gap and self._pregnancy(fact.day - 1).is_likely):
@@ -428,7 +428,7 @@ class History:
 
     def _infants(self, period: Period, vaccines: Sequence[Vaccine]) -> Iterator[Event]:
         """A living child that turns one, for each vaccine of which it got dose 1 here."""
-        birthday, died = born_on(self.person) + YEAR_DAYS, days_of(self.person.died)
+        birthday, died = born_on(self.person) + YEAR_DAYS, fhir_date_range(self.person.died)
         is_dead = died[0].toordinal() <= birthday if died else bool(self.person.died)
         if is_dead or not period.has(birthday):
             return
@@ -439,7 +439,7 @@ class History:
                 marks = ("dose1",) if each.codes in third else ("dose1", "lacks3")
                 yield replace(each, count="infants", marks=marks)
 
-    def _doses(self, done: Sequence[Fact], vaccines: Sequence[Vaccine]) -> Iterator[Event]:
+    def _doses(self, done: Sequence[ReportFact], vaccines: Sequence[Vaccine]) -> Iterator[Event]:
         """Numbered as the vaccination card numbers them."""
         given = [each for each in done if each.what == "dose"]
         if not given:
@@ -449,7 +449,7 @@ class History:
             for each in self.of("dose")
             if each.day and each.mark != "weak"
         ]
-        born = days_of(self.person.birth)
+        born = fhir_date_range(self.person.birth)
         numbers: dict[tuple[str, bytes], str] = {}
         if born:
             birth, day = born[0] + (born[1] - born[0]) // 2, date.fromordinal(given[-1].day)
@@ -493,7 +493,7 @@ def cohort_days(period: Period, count: str) -> tuple[Period, int]:
     return period.earlier(6), period.earlier(3).last.toordinal() + 1
 
 
-def _without_needless_proposals(facts: list[Fact]) -> list[Fact]:
+def _without_needless_proposals(facts: list[ReportFact]) -> list[ReportFact]:
     """Count no proposal for an illness that its visit has coded; the register keeps the words."""
     ill = [each for each in facts if each.what == "illness" and each.visit]
     coded = {(e.visit, e.row, e.is_closed) for e in ill if not e.is_proposed}
@@ -501,7 +501,7 @@ def _without_needless_proposals(facts: list[Fact]) -> list[Fact]:
     return [replace(each, what="repeated") if each in needless else each for each in facts]
 
 
-def _process(visit: Fact, reported: Sequence[Fact]) -> Iterator[str]:
+def _process(visit: ReportFact, reported: Sequence[ReportFact]) -> Iterator[str]:
     """How complete a visit's record is, and how long the patient waited for it."""
     if any(each.what == "illness" for each in reported):
         yield "diagnosed"
@@ -514,7 +514,7 @@ def _process(visit: Fact, reported: Sequence[Fact]) -> Iterator[str]:
         yield from (f"within{most}" for most in WAITS if minutes <= most)
 
 
-def _confirmed(fact: Fact, test: Fact, row: ConceptRow) -> Fact:
+def _confirmed(fact: ReportFact, test: ReportFact, row: ConceptRow) -> ReportFact:
     """A closed test confirms no open illness: that would tell its result."""
     fits = fact.what == "illness" and not fact.is_proposed and test.day - fact.day in CONFIRMS_DAYS
     fits = fits and has_illness(row.about, fact.codes) and test.is_closed <= fact.is_closed
@@ -529,7 +529,7 @@ def has_name(row: ConceptRow, part: str) -> bool:
     )
 
 
-def illness_of(fact: Fact) -> str:
+def illness_of(fact: ReportFact) -> str:
     """What two records of one illness share: the category of ICD-10, or its range in ``_ONE``."""
     icd = next((code[:3] for code in fact.codes if code[0].isalpha()), "")
     icd = next((last for first, last in _ONE if first <= icd <= last), icd)

@@ -11,29 +11,33 @@ import msgspec
 
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.medical.care.vaccines import dose_of
-from p2pmed.medical.care.visits import FactKind, day_sent_on, facts_of, has_fever
+from p2pmed.medical.care.visits import DayFactKind, day_sent_on, facts_of, has_fever
 from p2pmed.medical.catalogue import (
-    Catalogue,
     Certainty,
+    ConceptCatalogue,
     Diagnosis,
     diagnosis_in,
-    is_test,
+    is_lab_test,
+    lab_result_in,
     reasons_in,
-    result_in,
     shipped_catalogue,
 )
-from p2pmed.medical.catalogue.diagnoses import REASON, is_cause_of_death
-from p2pmed.medical.catalogue.medicines import codes_of
+from p2pmed.medical.catalogue.diagnoses import VISIT_REASON_CODE, is_cause_of_death
+from p2pmed.medical.catalogue.medicines import codes_of_system
 from p2pmed.medical.catalogue.proposals import proposed_problems, proposed_test
-from p2pmed.medical.catalogue.results import LabResult, result_of
+from p2pmed.medical.catalogue.results import LabResult, lab_result_of
 from p2pmed.medical.catalogue.rows import OWN, ConceptRow
 from p2pmed.medical.catalogue.uncoded_words import MEDICINE, needs_code, read_by_name, waiting_in
-from p2pmed.medical.earlier.stored_english import value_in
-from p2pmed.medical.fhir.common_elements import own_codes, status_of
-from p2pmed.medical.fhir.display.codes import codes_in, concept_sentence, concept_text
+from p2pmed.medical.earlier.stored_english import value_in_stored_text
+from p2pmed.medical.fhir.common_elements import resource_codes, resource_status
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_sentence, concept_text
 from p2pmed.medical.fhir.display.no_allergy import none_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import is_of_another, is_over, stands_in_summary
+from p2pmed.medical.fhir.display.record_status import (
+    belongs_in_summary,
+    is_about_other_person,
+    is_no_longer_current,
+)
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.display.values import dosage_text
@@ -41,12 +45,19 @@ from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.meals import Meal, meal_marked
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.subject import names_own_patient
-from p2pmed.medical.patient.chart import TOLD_IN, Says, clues_in, days_of, is_cure, moment_of
+from p2pmed.medical.patient.chart import (
+    TOLD_IN,
+    Says,
+    fhir_date_range,
+    is_cure,
+    pregnancy_clues_in,
+    resource_moment_ms,
+)
 from p2pmed.medical.patient.importing import is_from_own_system
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.origins import NO_ORIGIN, origin_event_in, origin_in
+from p2pmed.medical.record.origins import NO_ORIGIN, origin_event_in, resource_origin
 from p2pmed.medical.supply.medicines import (
-    LIST,
+    MEDICINE_LIST_SYSTEM,
     MedicineResolver,
     allergens_in,
     given_in,
@@ -82,7 +93,7 @@ IS_DIAGNOSED: Final = """(kind = 'reason' AND EXISTS (SELECT 1 FROM report_diagn
 """SQL: a row of ``report_uncoded`` is a complaint whose visit has a diagnosis, so needs no code."""
 
 
-class Fact(Redacted, kw_only=True):
+class ReportFact(Redacted, kw_only=True):
     """One thing that a record says."""
 
     what: str
@@ -143,13 +154,13 @@ class Person(Redacted, kw_only=True):
 
 def ordinal(text: str) -> int:
     """Of a FHIR date; 0 unless it is one day."""
-    days = days_of(text)
+    days = fhir_date_range(text)
     return days[0].toordinal() if days and days[0] == days[1] else 0
 
 
 def born_on(person: Person) -> int:
     """The day of birth as an ordinal: the middle of an uncertain one, and 0 if it is unknown."""
-    return sum(day.toordinal() for day in days_of(person.birth) or ()) // 2
+    return sum(day.toordinal() for day in fhir_date_range(person.birth) or ()) // 2
 
 
 def person_in(patient: bytes, raw: bytes) -> Person:
@@ -166,22 +177,29 @@ def person_in(patient: bytes, raw: bytes) -> Person:
     )
 
 
-def facts_in(record: OpenedRecord, catalogue: Catalogue | None = None) -> Iterator[Fact]:
+def facts_in(
+    record: OpenedRecord, catalogue: ConceptCatalogue | None = None
+) -> Iterator[ReportFact]:
     """What a record says; nothing of one that was entered in error."""
     if record.type not in _TYPES and record.type != _REQUEST:
         return
     members, catalogue = parse_json(record.raw, "record"), catalogue or shipped_catalogue()
-    is_refuted = "refuted" in codes_in(members.get("verificationStatus"))
-    if not (stands_in_summary(members) or is_refuted) or is_of_another(members):
+    is_refuted = "refuted" in concept_codes(members.get("verificationStatus"))
+    if not (belongs_in_summary(members) or is_refuted) or is_about_other_person(members):
         return
     said = [*_said(catalogue, record, members)]
     if record.type != _REQUEST:
         said += _clues(catalogue, record, members)
         said += [
-            {"what": "uncoded", "mark": kind, "text": words, "codes": tuple(own_codes(members))}
+            {
+                "what": "uncoded",
+                "mark": kind,
+                "text": words,
+                "codes": tuple(resource_codes(members)),
+            }
             for kind, words in waiting_in(catalogue, members)
             if names_own_patient(members)
-            or not (kind == "reason" or is_over(members))  # an import's past
+            or not (kind == "reason" or is_no_longer_current(members))  # an import's past
         ]
     if not said:
         return
@@ -196,26 +214,26 @@ def facts_in(record: OpenedRecord, catalogue: Catalogue | None = None) -> Iterat
         "written_ms": record.written_ms,
         "here": is_here,
         "is_imported": record.ours and not is_own,
-        "at": moment_of(members),
+        "at": resource_moment_ms(members),
         "visit": _visit_in(members),
         "is_closed": record.category in CLOSED or is_restricted,
     }
     for each in said:
-        yield from _with_first_diagnosis(Fact(**(shared | each)), members)
+        yield from _with_first_diagnosis(ReportFact(**(shared | each)), members)
 
 
 def _visit_in(members: Mapping[str, Any]) -> str:
     """The id of the Encounter that a record names, or of the visit that it follows."""
-    return origin_in(members).follows or origin_event_in(members).rpartition(":")[2]
+    return resource_origin(members).follows or origin_event_in(members).rpartition(":")[2]
 
 
-def _with_first_diagnosis(fact: Fact, members: Mapping[str, Any]) -> Iterator[Fact]:
+def _with_first_diagnosis(fact: ReportFact, members: Mapping[str, Any]) -> Iterator[ReportFact]:
     """Yield a fact, so that a diagnosis sorts after the other facility's one that it continues.
 
     Both may have the same day, and no hour. The receiver gets a fact for the sender's diagnosis,
     which no view of its own has.
     """
-    origin = origin_in(members) if fact.what == "illness" else NO_ORIGIN
+    origin = resource_origin(members) if fact.what == "illness" else NO_ORIGIN
     if not (day := ordinal(origin.first_diagnosed)):
         yield fact
     elif fact.here:
@@ -230,11 +248,11 @@ def _with_first_diagnosis(fact: Fact, members: Mapping[str, Any]) -> Iterator[Fa
 
 
 def _clues(
-    catalogue: Catalogue, record: OpenedRecord, members: Mapping[str, Any]
+    catalogue: ConceptCatalogue, record: OpenedRecord, members: Mapping[str, Any]
 ) -> Iterator[dict[str, Any]]:
-    is_care = record.type != "Procedure" and not is_test(members)
-    is_care &= record.type != "Encounter" or status_of(members) == "finished"
-    for clue in clues_in(record.id, members, catalogue):
+    is_care = record.type != "Procedure" and not is_lab_test(members)
+    is_care &= record.type != "Encounter" or resource_status(members) == "finished"
+    for clue in pregnancy_clues_in(record.id, members, catalogue):
         mark = "contact" if is_care and clue.says is Says.PREGNANT else clue.outcome
         numbers = int(clue.says), clue.moment, clue.begun
         yield {"what": "clue", "day": clue.day, "mark": mark, "numbers": numbers}
@@ -246,7 +264,7 @@ def _as_later(visit: dict[str, Any], follows: str) -> dict[str, Any]:
 
 
 def _proposed_rows(
-    catalogue: Catalogue, meant: Diagnosis, condition: Mapping[str, Any]
+    catalogue: ConceptCatalogue, meant: Diagnosis, condition: Mapping[str, Any]
 ) -> list[ConceptRow]:
     """The illnesses as which an uncoded diagnosis counts until somebody codes it."""
     waits = meant.waits and not meant.codes and needs_code(catalogue, condition)
@@ -254,19 +272,19 @@ def _proposed_rows(
 
 
 def _said(
-    catalogue: Catalogue, record: OpenedRecord, members: Mapping[str, Any]
+    catalogue: ConceptCatalogue, record: OpenedRecord, members: Mapping[str, Any]
 ) -> Iterator[dict[str, Any]]:
-    if record.type == "Encounter" and status_of(members) == "finished":
+    if record.type == "Encounter" and resource_status(members) == "finished":
         codes = _codes(*reasons_in(catalogue, members))
         reasons = ", ".join(
             filter(None, map(concept_text, json_objects(members.get("reasonCode"))))
         )
         visit, start = text_or_empty(members.get("id")), (members.get("period") or {}).get("start")
-        at = moment_of({"effectiveDateTime": start})
-        end = moment_of({"effectiveDateTime": (members.get("period") or {}).get("end")})
+        at = resource_moment_ms({"effectiveDateTime": start})
+        end = resource_moment_ms({"effectiveDateTime": (members.get("period") or {}).get("end")})
         waited = ((end - at) / 60_000,) if 0 < at <= end else ()
         said = {"what": "visit", "visit": visit, "codes": codes, "at": at, "numbers": waited}
-        yield _as_later(said | {"text": reasons}, origin_in(members).follows)
+        yield _as_later(said | {"text": reasons}, resource_origin(members).follows)
         yield from (e | {"visit": visit, "at": at} for e in _proposed_reasons(catalogue, members))
     elif record.type == "Condition":
         meant = diagnosis_in(catalogue, members)
@@ -298,8 +316,8 @@ def _said(
         yield {"what": "referral"}
     elif record.type in _MEDICINES:
         yield from _medicine(catalogue, record, members)
-    elif record.type == "AllergyIntolerance" and stands_in_summary(members):
-        code, is_none = members.get("code"), is_over(members) or none_of(members)
+    elif record.type == "AllergyIntolerance" and belongs_in_summary(members):
+        code, is_none = members.get("code"), is_no_longer_current(members) or none_of(members)
         if concept_text(code) and not (
             is_none or OWN in str(code) or allergens_in(code, {}, catalogue)
         ):
@@ -311,7 +329,9 @@ def _said(
             yield {"what": "dose", "codes": codes, "text": dose.name, "mark": mark}
 
 
-def _proposed_reasons(catalogue: Catalogue, members: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+def _proposed_reasons(
+    catalogue: ConceptCatalogue, members: Mapping[str, Any]
+) -> Iterator[dict[str, Any]]:
     waiting = (each.words for each in reasons_in(catalogue, members) if each.waits)
     rows = (row for words in waiting for row in proposed_problems(catalogue, words, is_reason=True))
     if codes := tuple(code for row in rows for code in _row_codes(row)):
@@ -323,13 +343,13 @@ def _row_codes(row: ConceptRow) -> tuple[str, ...]:
 
 
 def _is_on_paper(request: Mapping[str, Any]) -> bool:
-    return bool(value_in(concept_sentence(request.get("code")), "request", "hospital"))
+    return bool(value_in_stored_text(concept_sentence(request.get("code")), "request", "hospital"))
 
 
 def _medicine(
-    catalogue: Catalogue, record: OpenedRecord, members: Mapping[str, Any]
+    catalogue: ConceptCatalogue, record: OpenedRecord, members: Mapping[str, Any]
 ) -> Iterator[dict[str, Any]]:
-    concept, status = members.get(MEDICINE), status_of(members)
+    concept, status = members.get(MEDICINE), resource_status(members)
     text, substances = (
         concept_text(concept),
         MedicineResolver({}, catalogue).medicine(concept).substances,
@@ -337,19 +357,22 @@ def _medicine(
     dosage = members.get("dosageInstruction")
     waits = text and not (substances or first_term(dosage_text(dosage), "formula"))
     if is_given := record.type in _GIVEN and status == "completed":
-        codes = (*codes_in(concept), *substances)
+        codes = (*concept_codes(concept), *substances)
         reported = {"what": "given", "codes": codes, "text": text, "mark": "waits" if waits else ""}
-        name = "".join(codes_of(concept, LIST)[:1]) or (given_in(members) or [""])[0]
+        name = (
+            "".join(codes_of_system(concept, MEDICINE_LIST_SYSTEM)[:1])
+            or (given_in(members) or [""])[0]
+        )
         yield reported | {"not_deducted": None if is_deducted(members) else name}
     if waits and (status == "active" or (is_given and names_own_patient(members))):
         yield {"what": "uncoded", "mark": "medicine", "text": medicine_name(text), "here": False}
 
 
 def _observed(
-    catalogue: Catalogue, record: OpenedRecord, members: Mapping[str, Any]
+    catalogue: ConceptCatalogue, record: OpenedRecord, members: Mapping[str, Any]
 ) -> Iterator[dict[str, Any]]:
-    codes = tuple(own_codes(members))
-    if REASON in codes:
+    codes = tuple(resource_codes(members))
+    if VISIT_REASON_CODE in codes:
         yield {"what": "reason", "codes": _codes(*reasons_in(catalogue, members))}
         yield from _proposed_reasons(catalogue, members)
     elif (test := _test_in(catalogue, members)) and test.said and test.was_done:
@@ -373,29 +396,29 @@ def _observed(
     else:
         if has_fever(members):
             yield {"what": "fever", "codes": (FEVER,)}
-        if not _VITALS.isdisjoint(codes) and status_of(members) != "preliminary":
+        if not _VITALS.isdisjoint(codes) and resource_status(members) != "preliminary":
             for each in facts_of(record.raw, record=record.id, told=0, mine=True):
                 is_vital = each.code in ("upper", "lower", "temperature")
-                if each.what is FactKind.MEASURED and is_vital and each.value:
+                if each.what is DayFactKind.MEASURED and is_vital and each.value:
                     yield {"what": each.code, "numbers": (float(each.value),)}
 
 
-def _as_typed(catalogue: Catalogue, test: LabResult, members: Mapping[str, Any]) -> str:
+def _as_typed(catalogue: ConceptCatalogue, test: LabResult, members: Mapping[str, Any]) -> str:
     """A result in its writer's unit, which a note keeps if the value was converted."""
     if test.row is None or test.value is None:
         return test.said
     notes = (text_or_empty(each.get("text")) for each in json_objects(members.get("note")))
-    same = (e for e in notes if result_of(catalogue, test.row, e).value == test.value)
+    same = (e for e in notes if lab_result_of(catalogue, test.row, e).value == test.value)
     return next(same, test.said)
 
 
-def _test_in(catalogue: Catalogue, members: Mapping[str, Any]) -> LabResult | None:
+def _test_in(catalogue: ConceptCatalogue, members: Mapping[str, Any]) -> LabResult | None:
     """A laboratory's result; without any category, a known test that is answered in words."""
-    if is_test(members):
-        return result_in(catalogue, members)
+    if is_lab_test(members):
+        return lab_result_in(catalogue, members)
     if members.get("category") or "valueQuantity" in members:
         return None
-    return test if (test := result_in(catalogue, members)).row and not test.is_bare else None
+    return test if (test := lab_result_in(catalogue, members)).row and not test.is_bare else None
 
 
 def _codes(*meant: Diagnosis) -> tuple[str, ...]:
@@ -403,7 +426,7 @@ def _codes(*meant: Diagnosis) -> tuple[str, ...]:
     return tuple(code.replace(".", "") for each in meant for code in each.codes)
 
 
-def found_in(fact: Fact) -> str | None:
+def found_in(fact: ReportFact) -> str | None:
     """An illness's codes, or ``POSITIVE``: by this the cases of an outbreak are looked up."""
     if fact.what == "illness":
         return " ".join(fact.codes)
@@ -419,13 +442,13 @@ def _coding_rows(record: OpenedRecord) -> Iterator[Row]:
         yield "report_further", origin[1].decode()
 
 
-def _transfers(record: OpenedRecord) -> Iterator[Fact]:
+def _transfers(record: OpenedRecord) -> Iterator[ReportFact]:
     """Yield a fact if this facility answered a danger sign with *Sent to hospital*."""
     if record.type != "Flag" or not record.ours:
         return
     members = parse_json(record.raw, "record")
-    if status_of(members) == "inactive" and (answered := ordinal(day_sent_on(members))):
-        yield Fact(
+    if resource_status(members) == "inactive" and (answered := ordinal(day_sent_on(members))):
+        yield ReportFact(
             what="transfer",
             day=ordinal(occurred_day(members)),
             record=record.id,
@@ -441,8 +464,12 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     yield from _coding_rows(record)
     if record.type == "Patient":
         person = person_in(record.patient, record.raw)
-        first, last = (day.toordinal() for day in days_of(person.died) or (date.min, date.min))
-        undated_ms = record.corrected_ms if person.died and not days_of(person.died) else None
+        first, last = (
+            day.toordinal() for day in fhir_date_range(person.died) or (date.min, date.min)
+        )
+        undated_ms = (
+            record.corrected_ms if person.died and not fhir_date_range(person.died) else None
+        )
         born = born_on(person)
         yield "report_person", first, last, undated_ms, born, msgspec.msgpack.encode(person)
     facts = [*facts_in(record), *_transfers(record)]
@@ -464,7 +491,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     yield from _source_rows(record, facts)
 
 
-def _source_rows(record: OpenedRecord, facts: list[Fact]) -> Iterator[Row]:
+def _source_rows(record: OpenedRecord, facts: list[ReportFact]) -> Iterator[Row]:
     """Keep a record whose words may be coded, or mean something else by a place's own rows."""
     has_names = record.ours and record.type in ("Condition", "Encounter") and facts
     named = (
@@ -475,7 +502,7 @@ def _source_rows(record: OpenedRecord, facts: list[Fact]) -> Iterator[Row]:
         yield "report_source", facts[0].day, msgspec.msgpack.encode(record)
 
 
-FACTS: Final = View(
+REPORT_FACTS_VIEW: Final = View(
     name="reports",
     version=26,
     tables={

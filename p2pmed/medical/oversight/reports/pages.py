@@ -31,7 +31,7 @@ from p2pmed.medical.pages.storeroom import (
     add_storeroom_page,
     button_result,
 )
-from p2pmed.medical.pages.today import choice
+from p2pmed.medical.pages.today import parse_form_choice
 from p2pmed.sentences import say
 
 PATIENCE_S: Final = 5.0
@@ -217,7 +217,7 @@ def add_coding(site: Site) -> None:
                 text,
                 rows,
                 kind=kind,
-                certainty=choice(Certainty, sure) if sure else None,
+                certainty=parse_form_choice(Certainty, sure) if sure else None,
                 patient=patient,
                 keep="keep" in form,
             )

@@ -16,12 +16,17 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.views import OpenedRecord
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.prescriptions import prescribed_here
-from p2pmed.medical.care.referrals import ANSWERS, SENT
-from p2pmed.medical.catalogue import PROBLEMS, Catalogue, shipped_catalogue, typed_diagnosis
+from p2pmed.medical.care.referrals import ANSWERS, REFERRALS_VIEW
+from p2pmed.medical.catalogue import (
+    PROBLEM_KINDS,
+    ConceptCatalogue,
+    shipped_catalogue,
+    typed_diagnosis,
+)
 from p2pmed.medical.catalogue.choices import typed
 from p2pmed.medical.catalogue.lookup import standard_codes
-from p2pmed.medical.catalogue.results import TESTS
-from p2pmed.medical.catalogue.suitability import Who
+from p2pmed.medical.catalogue.results import TEST_KINDS
+from p2pmed.medical.catalogue.suitability import SexAndAge
 from p2pmed.medical.catalogue.topics import explains_itself
 from p2pmed.medical.catalogue.uncoded_words import waiting_in
 from p2pmed.medical.clinic_time import clinic_today, clock_time
@@ -32,11 +37,11 @@ from p2pmed.medical.oversight.reports.answers import NotCounted, RegisterLine
 from p2pmed.medical.oversight.reports.definitions import has_illness
 from p2pmed.medical.oversight.reports.events import YEAR_DAYS, Event, History, cohort_days
 from p2pmed.medical.oversight.reports.facts import (
-    FACTS,
     IS_DIAGNOSED,
     POSITIVE,
-    Fact,
+    REPORT_FACTS_VIEW,
     Person,
+    ReportFact,
     facts_in,
     found_in,
     person_in,
@@ -70,7 +75,7 @@ AT_ONCE: Final = 4
 """People who are counted before other tasks get their turn."""
 HIDDEN: Final = "***"
 """Stands in a register for a closed entry: a register is printed, and lies about."""
-_FACT: Final = msgspec.msgpack.Decoder(Fact)
+_FACT: Final = msgspec.msgpack.Decoder(ReportFact)
 _PERSON: Final = msgspec.msgpack.Decoder(Person)
 _SOURCE: Final = msgspec.msgpack.Decoder(OpenedRecord)
 _IN_DAYS: Final = (
@@ -83,7 +88,7 @@ async def refresh(node: _ReadingContext, patience_s: float | None) -> int:
     """Bring the view up to date; returns how many patients are still unread."""
     await node.catch_up()
     await node.codes.current()
-    return await node.views.refresh(FACTS, patience_s=patience_s)
+    return await node.views.refresh(REPORT_FACTS_VIEW, patience_s=patience_s)
 
 
 async def not_counted(
@@ -94,13 +99,13 @@ async def not_counted(
     since, until = _begins_ms(node, period, 0), _begins_ms(node, period, 1)
     sql = """SELECT count(DISTINCT record) FROM report_fact
         WHERE here = 1 AND day = 0 AND written_ms >= ?"""
-    [(undated,)] = node.views.query(FACTS, sql, (since,))
+    [(undated,)] = node.views.query(REPORT_FACTS_VIEW, sql, (since,))
     undated += _vague_deaths(node, period) + _undated_deaths(node, since)
     lists = (each for each in node.phones.lists().lists if each.state in ("taken", "over"))
     out = sum(each.made < until and each.until >= since for each in lists)
     waiting = sum(since <= each.at < until for each in (await node.phones.waiting()).waiting)
     # A closed record's own day is sealed, so any later one may be a late entry for the period.
-    closed = node.views.closed(FACTS, since_ms=since, ours=True)
+    closed = node.views.closed(REPORT_FACTS_VIEW, since_ms=since, ours=True)
     left_out = [fact async for _, fact in uncounted(node, period, illness) if not fact.is_unclear]
     answers = await returned_uncoded(node, _written_for(node, period))
     returned = [fact for _, fact in answers if fact.here and period.has(fact.day)]
@@ -117,15 +122,15 @@ async def not_counted(
 
 async def uncounted(
     node: _ReadingContext, period: Period, illness: Sequence[str] = ()
-) -> AsyncIterator[tuple[Person, Fact]]:
+) -> AsyncIterator[tuple[Person, ReportFact]]:
     """What may be a case of the period and counts as none, each with its person."""
     sql = """SELECT person FROM report_imported CROSS JOIN registration USING (patient)
         WHERE day BETWEEN ?1 AND ?2 UNION
         SELECT person FROM report_fact CROSS JOIN registration USING (patient)
         WHERE here = 1 AND found = ?3 AND day BETWEEN ?1 AND ?2"""
     requested = period.first.toordinal(), period.last.toordinal(), POSITIVE
-    people: dict[bytes, list[Fact]] = {
-        who: [] for (who,) in node.views.query(FACTS, sql, requested)
+    people: dict[bytes, list[ReportFact]] = {
+        who: [] for (who,) in node.views.query(REPORT_FACTS_VIEW, sql, requested)
     }
     returned = await _returned(node, period)
     async for history in _histories(node, _joined(people, returned), ()):
@@ -133,17 +138,17 @@ async def uncounted(
             yield history.person, fact
 
 
-def who_of(node: Records, patients: Sequence[bytes]) -> Who:
+def who_of(node: Records, patients: Sequence[bytes]) -> SexAndAge:
     """The sex and age that fit all of several patients, at any time of the last year."""
-    found, day = list[Who](), clinic_today(node)
+    found, day = list[SexAndAge](), clinic_today(node)
     for patient in patients:
         rows = node.views.query(
-            FACTS, "SELECT who FROM report_person WHERE patient = ?", (patient,)
+            REPORT_FACTS_VIEW, "SELECT who FROM report_person WHERE patient = ?", (patient,)
         )
         person = _PERSON.decode(rows[0][0]) if rows else Person(patient=patient)
         age = age_of(person.birth, day)
-        found.append(Who(person.gender, max(0, age.youngest - 12), age.oldest))
-    return Who.any_of(found)
+        found.append(SexAndAge(person.gender, max(0, age.youngest - 12), age.oldest))
+    return SexAndAge.any_of(found)
 
 
 def _written_for(node: Records, period: Period) -> tuple[int, int]:
@@ -158,7 +163,7 @@ def _answered(node: Records, span: tuple[int, int]) -> list[bytes]:
     return list(dict.fromkeys(who for who, author in rows if is_of_this_place(node.desk, author)))
 
 
-async def returned_uncoded(node: Records, span: tuple[int, int]) -> list[tuple[bytes, Fact]]:
+async def returned_uncoded(node: Records, span: tuple[int, int]) -> list[tuple[bytes, ReportFact]]:
     """The words that wait to be coded in the answers about ``_answered``, with their patients."""
     found = []
     for patient in _answered(node, span):
@@ -174,15 +179,15 @@ async def returned_uncoded(node: Records, span: tuple[int, int]) -> list[tuple[b
     return found
 
 
-async def _returned(node: Records, period: Period) -> dict[bytes, list[Fact]]:
+async def _returned(node: Records, period: Period) -> dict[bytes, list[ReportFact]]:
     """By person, the diagnoses and tests that this facility wrote under a referral's key.
 
     No view has them. They are opened for patients with such an entry since the period began.
     """
-    found: dict[bytes, list[Fact]] = {}
+    found: dict[bytes, list[ReportFact]] = {}
     for patient in _answered(node, _written_for(node, period)):
         known = node.views.query(
-            FACTS, "SELECT person FROM registration WHERE patient = ?", (patient,)
+            REPORT_FACTS_VIEW, "SELECT person FROM registration WHERE patient = ?", (patient,)
         )
         facts = [e for e in await node.hooks.returned_facts(patient) if e.what != "uncoded"]
         found.setdefault(known[0][0] if known else patient, []).extend(facts)
@@ -190,8 +195,8 @@ async def _returned(node: Records, period: Period) -> dict[bytes, list[Fact]]:
 
 
 def _joined(
-    people: dict[bytes, list[Fact]], more: dict[bytes, list[Fact]]
-) -> dict[bytes, list[Fact]]:
+    people: dict[bytes, list[ReportFact]], more: dict[bytes, list[ReportFact]]
+) -> dict[bytes, list[ReportFact]]:
     return people | {person: [*people.get(person, ()), *facts] for person, facts in more.items()}
 
 
@@ -211,7 +216,9 @@ def uncoded(
         ORDER BY kind IN ('reason', 'medicine'), max(day) DESC, words"""
     catalogue, found = node.codes.catalogue(), Counter[tuple[str, str]]()
     medicines = node.medicines.resolver()
-    for kind, words, codes, count, is_closed, is_diagnosed in node.views.query(FACTS, sql, days):
+    for kind, words, codes, count, is_closed, is_diagnosed in node.views.query(
+        REPORT_FACTS_VIEW, sql, days
+    ):
         concept = {"text": words, "coding": [{"code": each} for each in codes.split()]}
         if kind == "allergy":
             waits = not medicines.allergen(concept).substances
@@ -221,7 +228,10 @@ def uncoded(
             row = typed(catalogue, kind, words).row
             waits = bool(row and row.secret and not is_closed)
         elif not (waits := catalogue is shipped_catalogue()):
-            meant, kinds = typed(catalogue, kind, words), TESTS if kind == "test" else PROBLEMS
+            meant, kinds = (
+                typed(catalogue, kind, words),
+                TEST_KINDS if kind == "test" else PROBLEM_KINDS,
+            )
             row, waits = meant.row, meant.waits
             if any(standard_codes(concept)) and not shipped_catalogue().row_in(concept, kinds):
                 row = catalogue.row_in(concept, kinds)  # another program's code
@@ -232,30 +242,36 @@ def uncoded(
     return found
 
 
-def _needs_no_code(catalogue: Catalogue, kind: str, text: str, is_diagnosed: bool) -> bool:
+def _needs_no_code(catalogue: ConceptCatalogue, kind: str, text: str, is_diagnosed: bool) -> bool:
     return is_diagnosed or (kind == "reason" and explains_itself(catalogue, text))
 
 
-def _has_unread(node: Records, catalogue: Catalogue, kind: str, text: str) -> bool:
+def _has_unread(node: Records, catalogue: ConceptCatalogue, kind: str, text: str) -> bool:
     """Whether a record with these words waits although its code has a row by now."""
     sql = """SELECT source FROM report_uncoded CROSS JOIN report_source USING (record)
         WHERE kind = ? AND words = ?"""
-    sources = (_SOURCE.decode(raw).raw for (raw,) in node.views.query(FACTS, sql, (kind, text)))
+    sources = (
+        _SOURCE.decode(raw).raw for (raw,) in node.views.query(REPORT_FACTS_VIEW, sql, (kind, text))
+    )
     return any(any(waiting_in(catalogue, parse_json(raw, "record"))) for raw in sources)
 
 
 def source_of(node: Records, record: bytes) -> bytes | None:
     """The FHIR resource of a record that waits to be coded."""
-    rows = node.views.query(FACTS, "SELECT source FROM report_source WHERE record = ?", (record,))
+    rows = node.views.query(
+        REPORT_FACTS_VIEW, "SELECT source FROM report_source WHERE record = ?", (record,)
+    )
     return _SOURCE.decode(rows[0][0]).raw if rows else None
 
 
 def _reread(
-    node: Records, catalogue: Catalogue, where: str, values: Sequence[object]
-) -> Iterator[tuple[bytes, Fact]]:
+    node: Records, catalogue: ConceptCatalogue, where: str, values: Sequence[object]
+) -> Iterator[tuple[bytes, ReportFact]]:
     """Facts that this place's own rows and names may change, each with its person."""
     if catalogue is not shipped_catalogue():
-        for person, raw in node.views.query(FACTS, f"SELECT person, source {where}", values):
+        for person, raw in node.views.query(
+            REPORT_FACTS_VIEW, f"SELECT person, source {where}", values
+        ):
             yield from ((person, each) for each in facts_in(_SOURCE.decode(raw), catalogue))
 
 
@@ -265,7 +281,7 @@ def _vague_deaths(node: Records, period: Period) -> int:
         FROM report_person CROSS JOIN registration USING (patient)
         WHERE died_by >= ?1 GROUP BY person) WHERE died <= ?2 AND (died < ?1 OR died_by > ?2)"""
     days = period.first.toordinal(), period.last.toordinal()
-    return int(node.views.query(FACTS, sql, days)[0][0])
+    return int(node.views.query(REPORT_FACTS_VIEW, sql, days)[0][0])
 
 
 def _undated_deaths(node: Records, since_ms: int) -> int:
@@ -274,7 +290,7 @@ def _undated_deaths(node: Records, since_ms: int) -> int:
         USING (patient) WHERE undated_ms >= ? AND NOT EXISTS (
             SELECT 1 FROM registration CROSS JOIN report_person USING (patient)
             WHERE person = one.person AND +died_by > 1)"""
-    return int(node.views.query(FACTS, sql, (since_ms,))[0][0])
+    return int(node.views.query(REPORT_FACTS_VIEW, sql, (since_ms,))[0][0])
 
 
 def _begins_ms(node: Records, period: Period, after: int) -> int:
@@ -294,10 +310,14 @@ async def histories(
         WHERE here = 1 AND day BETWEEN ?1 AND ?2 UNION
         SELECT person FROM report_person CROSS JOIN registration USING (patient)
         WHERE died_by BETWEEN ?1 AND ?2"""
-    people: dict[bytes, list[Fact]] = {person: [] for (person,) in query(FACTS, sql, (first, last))}
+    people: dict[bytes, list[ReportFact]] = {
+        person: [] for (person,) in query(REPORT_FACTS_VIEW, sql, (first, last))
+    }
     people |= {person: [] for person in _followed(node, period, lines)}
     for patient, fact in _referrals(node, period):
-        found = query(FACTS, "SELECT person FROM registration WHERE patient = ?", (patient,))
+        found = query(
+            REPORT_FACTS_VIEW, "SELECT person FROM registration WHERE patient = ?", (patient,)
+        )
         people.setdefault(found[0][0] if found else patient, []).append(fact)
     async for history in _histories(node, _joined(people, await _returned(node, period)), lines):
         yield history
@@ -318,8 +338,8 @@ async def histories_with(
         ) FROM seen WHERE found IS NOT NULL) SELECT found FROM seen"""
     sql = """SELECT person FROM report_fact CROSS JOIN registration USING (patient)
         WHERE here = 1 AND found = ? AND day BETWEEN ? AND ?"""
-    wanted = [found for (found,) in query(FACTS, each_once, ()) if fits(found)]
-    people = [who for found in wanted for (who,) in query(FACTS, sql, (found, *days))]
+    wanted = [found for (found,) in query(REPORT_FACTS_VIEW, each_once, ()) if fits(found)]
+    people = [who for found in wanted for (who,) in query(REPORT_FACTS_VIEW, sql, (found, *days))]
     again = _reread(node, node.codes.catalogue(), _IN_DAYS, days)
     people += (who for who, fact in again if fits(found_in(fact)))
     some = _joined({person: [] for person in people}, await _returned(node, period))
@@ -328,13 +348,15 @@ async def histories_with(
 
 
 async def _histories(
-    node: _ReadingContext, people: dict[bytes, list[Fact]], lines: Sequence[Line]
+    node: _ReadingContext, people: dict[bytes, list[ReportFact]], lines: Sequence[Line]
 ) -> AsyncIterator[History]:
     sql = f"SELECT fact {_OF_PERSON.format('report_fact')}"
     sources = _OF_PERSON.format("report_source")
     catalogue, tables = node.codes.catalogue(), node.medicines.tables
     for number, (person, facts) in enumerate(people.items(), 1):
-        facts += [_FACT.decode(raw) for (raw,) in node.views.query(FACTS, sql, (person,))]
+        facts += [
+            _FACT.decode(raw) for (raw,) in node.views.query(REPORT_FACTS_VIEW, sql, (person,))
+        ]
         again = [fact for _, fact in _reread(node, catalogue, sources, (person,))]
         records = {each.record for each in again}
         facts = [*(each for each in facts if each.record not in records), *again]
@@ -347,7 +369,7 @@ async def _histories(
             await yield_to_loop()
 
 
-def _as_first_saved(node: Records, fact: Fact) -> Fact:
+def _as_first_saved(node: Records, fact: ReportFact) -> ReportFact:
     """Add when a corrected visit was first saved, since a correction is no late entry."""
     is_corrected = fact.what == "visit" and fact.record != fact.first
     return replace(fact, saved_ms=finished_ms(node, fact.record)) if is_corrected else fact
@@ -362,7 +384,7 @@ def _is_taken_back(node: Records, record: bytes) -> bool:
     return row is not None and (row.retracted or bool(row.superseded_by))
 
 
-def _as_made_up(node: Records, person: bytes, facts: list[Fact]) -> list[Fact]:
+def _as_made_up(node: Records, person: bytes, facts: list[ReportFact]) -> list[ReportFact]:
     """In a practice network, a visit from before the patient's registration is part of the made-up
     past, and counts as written when it took place.
     """
@@ -393,13 +415,13 @@ def _followed(node: ReportsContext, period: Period, lines: Sequence[Line]) -> It
         sql = """SELECT person FROM report_person CROSS JOIN registration USING (patient)
             WHERE born BETWEEN ? AND ?"""
         born = [day.toordinal() - YEAR_DAYS for day in (period.first, period.last)]
-        yield from (person for (person,) in node.views.query(FACTS, sql, born))
+        yield from (person for (person,) in node.views.query(REPORT_FACTS_VIEW, sql, born))
     if codes := [code for line in lines if line.count == "cohort6" for code in line.codes]:
         sql = """SELECT person, fact FROM report_fact CROSS JOIN registration USING (patient)
             WHERE here = 1 AND day BETWEEN ? AND ?"""
         then, _ = cohort_days(period, "cohort6")
         days = then.first.toordinal(), then.last.toordinal()
-        rows = node.views.query(FACTS, sql, days)
+        rows = node.views.query(REPORT_FACTS_VIEW, sql, days)
         again = _reread(node, node.codes.catalogue(), _IN_DAYS, days)
         yield from (who for who, fact in again if has_illness(codes, fact.codes))
         yield from (who for who, raw in rows if has_illness(codes, _FACT.decode(raw).codes))
@@ -408,7 +430,10 @@ def _followed(node: ReportsContext, period: Period, lines: Sequence[Line]) -> It
 def person_of(node: Records, person: bytes) -> Person:
     """Who somebody is, under all registrations."""
     sql = f"SELECT who {_OF_PERSON.format('report_person')} ORDER BY patient, record"
-    return _one([_PERSON.decode(raw) for (raw,) in node.views.query(FACTS, sql, (person,))], person)
+    return _one(
+        [_PERSON.decode(raw) for (raw,) in node.views.query(REPORT_FACTS_VIEW, sql, (person,))],
+        person,
+    )
 
 
 def _one(known: list[Person], patient: bytes) -> Person:
@@ -420,17 +445,17 @@ def _one(known: list[Person], patient: bytes) -> Person:
     return replace(known[0], birth=birth, died=died, gender=sexes.pop() if len(sexes) == 1 else "")
 
 
-def _referrals(node: Records, period: Period) -> Iterator[tuple[bytes, Fact]]:
+def _referrals(node: Records, period: Period) -> Iterator[tuple[bytes, ReportFact]]:
     desk, since, until = node.desk, _begins_ms(node, period, 0), _begins_ms(node, period, 1)
     sql = """SELECT id FROM referral WHERE sender = ?1 AND sent_ms BETWEEN ?2 AND ?3
         UNION SELECT id FROM referral WHERE sender = ?1 AND sent_ms = -1"""
-    for (sent,) in node.views.query(SENT, sql, (own_place(desk), since, until)):
+    for (sent,) in node.views.query(REFERRALS_VIEW, sql, (own_place(desk), since, until)):
         entry = desk.find(sent)
         if entry is not None and since <= (wall := entry.envelope.wall) < until:
             near = wall // DAY_MS
             day = max(e for e in (near - 1, near, near + 1) if desk.days.begins_ms(e) <= wall)
             day += DAY_ZERO.toordinal()
-            fact = Fact(
+            fact = ReportFact(
                 what="referral", day=day, record=sent, first=sent, written_ms=wall, here=True
             )
             yield entry.envelope.subject, fact
@@ -440,9 +465,9 @@ async def paper_referrals(
     node: Records, day: date, days: int, patience_s: float
 ) -> list[tuple[bytes, date]]:
     """The patients and days of the letters on paper of the ``days`` up to ``day``."""
-    await node.views.refresh(FACTS, patience_s=patience_s)
+    await node.views.refresh(REPORT_FACTS_VIEW, patience_s=patience_s)
     sql = "SELECT patient, fact FROM report_fact WHERE here = 1 AND day >= ? ORDER BY day DESC"
-    rows = node.views.query(FACTS, sql, (day.toordinal() - days,))
+    rows = node.views.query(REPORT_FACTS_VIEW, sql, (day.toordinal() - days,))
     facts = ((patient, _FACT.decode(raw)) for patient, raw in rows)
     return [(who, date.fromordinal(fact.day)) for who, fact in facts if fact.what == "referral"]
 
@@ -454,7 +479,9 @@ def prescribed_at(node: ReportsContext, history: History) -> dict[bytes, list[st
     """
     sql = """SELECT patient FROM registration
         WHERE person IN (SELECT person FROM registration WHERE patient = ?)"""
-    patients = [each for (each,) in node.views.query(FACTS, sql, (history.person.patient,))]
+    patients = [
+        each for (each,) in node.views.query(REPORT_FACTS_VIEW, sql, (history.person.patient,))
+    ]
     with reads_to("select"):
         lines = sorted(line for each in patients for line in prescribed_here(node, each))
     visits = sorted((e for e in history.of("visit") if e.here), key=lambda each: each.written_ms)
@@ -467,7 +494,7 @@ def prescribed_at(node: ReportsContext, history: History) -> dict[bytes, list[st
     return found
 
 
-def _main_diagnosis_first(node: Records, facts: list[Fact]) -> list[Fact]:
+def _main_diagnosis_first(node: Records, facts: list[ReportFact]) -> list[ReportFact]:
     """Sort a visit's facts as they were entered, if it has several diagnoses."""
     if sum(each.what == "illness" for each in facts) < 2:
         return facts
@@ -480,7 +507,7 @@ def register_line(
     event: Event,
     row: Line | None,
     prescribed: Mapping[bytes, Sequence[str]],
-) -> tuple[RegisterLine, list[Fact]]:
+) -> tuple[RegisterLine, list[ReportFact]]:
     """The visit at which something happened, and the facts that the line shows.
 
     A line that is behind the number of ``row`` because of a closed entry has no name: the row's
@@ -525,33 +552,33 @@ def register_line(
     return line, [*filter(None, [visit]), *shown, *(why if is_secret else ())]
 
 
-def _reason(visit: Fact | None, diagnoses: str) -> str:
+def _reason(visit: ReportFact | None, diagnoses: str) -> str:
     """A visit's open reasons, in place of a diagnosis. A restricted one is a record of its own."""
     return visit.text if visit and not (diagnoses or visit.is_closed) else ""
 
 
-def _measured(said: Sequence[Fact], visit: Fact | None, *parts: str) -> str:
+def _measured(said: Sequence[ReportFact], visit: ReportFact | None, *parts: str) -> str:
     """The visit's own readings. The last that was taken apart from it only fills a gap."""
     found = [each for each in said if each.what in parts and not each.is_closed]
     own = [each for each in found if visit and _is_of(each, visit)]
-    readings = dict[bytes, dict[str, Fact]]()
+    readings = dict[bytes, dict[str, ReportFact]]()
     for each in sorted(own or found, key=lambda each: each.at):
         readings.setdefault(each.record if own else b"", {})[each.what] = each
     return "; ".join(_reading(e, parts, is_repeated=len(readings) > 1) for e in readings.values())
 
 
-def _is_of(fact: Fact, visit: Fact) -> bool:
+def _is_of(fact: ReportFact, visit: ReportFact) -> bool:
     """A check-in that was written apart has an id of its own."""
     return fact.visit == visit.visit or (bool(fact.visit) and fact.at <= visit.at)
 
 
-def _reading(numbers: dict[str, Fact], parts: Sequence[str], *, is_repeated: bool) -> str:
+def _reading(numbers: dict[str, ReportFact], parts: Sequence[str], *, is_repeated: bool) -> str:
     text = "/".join(f"{numbers[e].numbers[0]:g}" if e in numbers else "" for e in parts)
     time = clock_time(max(each.at for each in numbers.values())) if is_repeated else ""
     return text.removesuffix("/") + (f" ({time})" if time else "")
 
 
-def _tests(said: Sequence[Fact]) -> str:
+def _tests(said: Sequence[ReportFact]) -> str:
     """Each result with its meal, and a repeated test's with their times."""
     tests = [each for each in said if each.what == "test"]
     names, texts = [each.row or each.text for each in tests], list[str]()
@@ -565,7 +592,7 @@ def _tests(said: Sequence[Fact]) -> str:
     return join_parts(", ", dict.fromkeys(texts))
 
 
-def _shown(fact: Fact) -> str:
+def _shown(fact: ReportFact) -> str:
     if fact.is_closed:
         return HIDDEN
     if fact.mark == "suspected" and {*"?？؟"}.isdisjoint(fact.text):

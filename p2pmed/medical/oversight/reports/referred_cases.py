@@ -17,9 +17,9 @@ from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import reread_resource
 from p2pmed.medical.oversight.reports.events import illness_of
-from p2pmed.medical.oversight.reports.facts import Fact, facts_in
+from p2pmed.medical.oversight.reports.facts import ReportFact, facts_in
 from p2pmed.medical.record.access.case_texts import is_of_this_place
-from p2pmed.medical.record.origins import origin_in, with_origin
+from p2pmed.medical.record.origins import resource_origin, with_origin
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 async def with_first_diagnosis(node: ReportsContext, patient: bytes, condition: bytes) -> bytes:
     """See ``Hooks.with_first_diagnosis``."""
     members: Mapping[str, Any] = parse_json(condition, "record")
-    if (origin := origin_in(members)).first_diagnosed:
+    if (origin := resource_origin(members)).first_diagnosed:
         return condition
     for own in _illnesses(node, patient, condition):
         known = [e for e in await _on_the_chart(node, patient) if illness_of(e) == illness_of(own)]
@@ -44,12 +44,12 @@ async def with_first_diagnosis(node: ReportsContext, patient: bytes, condition: 
     return condition
 
 
-async def _on_the_chart(node: ReportsContext, patient: bytes) -> list[Fact]:
+async def _on_the_chart(node: ReportsContext, patient: bytes) -> list[ReportFact]:
     """The current illnesses that open here; ``here`` marks those that this facility made.
 
     Of its own diagnoses, it leaves out those that continue another facility's.
     """
-    found = list[Fact]()
+    found = list[ReportFact]()
     with (
         suppress(Denied, NotFound),
         node.sessions.unattended(),
@@ -59,14 +59,16 @@ async def _on_the_chart(node: ReportsContext, patient: bytes) -> list[Fact]:
         current = {each.record for each in (await node.charts._build(opened)).problems.items}
         for item in (each for each in opened.items if each.id in current and each.resource):
             is_own = is_of_this_place(node.desk, item.author)
-            if not (is_own and origin_in(opened.said.members[item.id]).first_diagnosed):
+            if not (is_own and resource_origin(opened.said.members[item.id]).first_diagnosed):
                 facts = _illnesses(node, patient, item.resource or b"", item.id)
                 # What a facility imported counts nowhere.
                 found += (replace(each, here=is_own) for each in facts if each.here)
     return found
 
 
-def _illnesses(node: ReportsContext, patient: bytes, raw: bytes, entry: bytes = b"") -> list[Fact]:
+def _illnesses(
+    node: ReportsContext, patient: bytes, raw: bytes, entry: bytes = b""
+) -> list[ReportFact]:
     """The illness that an entry counts as where it was written; uncoded words count as none."""
     record = OpenedRecord(
         id=entry,

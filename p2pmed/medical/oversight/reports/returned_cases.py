@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.functions.views import OpenedRecord
 from p2pmed.medical.care.referrals import ANSWERS
 from p2pmed.medical.fhir.resources import read_resource
-from p2pmed.medical.oversight.reports.facts import Fact, facts_in
+from p2pmed.medical.oversight.reports.facts import ReportFact, facts_in
 from p2pmed.medical.patient.importing import CASES
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.values import replace
@@ -24,11 +24,11 @@ class Returned:
 
     def __init__(self, node: ReportsContext) -> None:
         self._node = node
-        self._known: dict[bytes, tuple[object, list[Fact]]] = {}
+        self._known: dict[bytes, tuple[object, list[ReportFact]]] = {}
         node.sessions._at_lock.append(self._known.clear)
         node.erasure.at_erasure.append(self._known.clear)
 
-    async def returned_facts(self, patient: bytes) -> list[Fact]:
+    async def returned_facts(self, patient: bytes) -> list[ReportFact]:
         """Hook: the diagnoses and tests among this facility's answers about a patient."""
         node, sql = self._node, "SELECT count(*) FROM referral_answer WHERE patient = ?"
         stamp = node.views.query(ANSWERS, sql, (patient,)), node.codes.catalogue()
@@ -39,12 +39,12 @@ class Returned:
         return known[1]
 
 
-async def _facts(node: ReportsContext, patient: bytes) -> list[Fact]:
+async def _facts(node: ReportsContext, patient: bytes) -> list[ReportFact]:
     with node.sessions.unattended():  # nothing of them is shown
         results = await node.hooks.results(patient)
-    catalogue, found = node.codes.catalogue(), list[Fact]()
+    catalogue, found = node.codes.catalogue(), list[ReportFact]()
 
-    def facts(record: OpenedRecord) -> list[Fact]:
+    def facts(record: OpenedRecord) -> list[ReportFact]:
         filed = replace(record, category=read_resource(record.raw).category.value)
         return [each for each in facts_in(filed, catalogue) if each.what in COUNTED]
 

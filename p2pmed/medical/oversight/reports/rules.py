@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.credentials import place_covers
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import Family, refuse_named_patient, well_formed
 from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.kinds.published_tables import PublishedTable
@@ -212,7 +212,7 @@ def _key(author: Member, definition: ReportDefine) -> bytes:
     refuse_named_patient,
     roles=CARE_ROLES,
     title="signing of a report",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
     traits=(SealedFor.ADMITTED,),
 )
 def _sign(act: Act[ReportSign], view: View) -> None:

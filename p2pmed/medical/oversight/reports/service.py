@@ -23,16 +23,16 @@ from p2pmed.functions.calendars import DAY_ZERO, Calendar
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.lock_modes import TurnMode
-from p2pmed.functions.roles import ADMINISTRATOR, CARE
+from p2pmed.functions.roles import ADMIN_ROLES, CARE
 from p2pmed.functions.sheet_files import file_of
 from p2pmed.functions.table_files import IgnoredContent, table_lines
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.roles import Role
 from p2pmed.identity.sealing import public_key_id
-from p2pmed.medical.care.referrals import SENT
+from p2pmed.medical.care.referrals import REFERRALS_VIEW
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
-from p2pmed.medical.fhir.repeats import remembering
+from p2pmed.medical.fhir.repeats import caching_by_resource
 from p2pmed.medical.oversight.reports import (
     dhis2,
     earlier_signatures,
@@ -66,7 +66,7 @@ from p2pmed.medical.oversight.reports.definitions import (
     rows_of,
     starter,
 )
-from p2pmed.medical.oversight.reports.facts import FACTS
+from p2pmed.medical.oversight.reports.facts import REPORT_FACTS_VIEW
 from p2pmed.medical.oversight.reports.periods import Period, period_named, period_on
 from p2pmed.medical.oversight.reports.returned_cases import Returned
 from p2pmed.medical.oversight.reports.rules import READERS_MAX, ReportDefine
@@ -82,7 +82,7 @@ from p2pmed.medical.oversight.reports.stock import has_stock_book, named, not_de
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.supply.stockbook import BOOK, own_place, stock_items
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.sentences import say
 from p2pmed.storage.files import make_folder
 from p2pmed.storage.named_files import local_path
@@ -177,7 +177,7 @@ class Reports:
     def _vaccines(self) -> tuple[Vaccine, ...]:
         return self._node.vaccines.schedule or self._node.vaccines.shipped
 
-    @act(ADMINISTRATOR, example="month.csv --since 2027-01-01", words=table_lines)
+    @act(ADMIN_ROLES, example="month.csv --since 2027-01-01", words=table_lines)
     async def publish(
         self,
         table: Annotated[
@@ -228,7 +228,7 @@ class Reports:
         vaccines = self._vaccines
         await yield_to_loop()
         gaps = await period_reader.not_counted(node, period, patience_s)
-        await node.views.refresh(SENT, BOOK)
+        await node.views.refresh(REFERRALS_VIEW, BOOK)
         count, place = tally.Count(definition, period, vaccines), own_place(node.desk)
         async for history in period_reader.histories(node, period, definition.lines):
             count.add(history)
@@ -326,7 +326,7 @@ class Reports:
 
     def _county(self) -> list[bytes]:
         """The encryption keys of the county's devices."""
-        place, members = own_place(self._node.desk), MEMBERS.scan(self._node.state())
+        place, members = own_place(self._node.desk), MEMBER_TABLE.scan(self._node.state())
         offices = (row for _, row in members if Role.COUNTY.value in row.roles and not row.revoked)
         return [row.box_key for row in offices if place_covers(row.place, place)]
 
@@ -369,7 +369,7 @@ class Reports:
         row = next((e for e in rows_of(definition) if e.row == cell.partition(":")[0]), None)
         gaps, found = await period_reader.not_counted(node, span, patience_s), []
         async for history in period_reader.histories(node, span, definition.lines):
-            with remembering():  # each visit asks again what the earlier diagnoses mean
+            with caching_by_resource():  # each visit asks again what the earlier diagnoses mean
                 counted = tally.counted(definition, span, history, vaccines)
                 events = [e for at, e in counted if at == cell] if cell else [*history.visits(span)]
                 prescribed = period_reader.prescribed_at(node, history) if events else {}
@@ -411,7 +411,7 @@ class Reports:
         span = self.period(period)[0]
         span = span if period else replace(span, first=day - timedelta(UNCOUNTED_DAYS), last=day)
         await node.codes.current()
-        await node.views.refresh(FACTS, patience_s=patience_s)
+        await node.views.refresh(REPORT_FACTS_VIEW, patience_s=patience_s)
         found = [
             each async for each in period_reader.uncounted(node, span) if not each[1].is_closed
         ]
@@ -476,7 +476,7 @@ class Reports:
     def _with_gaps(self, office: str, period: Period) -> list[str]:
         """The clinics and hospitals with a gap in a period, also those with no computer left."""
         lost = {each.place for each in self._node.desk.asking.losses_under(office, 0).gaps}
-        members = (row for _, row in MEMBERS.scan(self._node.state()) if row.place in lost)
+        members = (row for _, row in MEMBER_TABLE.scan(self._node.state()) if row.place in lost)
         treating = (each.place for each in members if not TREATING.isdisjoint(each.roles))
         return [place for place in treating if self._gaps(place, period)]
 
@@ -523,13 +523,13 @@ class Reports:
 
     def places(self) -> set[str]:
         """The clinics and hospitals within this device's place."""
-        office, members = own_place(self._node.desk), MEMBERS.scan(self._node.state())
+        office, members = own_place(self._node.desk), MEMBER_TABLE.scan(self._node.state())
         within = (row for _, row in members if place_covers(office, row.place) and not row.revoked)
         adopted = {place for place, each in self._node.desk.adopted().items() if each.treats}
         return adopted | {each.place for each in within if not TREATING.isdisjoint(each.roles)}
 
     @act(
-        CARE | ADMINISTRATOR,
+        CARE | ADMIN_ROLES,
         example="march.xlsx 2027-03",
         words=formatters.saved,
         does="Save",
@@ -558,7 +558,7 @@ class Reports:
         me = member(self._node.state(), self._node.key)
         return me is not None and Role.COUNTY.value in me.roles
 
-    @act(CARE | ADMINISTRATOR, example="2027-03", words=formatters.totals)
+    @act(CARE | ADMIN_ROLES, example="2027-03", words=formatters.totals)
     def totals(self, period: When = "") -> Totals:
         """Add up the facilities' signed reports, and list those that have not reported."""
         if not self.oversees:
@@ -616,7 +616,7 @@ class Reports:
                 values, more = dhis2.value_set(ids, totals.period, each.place, each.cells)
                 yield each, values if values["dataValues"] else None, notes + more
 
-    @act(ADMINISTRATOR, example="ids.csv out 2027-03", words=formatters.saved, does="Save")
+    @act(ADMIN_ROLES, example="ids.csv out 2027-03", words=formatters.saved, does="Save")
     async def files(
         self,
         ids: IdTable,
@@ -640,7 +640,7 @@ class Reports:
         return SavedFiles(files=tuple(map(str, files)), notes=notes)
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         example="ids.csv https://dhis.example.org 2027-03 --dry-run",
         words=formatters.delivered,
         good="good",

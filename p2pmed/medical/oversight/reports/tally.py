@@ -13,7 +13,7 @@ import msgspec
 
 from p2pmed.medical.care.vaccines import Vaccine
 from p2pmed.medical.catalogue.name_spelling import normalised_name
-from p2pmed.medical.fhir.repeats import remembering
+from p2pmed.medical.fhir.repeats import caching_by_resource
 from p2pmed.medical.oversight.reports.answers import NotCounted, Report, ReportRow, StockRow
 from p2pmed.medical.oversight.reports.definitions import (
     OTHER,
@@ -24,13 +24,13 @@ from p2pmed.medical.oversight.reports.definitions import (
     rows_of,
 )
 from p2pmed.medical.oversight.reports.events import Event, History, illness_of
-from p2pmed.medical.oversight.reports.facts import Fact
+from p2pmed.medical.oversight.reports.facts import ReportFact
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import Line, ReportDefine
 from p2pmed.medical.supply.medicines import shipped_substances
 from p2pmed.medical.supply.stockbook import RARE
 from p2pmed.values import replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 Cells: TypeAlias = Mapping[str, int | None]
 """``None``: nobody can say."""
@@ -62,7 +62,7 @@ class Count:
         definition, period = self._definition, self.period
         self.people.add(history.person.patient)
         self.records.update(e.record for e in history.facts if e.day <= period.last.toordinal())
-        with remembering():  # each visit asks again what the earlier diagnoses mean
+        with caching_by_resource():  # each visit asks again what the earlier diagnoses mean
             found = [*counted(definition, period, history, self._vaccines)]
         for cell, event in found:
             self.cells[cell] = (self.cells[cell] or 0) + 1
@@ -130,7 +130,7 @@ def undecided(definition: ReportDefine, period: Period, history: History) -> int
     )
 
 
-def _may_mean(line: Line, fact: Fact, history: History) -> bool:
+def _may_mean(line: Line, fact: ReportFact, history: History) -> bool:
     """A definition may give only a part of a name. That never counts, and must not vanish."""
     parts = (e for e in line.codes if not shipped_substances().called(e, ["allergen"]))
     is_alike = any(normalised_name(each) in normalised_name(fact.text) for each in parts)
@@ -215,4 +215,4 @@ def stock_rows(cells: Cells, names: Mapping[str, str]) -> Iterator[StockRow]:
 
 def mark(report: Report) -> str:
     """Stands for the numbers that a page has shown."""
-    return digest("shown", msgspec.json.encode((report.rows, report.stock))).hex()[:16]
+    return labelled_digest("shown", msgspec.json.encode((report.rows, report.stock))).hex()[:16]

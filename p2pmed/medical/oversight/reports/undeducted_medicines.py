@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.functions.calendars import DAY_ZERO
-from p2pmed.medical.oversight.reports.facts import FACTS
+from p2pmed.medical.oversight.reports.facts import REPORT_FACTS_VIEW
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -13,8 +13,8 @@ if TYPE_CHECKING:
 
 async def undeducted(node: Records, first: int, last: int) -> tuple[list[tuple[int, str]], bool]:
     """See ``Hooks.undeducted``. A long backlog of records is read in the background."""
-    unread, epoch = await node.views.refresh(FACTS, patience_s=0), DAY_ZERO.toordinal()
+    unread, epoch = await node.views.refresh(REPORT_FACTS_VIEW, patience_s=0), DAY_ZERO.toordinal()
     sql = """SELECT day - ?1, medicine FROM report_undeducted
         WHERE day BETWEEN ?2 AND ?3 GROUP BY first"""
-    rows = node.views.query(FACTS, sql, (epoch, first + epoch, last + epoch))
+    rows = node.views.query(REPORT_FACTS_VIEW, sql, (epoch, first + epoch, last + epoch))
     return [(day, medicine) for day, medicine in rows], not unread

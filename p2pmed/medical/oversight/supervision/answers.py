@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.desk import Device
 from p2pmed.medical.oversight.qualifications import KnownQualification
 from p2pmed.values import Moment, Value
@@ -97,7 +97,7 @@ class Audited(Value, kw_only=True):
     late_visits: tuple[LateVisits, ...]
     seals: tuple[Seal, ...]
     """The newest first."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Names the computers' losses and restores since the month began."""
     has_entries: bool = True
     """False if every log began after the month, so that there is nothing to seal."""

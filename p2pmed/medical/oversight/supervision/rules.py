@@ -10,7 +10,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.credentials import place_covers
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.fields import CodeText
@@ -50,7 +50,7 @@ class SealRow(Wire):
     hlc: Annotated[int, msgspec.Meta(ge=0, le=2**62)]
 
 
-SEALS: Final = Table("archive_seal", SealRow, b"Qs")
+ARCHIVE_SEAL_TABLE: Final = Table("archive_seal", SealRow, b"Qs")
 """Key: period 00 id of the entry (32)."""
 
 
@@ -69,14 +69,14 @@ def _check(act: Act[ArchiveSeal], view: View) -> Checked:
     ordered=False,
     roles=CARE_ROLES | OVERSEER_ROLES,
     since=6,
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _seal(act: Act[ArchiveSeal], view: View) -> None:
     """Refused `not_the_party` unless the place is the author's, or one that it oversees. Whether
     the logs agree with it is checked by each reader.
     """
     row = SealRow(seal=act.body, author=act.entry.author, hlc=act.entry.envelope.hlc)
-    SEALS.put(view, row, f"{act.body.period}\0".encode(), act.entry.id)
+    ARCHIVE_SEAL_TABLE.put(view, row, f"{act.body.period}\0".encode(), act.entry.id)
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_seal,)

@@ -13,7 +13,7 @@ from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR
+from p2pmed.functions.roles import ADMIN_ROLES
 from p2pmed.functions.typed_lookups import own_place, validated_body
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.roles import OVERSEER_ROLES
@@ -30,7 +30,12 @@ from p2pmed.medical.oversight.supervision.answers import (
     Unreviewed,
 )
 from p2pmed.medical.oversight.supervision.readings import BY_READER, READINGS
-from p2pmed.medical.oversight.supervision.rules import HEADS_MAX, SEALS, ArchiveSeal, SealRow
+from p2pmed.medical.oversight.supervision.rules import (
+    ARCHIVE_SEAL_TABLE,
+    HEADS_MAX,
+    ArchiveSeal,
+    SealRow,
+)
 from p2pmed.mesh.competence import flags
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as_device
@@ -50,7 +55,7 @@ class Supervision:
         self._node, self._desk = node, node.desk
         self._sealing = asyncio.Lock()
 
-    @act(ADMINISTRATOR, example="2027-03", words=formatters.audited)
+    @act(ADMIN_ROLES, example="2027-03", words=formatters.audited)
     async def show(self, period: Month = "") -> Audited:
         """Show who read how much, open reviews, lapsed qualifications, late entries and seals."""
         node, desk, office = self._node, self._desk, own_place(self._desk)
@@ -81,7 +86,7 @@ class Supervision:
             has_entries=seals.any_before(desk.logs, self._author_logs(office), until),
         )
 
-    @act(ADMINISTRATOR, example="2027-03", reads_to="decide", turn=TurnMode.NONE)
+    @act(ADMIN_ROLES, example="2027-03", reads_to="decide", turn=TurnMode.NONE)
     async def seal(
         self,
         period: Month = "",
@@ -191,7 +196,7 @@ class Supervision:
             yield LateVisits(place=each.place, visits=(each.cells or {}).get(row))
 
     def _seals(self, period: str, office: str) -> list[tuple[bytes, SealRow]]:
-        rows = SEALS.scan(self._desk.state(), f"{period}\0".encode())
+        rows = ARCHIVE_SEAL_TABLE.scan(self._desk.state(), f"{period}\0".encode())
         ours = (
             e
             for e in rows

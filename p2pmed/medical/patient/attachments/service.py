@@ -30,13 +30,13 @@ from p2pmed.errors import (
 from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.columns import field_lines
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.function import Says, act, counts_as
+from p2pmed.functions.function import Says, act, counts_as_operation
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.program_arguments import wrong_type
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ALL_STAFF, CARE
-from p2pmed.functions.typed_lookups import find_one
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.functions.wide_parameters import OneOrMore, TextOrDate
 from p2pmed.kinds.concerns import topic_of
 from p2pmed.kinds.traits import EffectOnReads
@@ -70,9 +70,9 @@ from p2pmed.medical.patient.attachments.streams import (
     type_named,
     type_of,
 )
-from p2pmed.medical.record.access.manual_restrictions import by_hand
+from p2pmed.medical.record.access.manual_restrictions import filing_as_chosen
 from p2pmed.medical.record.access.record_category import carrying
-from p2pmed.medical.record.access.returned_records import going_back
+from p2pmed.medical.record.access.returned_records import referral_for_return
 from p2pmed.medical.record.attachments import (
     ATTACHMENT_BYTES_MAX,
     DICOM,
@@ -90,7 +90,7 @@ from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.typed.fields import Code
 from p2pmed.mesh.copies import EntryWant
-from p2pmed.mesh.files import FILES, AttachmentAdd, AttachmentDrop, are_dropped
+from p2pmed.mesh.files import FILE_TABLE, AttachmentAdd, AttachmentDrop, are_dropped
 from p2pmed.replica.attachments import events
 from p2pmed.replica.attachments.engine import AttachmentEngine
 from p2pmed.replica.attachments.file_client import NOBODY
@@ -258,7 +258,7 @@ class Attachments:
         needed = stored_bytes(size)
         await self._node.ask_files(lambda request: events.FreeUpSpace(request, needed))
 
-    @counts_as("attach_file", turn=TurnMode.NONE)
+    @counts_as_operation("attach_file", turn=TurnMode.NONE)
     async def attach(
         self,
         patient: Patient,
@@ -279,7 +279,7 @@ class Attachments:
         name = Path(source).name if isinstance(source, Path | str) else ""
         restricted = await self._node.restricted.words(patient)
         category = restricted.hints_at(f"{options.get('title') or ''}; {name}; {kind}")
-        goes_back = category and going_back(self._node, patient, category)
+        goes_back = category and referral_for_return(self._node, patient, category)
         if category and not goes_back:
             self._node.patients._ring(patient).current(category)
         attached = await self.add(source, **options)
@@ -302,7 +302,7 @@ class Attachments:
         Raises ``NotFound`` if no device of this facility added it.
         """
         state, files = self._node.state(), link.layout.files
-        rows = [(file, *found) for file in files for found in FILES.scan(state, file)]
+        rows = [(file, *found) for file in files for found in FILE_TABLE.scan(state, file)]
         if not rows:
             raise NotFound("no such attachment is known here")
         for file, device, row in rows:
@@ -372,7 +372,7 @@ class Attachments:
         has_copies = any(
             any(desk.logs.copies.about(e)) for e in linked_pseudonyms(desk.state(), patient)
         )
-        if not has_copies and next(FILES.scan(desk.state()), None) is None:
+        if not has_copies and next(FILE_TABLE.scan(desk.state()), None) is None:
             return []  # nothing need be read, and told of, to know that
         items = await self._node.timelines.held_items(patient)
         return [
@@ -466,7 +466,9 @@ class Attachments:
     async def _ask_about(self, files: Iterable[bytes]) -> None:
         """Ask the county who added another place's files, and to say when they are deleted."""
         desk = self._node.desk
-        unknown = (e for e in files if desk.syncs_by_need and not any(FILES.scan(desk.state(), e)))
+        unknown = (
+            e for e in files if desk.syncs_by_need and not any(FILE_TABLE.scan(desk.state(), e))
+        )
         if topics := tuple(e for e in map(topic_of, unknown) if not desk.wants.is_wanted(e)):
             await desk.write_by_itself([Draft(body=EntryWant(topics, is_wanted=True))])
 
@@ -598,7 +600,7 @@ class Attachments:
         example="3f2a wound.jpg",
         words=field_lines,
         progress="report",
-        within=by_hand,
+        within=filing_as_chosen,
         partly=True,
         reads_to="show",
     )
@@ -731,7 +733,7 @@ class Attachments:
             async for block in reader:
                 yield block
 
-    @counts_as("save")
+    @counts_as_operation("save")
     async def _link_to_read(self, patient: bytes | str, attachment: bytes | str) -> Link:
         who, digits = (e.hex() if isinstance(e, bytes) else e for e in (patient, attachment))
         link = (await self._one(await self._node.desk.patient(who), digits)).link
@@ -762,4 +764,4 @@ class Attachments:
 def _named(several: list[Attached], digits: str) -> Attached:
     """The one whose name begins so. Raises ``Invalid`` or ``NotFound``."""
     found = {each.link.file: each for each in several}
-    return found[find_one(found, digits, "attachment", "see `p2pmed attach list`")]
+    return found[find_by_id_prefix(found, digits, "attachment", "see `p2pmed attach list`")]

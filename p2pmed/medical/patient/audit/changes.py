@@ -15,7 +15,7 @@ from p2pmed.medical.record.delegation import DELEGATION_PURPOSE
 from p2pmed.medical.record.facilities import facility_of_key
 from p2pmed.medical.record.links import linked_pseudonyms, links_of
 from p2pmed.medical.record.patients import REGISTRATION_PURPOSE, SOURCES, GrantRow
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.sentences import say
 from p2pmed.values import Moment
 
@@ -57,7 +57,7 @@ class _Readers:
     def __init__(self, node: Records, patient: bytes) -> None:
         self._node, state = node, node.state()
         self._known = {
-            public_key_id(row.box_key): (row.name, row.place) for _, row in MEMBERS.scan(state)
+            public_key_id(row.box_key): (row.name, row.place) for _, row in MEMBER_TABLE.scan(state)
         }
         rows = (each.row for each in patient_grants(state, patient))
         self._guardians = {row.grantee for row in rows if row.purpose == DELEGATION_PURPOSE}

@@ -17,7 +17,7 @@ from p2pmed.aio.threads import MANY
 from p2pmed.errors import REQUEST_ERRORS, DecodeError, Denied, Locked, NotFound
 from p2pmed.functions.argument_types import DeviceKey
 from p2pmed.functions.function import act
-from p2pmed.functions.roles import ADMINISTRATOR
+from p2pmed.functions.roles import ADMIN_ROLES
 from p2pmed.identity.sealing import BoxSecret, unpad
 from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.ledger.transaction import Entry
@@ -74,7 +74,7 @@ class Audit:
     def __init__(self, node: RecordAccess) -> None:
         self._node = node
 
-    @act(ADMINISTRATOR, name="reads", example="'Ward 1'", words=reads_of_device)
+    @act(ADMIN_ROLES, name="reads", example="'Ward 1'", words=reads_of_device)
     async def of_device(self, device: DeviceKey) -> ReadsOf:
         """List a device's audit entries for a supervisor, without the records' contents.
 

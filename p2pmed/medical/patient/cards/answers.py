@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.patient.search import PersonFound
@@ -118,7 +118,7 @@ class ScannedCard(Value, kw_only=True):
     """The card is not known yet, and this laptop waits for the records of one that it replaces."""
     erased: bool = False
     """Its patient's record was erased, so it opens nothing."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""
 
 

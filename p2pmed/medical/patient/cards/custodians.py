@@ -49,8 +49,8 @@ from p2pmed.medical.record.keys.key_custody import (
 )
 from p2pmed.medical.record.patients import PatientRegister, patient_keys
 from p2pmed.medical.record.proofs import signed_message
-from p2pmed.mesh.expulsions import is_put_out
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.expulsions import is_expelled
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -82,7 +82,7 @@ class Custodians:
         me = member(state, self._node.key)
         known = [
             (not (me and row.place and place_covers(row.place, me.place)), device, row)
-            for device, row in MEMBERS.scan(state)
+            for device, row in MEMBER_TABLE.scan(state)
             if not row.revoked and device != self._node.key and set(COUNTY) & set(row.roles)
         ]
         for _, device, row in sorted(known, key=lambda found: found[:2]):
@@ -159,7 +159,7 @@ class Custodians:
             CUSTODY, 1
         ):
             return
-        if me is None or me.revoked or is_put_out(node.state(), me):
+        if me is None or me.revoked or is_expelled(node.state(), me):
             return
         if unlocked_keys is None and (cards or not may_take_custody(node.state(), patient, me)):
             return

@@ -22,12 +22,12 @@ from p2pmed.errors import Denied, Invalid, NotFound, Unavailable
 from p2pmed.functions.argument_types import Card as PresentedCard
 from p2pmed.functions.argument_types import Patient, People, ReaderKey
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.function import Says, act, counts_as
+from p2pmed.functions.function import Says, act, counts_as_operation
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ALL_STAFF, CARE, FRONT_DESK_ROLES
-from p2pmed.functions.typed_lookups import day_text, find_one, moment_text
+from p2pmed.functions.typed_lookups import day_text, find_by_id_prefix, moment_text
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.identity import sealing
 from p2pmed.identity.key_stretching import Cost
@@ -36,7 +36,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.fhir.secrecy import is_delicate
+from p2pmed.medical.fhir.secrecy import is_kept_off_sheets
 from p2pmed.medical.patient.cards.answers import (
     CardFound,
     CardsFound,
@@ -160,13 +160,15 @@ TEXT_CHARS_MAX: Final = 2_000
 
 
 def _card(desk: Desk, text: str, patient: bytes) -> bytes:
-    return find_one(cards_of(desk.state(), patient), text, "card", "see `p2pmed card list`")
+    return find_by_id_prefix(
+        cards_of(desk.state(), patient), text, "card", "see `p2pmed card list`"
+    )
 
 
 def _request(desk: Desk, text: str) -> tuple[bytes, bytes]:
     """Patient and request."""
     known = {name: patient for patient, name in card_requests(desk.state())}
-    wanted = find_one(known, text, "request", "see `p2pmed card requests`")
+    wanted = find_by_id_prefix(known, text, "request", "see `p2pmed card requests`")
     return known[wanted], wanted
 
 
@@ -390,7 +392,7 @@ class Cards:
 
     # --- making -----------------------------------------------------------------------------
 
-    @counts_as("register", turn=TurnMode.NONE)
+    @counts_as_operation("register", turn=TurnMode.NONE)
     async def enrol(
         self,
         demographics: Any,
@@ -447,7 +449,7 @@ class Cards:
             family=self._printed(spare, family=True) if spare is not None else None,
         )
 
-    @counts_as("make")
+    @counts_as_operation("make")
     async def issue(
         self, unlocked_keys: UnlockedKeys, *, pin: str = "", cost: Cost = PIN_COST
     ) -> PrintedCard:
@@ -527,7 +529,7 @@ class Cards:
         await self._node.submit_drafts(drafts)
         return self._printed(blank)
 
-    @counts_as("make")
+    @counts_as_operation("make")
     async def first(self, patient: bytes, *, pin: str = "", cost: Cost = PIN_COST) -> PrintedCard:
         """Issue the first card to a patient whom this clinic registered without one.
 
@@ -549,7 +551,7 @@ class Cards:
                 )
         return await self.renew(unlocked_keys, pin=pin, cost=cost)
 
-    @counts_as("report_lost")
+    @counts_as_operation("report_lost")
     async def revoke(self, card: bytes, *, reason: str = "lost") -> Receipt:
         """Revoke the card with the id ``card``. Raises ``NotFound``."""
         row = card_row(self._node.state(), card)
@@ -629,7 +631,7 @@ class Cards:
 
     # --- lost, and made again ---------------------------------------------------------------
 
-    @counts_as("make_again")
+    @counts_as_operation("make_again")
     async def reissue(
         self, patient: bytes, request: bytes, *, pin: str = "", cost: Cost = PIN_COST
     ) -> PrintedCard:
@@ -847,7 +849,7 @@ class Cards:
             secret = [
                 each
                 for each in (*barred, *taken)
-                if each.record in closed or is_delicate(each.name, each.resource)
+                if each.record in closed or is_kept_off_sheets(each.name, each.resource)
             ]
             allergies = _card_lines(allergies, (each for each in barred if each not in secret))
             drugs = _card_lines(drugs, (each for each in taken if each not in secret))

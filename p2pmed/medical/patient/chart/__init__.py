@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 from p2pmed.functions.function import Function
 
 if TYPE_CHECKING:  # what other functions may import
@@ -44,7 +44,7 @@ if TYPE_CHECKING:  # what other functions may import
         needless_on,
     )
     from p2pmed.medical.patient.chart.chart_builder import (
-        GONE,
+        WITHDRAWN_MARKS,
         Chart,
         bearing_on_bars,
         chart_of,
@@ -94,8 +94,8 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.patient.chart.medicines import (
         ADMINISTERED,
         HANDED_OUT,
-        MEDICINE,
-        MEDICINES,
+        MEDICATION_FIELD,
+        MEDICATION_TYPES,
         ORDERED,
         PRESCRIPTION,
         STATED,
@@ -104,10 +104,10 @@ if TYPE_CHECKING:  # what other functions may import
         begins_on,
         dosages_of,
         fills_order,
+        is_medicine_stop,
         is_own_request,
         is_refill_late,
         is_single_dose,
-        is_stop,
         may_still_be_taken,
         medicine_item,
         medicine_of,
@@ -118,12 +118,12 @@ if TYPE_CHECKING:  # what other functions may import
         treatments_by_day,
         without_extra_doses,
     )
-    from p2pmed.medical.patient.chart.origins import Origins, origins_of
+    from p2pmed.medical.patient.chart.origins import Origins, chart_origins
     from p2pmed.medical.patient.chart.pregnancy import (
         LONGEST_DAYS,
         OVERDUE_WEEKS,
         Pregnancy,
-        could_bear,
+        could_be_pregnant,
         pregnancy_by,
     )
     from p2pmed.medical.patient.chart.pregnancy_clues import (
@@ -135,7 +135,7 @@ if TYPE_CHECKING:  # what other functions may import
         TOLD_IN,
         Clue,
         Says,
-        clues_in,
+        pregnancy_clues_in,
     )
     from p2pmed.medical.patient.chart.problems import (
         diagnoses_in,
@@ -156,17 +156,17 @@ if TYPE_CHECKING:  # what other functions may import
     )
     from p2pmed.medical.patient.chart.sources import (
         ENDS,
-        BarReason,
         ChartItem,
         ChartItems,
+        ContraindicationReason,
         EndReason,
         FactState,
         SourceRecord,
-        days_of,
-        first_day,
+        fhir_date_range,
+        fhir_date_start,
         item_of,
-        moment_of,
         named_by,
+        resource_moment_ms,
     )
     from p2pmed.medical.patient.chart.statuses import CHARTED, DATED, unlisted_standing
     from p2pmed.medical.patient.chart.supplies import ENDED, supply_in
@@ -200,14 +200,13 @@ __all__ = [
     "ENDED",
     "ENDS",
     "FUNCTION",
-    "GONE",
     "HANDED_OUT",
     "KINDS_OF_A_PLAN",
     "LATELY_DAYS",
     "LONGEST_DAYS",
     "LONG_DAYS",
-    "MEDICINE",
-    "MEDICINES",
+    "MEDICATION_FIELD",
+    "MEDICATION_TYPES",
     "NEGATIVE_SKIN_TEST",
     "NEXT_VISIT",
     "NOTES",
@@ -232,9 +231,9 @@ __all__ = [
     "TOLD_IN",
     "UNNAMED",
     "WEIGHT",
+    "WITHDRAWN_MARKS",
     "Age",
     "Allergy",
-    "BarReason",
     "Booking",
     "Chart",
     "ChartItem",
@@ -242,6 +241,7 @@ __all__ = [
     "Charts",
     "Clue",
     "Contact",
+    "ContraindicationReason",
     "EndReason",
     "FactState",
     "Heir",
@@ -267,15 +267,15 @@ __all__ = [
     "begins_on",
     "came_on",
     "chart_of",
-    "clues_in",
+    "chart_origins",
     "complaint_entry",
-    "could_bear",
-    "days_of",
+    "could_be_pregnant",
     "diagnoses_in",
     "dosages_of",
     "event_texts",
+    "fhir_date_range",
+    "fhir_date_start",
     "fills_order",
-    "first_day",
     "follows_visit",
     "grounds_in",
     "has_medicines",
@@ -287,11 +287,11 @@ __all__ = [
     "is_drug_allergy",
     "is_harmless",
     "is_impossible",
+    "is_medicine_stop",
     "is_own_request",
     "is_prescribed_at",
     "is_refill_late",
     "is_single_dose",
-    "is_stop",
     "item_of",
     "items_named",
     "may_last",
@@ -300,7 +300,6 @@ __all__ = [
     "medicine_item",
     "medicine_of",
     "medicines_named",
-    "moment_of",
     "moved_on",
     "named_by",
     "names_illness",
@@ -310,14 +309,15 @@ __all__ = [
     "open_illnesses",
     "ordered_days",
     "orders_of",
-    "origins_of",
     "passed_in",
     "pregnancy_by",
+    "pregnancy_clues_in",
     "problems_of",
     "product_of",
     "proposed_in",
     "reaction_texts",
     "repeat_times",
+    "resource_moment_ms",
     "restricted_visits",
     "revealing_reasons",
     "says_lasting",
@@ -341,7 +341,7 @@ __all__ = [
     "without_reasons",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="chart",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import date
 from typing import Final
 
-from p2pmed.medical.patient.chart.sources import days_of
+from p2pmed.medical.patient.chart.sources import fhir_date_range
 from p2pmed.values import Redacted
 
 LIFE_MONTHS: Final = 150 * 12
@@ -41,7 +41,7 @@ class Age(Redacted, kw_only=True):
 
 def age_of(birth_date: str, today: date) -> Age:
     """Of somebody with this FHIR date of birth; unknown if that is empty or still to come."""
-    days = days_of(birth_date)
+    days = fhir_date_range(birth_date)
     if days is None or _is_to_come(days[0], today):
         return Age()
     return Age(youngest=_months(days[1], today), oldest=_months(days[0], today))
@@ -52,7 +52,7 @@ def spoken_age(birth_date: str, today: date) -> tuple[int, str] | None:
 
     ``about`` so many years where only the year of birth is known: the likelier of two ages.
     """
-    days = days_of(birth_date)
+    days = fhir_date_range(birth_date)
     if days is None or _is_to_come(days[0], today):
         return None
     age = age_of(birth_date, today)

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.medical.catalogue import Catalogue, Certainty, Diagnosis, typed_diagnosis
-from p2pmed.medical.fhir.common_elements import own_codes
-from p2pmed.medical.fhir.display.codes import codes_in, concept_sentence, concept_text
+from p2pmed.medical.catalogue import Certainty, ConceptCatalogue, Diagnosis, typed_diagnosis
+from p2pmed.medical.fhir.common_elements import resource_codes
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_sentence, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.patient.chart.allergies import entry_for, suspects_of, symptoms_of
-from p2pmed.medical.patient.chart.sources import BarReason, ChartItem
+from p2pmed.medical.patient.chart.sources import ChartItem, ContraindicationReason
 from p2pmed.sentences import Sentence
 from p2pmed.values import Redacted, replace
 
@@ -38,22 +38,24 @@ class Allergy(Redacted, kw_only=True):
     """Where p2pmed has worded it, as a skin test's result: that sentence, to be translated."""
 
 
-def allergy_in(item: ChartItem, catalogue: Catalogue) -> Allergy:
+def allergy_in(item: ChartItem, catalogue: ConceptCatalogue) -> Allergy:
     """Convert an allergy or reaction from a chart to the form that the safety checks use.
 
     ``item`` is one of the chart's ``must_not_have``.
     """
-    if item.ground is BarReason.REACTION:
+    if item.ground is ContraindicationReason.REACTION:
         return _reaction(item)
     found = _allergy(item.name, item.resource, catalogue)
     reported = concept_sentence(item.resource.get("code"), "")
-    if item.ground is BarReason.FINDING and isinstance(reported, Sentence):
+    if item.ground is ContraindicationReason.FINDING and isinstance(reported, Sentence):
         return replace(found, told=reported)
     # Loose words may be about dust or food: they count only for what they name.
-    return replace(found, to_medicine=False) if item.ground is BarReason.WORDS else found
+    return (
+        replace(found, to_medicine=False) if item.ground is ContraindicationReason.WORDS else found
+    )
 
 
-def allergy_for(diagnosis: Diagnosis, catalogue: Catalogue) -> Allergy:
+def allergy_for(diagnosis: Diagnosis, catalogue: ConceptCatalogue) -> Allergy:
     """Convert a diagnosed allergy to the form that the safety checks compare."""
     return _allergy(diagnosis.words, entry_for(diagnosis), catalogue)
 
@@ -73,12 +75,12 @@ def _reaction(item: ChartItem) -> Allergy:
     )
 
 
-def _allergy(text: str, members: Mapping[str, Any], catalogue: Catalogue) -> Allergy:
+def _allergy(text: str, members: Mapping[str, Any], catalogue: ConceptCatalogue) -> Allergy:
     reactions = json_objects(members.get("reaction"))
     seen = ", ".join(filter(None, (concept_text(each.get("manifestation")) for each in reactions)))
     substances = [each.get("substance") for each in reactions]  # such as one of a group
     exactly = [
-        word for each in substances for word in (concept_text(each), *codes_in(each)) if word
+        word for each in substances for word in (concept_text(each), *concept_codes(each)) if word
     ]
     severities = {text_or_empty(each.get("severity")) for each in reactions}
     category = members.get("category")
@@ -92,7 +94,7 @@ def _allergy(text: str, members: Mapping[str, Any], catalogue: Catalogue) -> All
     return Allergy(
         words=(
             concept_text(members.get("code")) or text,
-            *own_codes(members),
+            *resource_codes(members),
             *exactly,
         ),
         reaction=seen,

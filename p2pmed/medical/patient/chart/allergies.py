@@ -8,17 +8,17 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
-from p2pmed.medical.catalogue import Catalogue, Certainty, Diagnosis, shipped_catalogue
+from p2pmed.medical.catalogue import Certainty, ConceptCatalogue, Diagnosis, shipped_catalogue
 from p2pmed.medical.catalogue.medicines import MedicineCodes
 from p2pmed.medical.catalogue.proposals import allergies_named
-from p2pmed.medical.catalogue.rows import SUBSTANCE
-from p2pmed.medical.earlier.stored_english import CHARS_MAX, value_in
-from p2pmed.medical.fhir.common_elements import time_of
+from p2pmed.medical.catalogue.rows import SUBSTANCE_SYSTEM
+from p2pmed.medical.earlier.stored_english import CHARS_MAX, value_in_stored_text
+from p2pmed.medical.fhir.common_elements import resource_time
 from p2pmed.medical.fhir.display import resource_description
-from p2pmed.medical.fhir.display.codes import codes_in, concept_sentence, concept_text
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_sentence, concept_text
 from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, UNSAID, none_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty, with_parts
-from p2pmed.medical.fhir.display.record_status import is_over
+from p2pmed.medical.fhir.display.record_status import is_no_longer_current
 from p2pmed.medical.fhir.repeats import cached_by_resource
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.illnesses import (
@@ -28,11 +28,11 @@ from p2pmed.medical.patient.chart.illnesses import (
     is_grave_reaction,
     proposed_in,
 )
-from p2pmed.medical.patient.chart.medicines import MEDICINES
+from p2pmed.medical.patient.chart.medicines import MEDICATION_TYPES
 from p2pmed.medical.patient.chart.sources import (
-    BarReason,
     ChartItem,
     ChartItems,
+    ContraindicationReason,
     FactState,
     SourceRecord,
     item_of,
@@ -45,11 +45,19 @@ from p2pmed.values import replace
 ALLERGY: Final = "AllergyIntolerance"
 REACTION: Final = "AdverseEvent"
 BARRING: Final = frozenset(
-    {ALLERGY, REACTION, *MEDICINES, "Condition", "Encounter", "Observation", "DiagnosticReport"}
+    {
+        ALLERGY,
+        REACTION,
+        *MEDICATION_TYPES,
+        "Condition",
+        "Encounter",
+        "Observation",
+        "DiagnosticReport",
+    }
 )
 """The types of the resources that can say that something must not be given."""
 RESTRICTED: Final = say("A restricted entry bars a medicine: ask the prescriber")
-ALLERGIES: Final = (BarReason.ENTRY, BarReason.FINDING)
+ALLERGIES: Final = (ContraindicationReason.ENTRY, ContraindicationReason.FINDING)
 """The grounds that say that the patient is allergic."""
 POSITIVE_SKIN_TEST: Final = say("a positive skin test")
 
@@ -57,7 +65,7 @@ POSITIVE_SKIN_TEST: Final = say("a positive skin test")
 def must_not_have(
     records: Iterable[SourceRecord],
     illnesses: Iterable[NamedIllness],
-    catalogue: Catalogue,
+    catalogue: ConceptCatalogue,
     *,
     closed: bool,
     partial: bool = False,
@@ -69,15 +77,17 @@ def must_not_have(
     items, past, denials = [*_diagnosed(illnesses, catalogue)], list[ChartItem](), list[ChartItem]()
     for record, members in records:
         kind = members.get("resourceType")
-        if kind in MEDICINES and members.get("doNotPerform") is True:
-            items.append(replace(item_of(record, members), ground=BarReason.ORDER))
+        if kind in MEDICATION_TYPES and members.get("doNotPerform") is True:
+            items.append(replace(item_of(record, members), ground=ContraindicationReason.ORDER))
         elif kind == REACTION and (suspects := _reacted_to(members)):
             items.append(
-                replace(item_of(record, members), name=suspects, ground=BarReason.REACTION)
+                replace(
+                    item_of(record, members), name=suspects, ground=ContraindicationReason.REACTION
+                )
             )
         elif kind == ALLERGY and (none := none_of(members)) != UNSAID:
-            into = past if is_over(members) else denials if none else items
-            into.append(replace(item_of(record, members), ground=BarReason.ENTRY))
+            into = past if is_no_longer_current(members) else denials if none else items
+            into.append(replace(item_of(record, members), ground=ContraindicationReason.ENTRY))
     if partial:
         return listed(items, past, closed=True)
     found = replace(listed(items, past, closed=closed), denials=listed(denials, ()).items)
@@ -113,7 +123,7 @@ def with_doubts(
     barred: ChartItems,
     worded: Iterable[SourceRecord],
     medicines: ChartItems,
-    catalogue: Catalogue,
+    catalogue: ConceptCatalogue,
     codes: MedicineCodes,
 ) -> ChartItems:
     """Add to an allergy list the free-text notes that cast doubt on "no known allergy".
@@ -167,7 +177,7 @@ def _contents(medicine: ChartItem) -> frozenset[str]:
     return (medicine.product.suspects | medicine.product.groups) - medicine.product.mentions
 
 
-def has_own_allergies(catalogue: Catalogue) -> bool:
+def has_own_allergies(catalogue: ConceptCatalogue) -> bool:
     """Whether a local diagnosis catalogue adds to or changes the built-in allergy entries."""
     rows = () if catalogue is shipped_catalogue() else catalogue.rows.values()
     own = (row for row in rows if row != shipped_catalogue().rows.get(row.id))
@@ -192,28 +202,38 @@ def reaction_texts(item: ChartItem) -> str:
 def entry_for(diagnosis: Diagnosis) -> dict[str, Any]:
     """Build a FHIR AllergyIntolerance from a diagnosis that denotes an allergy."""
     about = diagnosis.row.about if diagnosis.row else ()
-    coding = [{"system": SUBSTANCE, "code": code} for code in about]
+    coding = [{"system": SUBSTANCE_SYSTEM, "code": code} for code in about]
     words = diagnosis.words or (diagnosis.row.name() if diagnosis.row else diagnosis.codes[0])
     return {"resourceType": ALLERGY, "code": with_parts({"text": words, "coding": coding})}
 
 
-def _diagnosed(illnesses: Iterable[NamedIllness], catalogue: Catalogue) -> Iterator[ChartItem]:
+def _diagnosed(
+    illnesses: Iterable[NamedIllness], catalogue: ConceptCatalogue
+) -> Iterator[ChartItem]:
     for each in illnesses:
-        ground = BarReason.FINDING if is_drug_allergy(each.diagnosis) else BarReason.WORDS
+        ground = (
+            ContraindicationReason.FINDING
+            if is_drug_allergy(each.diagnosis)
+            else ContraindicationReason.WORDS
+        )
         said = each.diagnosis
-        meant = (said,) if ground is BarReason.FINDING else _allergies_in(catalogue, said.words)
+        meant = (
+            (said,)
+            if ground is ContraindicationReason.FINDING
+            else _allergies_in(catalogue, said.words)
+        )
         if not meant and said.codes and is_grave_reaction(said):
             meant = (Diagnosis(words=said.words or said.codes[0], codes=said.codes),)
         for one in meant:
             entry = entry_for(one) | _time_and_labels(each.resource)
             entry |= {"criticality": "high"} if is_grave_reaction(one) else {}
-            if ground is BarReason.WORDS or one.certainty is Certainty.SUSPECTED:
+            if ground is ContraindicationReason.WORDS or one.certainty is Certainty.SUSPECTED:
                 entry["verificationStatus"] = {"coding": [{"code": "unconfirmed"}]}
             yield replace(item_of(each.record, entry), ground=ground)
 
 
 @cached_by_resource
-def _allergies_in(catalogue: Catalogue, text: str) -> tuple[Diagnosis, ...]:
+def _allergies_in(catalogue: ConceptCatalogue, text: str) -> tuple[Diagnosis, ...]:
     """Find the allergies that a text names; its other clauses may tell an illness, and stay out."""
     if not (clauses := allergies_named(text)):
         return ()
@@ -226,7 +246,7 @@ def _allergies_in(catalogue: Catalogue, text: str) -> tuple[Diagnosis, ...]:
 
 def _time_and_labels(members: Mapping[str, Any]) -> dict[str, Any]:
     day, start = occurred_day(members), _part(members.get("period")).get("start")
-    times = time_of(members), members.get("onsetDateTime"), start, members.get("recordedDate")
+    times = resource_time(members), members.get("onsetDateTime"), start, members.get("recordedDate")
     time = next((e for e in map(text_or_empty, times) if day and e.startswith(day)), day)
     found = {"recordedDate": time, "meta": members.get("meta")}
     return {name: each for name, each in found.items() if each}
@@ -241,14 +261,16 @@ def suspects_of(event: Mapping[str, Any]) -> list[str]:
     """The names of the medicines and vaccines that an AdverseEvent suspects."""
     named = [name for _, name, _ in suspected(event) if name]
     text = concept_sentence(event.get("event"))
-    after = value_in(text[-CHARS_MAX:] if text[CHARS_MAX:] else text, "event", "suspect")
+    after = value_in_stored_text(
+        text[-CHARS_MAX:] if text[CHARS_MAX:] else text, "event", "suspect"
+    )
     return named or [after] * bool(after)
 
 
 def symptoms_of(event: Mapping[str, Any]) -> str:
     """An AdverseEvent's text without the medicine or vaccine that it names."""
     text = concept_sentence(event.get("event"))
-    return value_in(text, "event", "symptoms") or str(text)
+    return value_in_stored_text(text, "event", "symptoms") or str(text)
 
 
 def event_texts(symptoms: str, suspect: str, lot: str) -> str:
@@ -296,8 +318,8 @@ def is_harmless(*said: str) -> bool:
 
 
 def _is_serious(event: Mapping[str, Any]) -> bool:
-    said = concept_text(event.get("seriousness")), *codes_in(event.get("seriousness"))
+    said = concept_text(event.get("seriousness")), *concept_codes(event.get("seriousness"))
     is_serious = any(said) and not is_harmless(*said)
-    is_severe = "severe" in codes_in(event.get("severity"))
-    is_fatal = "fatal" in codes_in(event.get("outcome"))
+    is_severe = "severe" in concept_codes(event.get("severity"))
+    is_fatal = "fatal" in concept_codes(event.get("outcome"))
     return event.get("actuality") == "actual" and (is_serious or is_severe or is_fatal)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from decimal import Decimal
 
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.patient.chart.family import Relative
 from p2pmed.medical.patient.chart.sources import FactState
@@ -109,7 +109,7 @@ class PatientChart(NotedAnswer, Redacted, kw_only=True):
     """Whether entries may not have come to this village, or may be lost in a gap; likewise."""
     has_closed_medicines: bool = False
     """Whether she may have prescriptions that are closed here, such as a referral's."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""
     erased: bool = False
     """Whether this registration was erased: only what linked ones say is left."""

@@ -12,15 +12,15 @@ from typing import Any, Final, NamedTuple
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.typed_lookups import day_number_of, day_text
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.fhir.common_elements import status_of
-from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
+from p2pmed.medical.fhir.common_elements import resource_status
+from p2pmed.medical.fhir.display.codes import codings_of, concept_codes, concept_text
 from p2pmed.medical.fhir.display.findings import TASKS
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import is_of_another, stands_in_summary
+from p2pmed.medical.fhir.display.record_status import belongs_in_summary, is_about_other_person
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.measurements import measured_codes
-from p2pmed.medical.patient.chart.pregnancy_clues import Says, clues_in, is_only_antenatal
+from p2pmed.medical.patient.chart.pregnancy_clues import Says, is_only_antenatal, pregnancy_clues_in
 from p2pmed.medical.patient.chart.record_status import Standing
 from p2pmed.medical.patient.chart.sources import SourceRecord
 from p2pmed.medical.record.typed.fields import DIED
@@ -86,8 +86,10 @@ def is_antenatal(members: Mapping[str, Any]) -> bool:
 
 def pregnancy_ends(members: Mapping[str, Any]) -> list[int]:
     """The days on which, by this resource, a pregnancy was over."""
-    clues = clues_in(b"", members) if members.get("resourceType") in ENDS_PREGNANCY else ()
-    is_told = stands_in_summary(members) and not is_of_another(members)
+    clues = (
+        pregnancy_clues_in(b"", members) if members.get("resourceType") in ENDS_PREGNANCY else ()
+    )
+    is_told = belongs_in_summary(members) and not is_about_other_person(members)
     return [
         e.day - DAY_ZERO.toordinal() for e in clues if is_told and e.says is Says.ENDED and e.day
     ]
@@ -180,7 +182,7 @@ def _end(booking: Booking, came: int, moved: int, today: int) -> Standing | None
 
 
 def _booking(record: bytes, members: Mapping[str, Any], writing: Writing) -> Booking | None:
-    is_open = members.get("resourceType") == APPOINTMENT and status_of(members) in OPEN
+    is_open = members.get("resourceType") == APPOINTMENT and resource_status(members) in OPEN
     if not is_open or not (day := day_number_of(occurred_day(members))):
         return None
     return Booking(
@@ -196,12 +198,12 @@ def _booking(record: bytes, members: Mapping[str, Any], writing: Writing) -> Boo
 
 def _needs(members: Mapping[str, Any]) -> tuple[str, ...]:
     services = json_objects(members.get("serviceType")) if is_plan(members) else ()
-    return tuple(code for each in services for code in codes_in(each))
+    return tuple(code for each in services for code in concept_codes(each))
 
 
 def _visits(records: Iterable[tuple[bytes, Mapping[str, Any], Writing]]) -> Iterator[Contact]:
     for _, members, writing in records:
-        if members.get("resourceType") == "Encounter" and status_of(members) == "finished":
+        if members.get("resourceType") == "Encounter" and resource_status(members) == "finished":
             yield Contact(day_number_of(occurred_day(members)) or 0, writing.place)
 
 

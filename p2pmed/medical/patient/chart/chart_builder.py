@@ -9,14 +9,18 @@ from itertools import chain
 from typing import Any, Final
 
 from p2pmed.functions.calendars import DAY_ZERO
-from p2pmed.medical.catalogue import Catalogue, diagnosis_in, shipped_catalogue
+from p2pmed.medical.catalogue import ConceptCatalogue, diagnosis_in, shipped_catalogue
 from p2pmed.medical.catalogue.medicines import MedicineCodes, StoredCodes
-from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.codes import concept_codes
 from p2pmed.medical.fhir.display.parts import text_or_empty
-from p2pmed.medical.fhir.display.record_status import is_of_another, is_over, stands_in_summary
+from p2pmed.medical.fhir.display.record_status import (
+    belongs_in_summary,
+    is_about_other_person,
+    is_no_longer_current,
+)
 from p2pmed.medical.fhir.display.stored_summary import death_of
 from p2pmed.medical.fhir.observations import OBSERVATION, observations_in
-from p2pmed.medical.fhir.repeats import remembering
+from p2pmed.medical.fhir.repeats import caching_by_resource
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.age import Age, age_of
 from p2pmed.medical.patient.chart.allergies import must_not_have, with_doubts
@@ -29,25 +33,30 @@ from p2pmed.medical.patient.chart.illnesses import (
     skin_tests_on,
 )
 from p2pmed.medical.patient.chart.measurements import SAME, latest_of
-from p2pmed.medical.patient.chart.medicines import MEDICINES, ends_treatment, given_on, medicines_of
+from p2pmed.medical.patient.chart.medicines import (
+    MEDICATION_TYPES,
+    ends_treatment,
+    given_on,
+    medicines_of,
+)
 from p2pmed.medical.patient.chart.pregnancy import Pregnancy, pregnancy_of
 from p2pmed.medical.patient.chart.problems import problems_of
 from p2pmed.medical.patient.chart.results import LatestResults, results_of
 from p2pmed.medical.patient.chart.sources import (
-    BarReason,
     ChartItem,
     ChartItems,
+    ContraindicationReason,
     FactState,
     SourceRecord,
-    days_of,
-    first_day,
+    fhir_date_range,
+    fhir_date_start,
 )
 from p2pmed.medical.patient.chart.weight import Weight, weight_of
 from p2pmed.medical.patient.chart.writing_order import number_of
 from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.values import Redacted, field, replace
 
-GONE: Final = frozenset(
+WITHDRAWN_MARKS: Final = frozenset(
     {
         TimelineMark.RETRACTED,
         TimelineMark.SUPERSEDED,
@@ -80,7 +89,7 @@ class Chart(Redacted, kw_only=True, dict=True):
     died: str = ""
     """A FHIR date, ``yes`` if nobody knows the date, or empty."""
     relatives: tuple[Relative, ...] = ()
-    catalogue: Catalogue = field(default_factory=shipped_catalogue)
+    catalogue: ConceptCatalogue = field(default_factory=shipped_catalogue)
     """By which its records were read."""
     is_partial: bool = False
     """Entries are missing that may overrule the others: nothing then counts as absent, and
@@ -144,9 +153,9 @@ class Chart(Redacted, kw_only=True, dict=True):
     def holds(self, members: Mapping[str, Any]) -> bool:
         """Whether one of the resources of which the chart was made speaks of what goes on."""
         kind = members.get("resourceType")
-        if kind == "Condition" or kind in MEDICINES:
+        if kind == "Condition" or kind in MEDICATION_TYPES:
             return id(members) in self._current
-        return kind != "MedicationAdministration" and not is_over(members)
+        return kind != "MedicationAdministration" and not is_no_longer_current(members)
 
     @cached_property
     def _current(self) -> frozenset[int]:
@@ -154,7 +163,7 @@ class Chart(Redacted, kw_only=True, dict=True):
         return frozenset(id(item.resource) for each in lists for item in each.items)
 
 
-@remembering()
+@caching_by_resource()
 def chart_of(
     person: Mapping[str, Any],
     records: Iterable[SourceRecord],
@@ -164,7 +173,7 @@ def chart_of(
     partial: bool = False,
     died: str = "",
     codes: MedicineCodes | None = None,
-    catalogue: Catalogue | None = None,
+    catalogue: ConceptCatalogue | None = None,
 ) -> Chart:
     """What ``records`` say of ``person``, a FHIR Patient, on the day ``today``.
 
@@ -183,7 +192,7 @@ def chart_of(
         FactState.CLOSED if closed else FactState.UNKNOWN,
     )
     died = death_of(person) or died
-    if (days := days_of(died)) and days[0] > today:
+    if (days := fhir_date_range(died)) and days[0] > today:
         died = ""
     last = min(today, days[1]) if days else today  # an illness of the last days never passes
     about = text_or_empty(person.get("gender")), age if not died else Age(), last, catalogue
@@ -199,7 +208,7 @@ def chart_of(
     illnesses = illnesses_of(problems, _visits(own), observations, today, catalogue)
     barred = must_not_have(own, illnesses, catalogue, closed=closed, partial=partial)
     stops, codes = (each for each in every if ends_treatment(each[1])), codes or StoredCodes()
-    sure = [each for each in barred.items if each.ground is not BarReason.WORDS]
+    sure = [each for each in barred.items if each.ground is not ContraindicationReason.WORDS]
     medicines = medicines_of(own, today, closed=closed, stops=stops, barred=sure, codes=codes)
     worded = chain(problems.sources(), _visits(own), observations)
     return Chart(
@@ -227,7 +236,7 @@ def barred_by(members: Mapping[str, Any]) -> tuple[ChartItem, ...]:
         return ()
     own: list[SourceRecord] = [(b"", members)]
     day, catalogue = (
-        max(first_day(occurred_day(members)) or DAY_ZERO, DAY_ZERO),
+        max(fhir_date_start(occurred_day(members)) or DAY_ZERO, DAY_ZERO),
         shipped_catalogue(),
     )
     problems = problems_of(own, day, closed=False, catalogue=catalogue)
@@ -259,10 +268,12 @@ def bearing_on_bars(members: Mapping[str, Any]) -> FactState:
 def _cannot_bar(members: Mapping[str, Any]) -> bool:
     """A quick filter: most records are a number, or a medicine that is taken."""
     is_number = "valueQuantity" in members and "contained" not in members
-    return is_number or (members.get("resourceType") in MEDICINES and "doNotPerform" not in members)
+    return is_number or (
+        members.get("resourceType") in MEDICATION_TYPES and "doNotPerform" not in members
+    )
 
 
-def grounds_in(members: Mapping[str, Any]) -> set[BarReason | None]:
+def grounds_in(members: Mapping[str, Any]) -> set[ContraindicationReason | None]:
     """Return the kinds of drug contraindication, such as a past reaction, in a FHIR resource."""
     return {each.ground for each in barred_by(members)}
 
@@ -272,12 +283,12 @@ def _visits(records: Iterable[SourceRecord]) -> list[SourceRecord]:
 
 
 def _counts(members: Mapping[str, Any]) -> bool:
-    return stands_in_summary(members) and not is_of_another(members)
+    return belongs_in_summary(members) and not is_about_other_person(members)
 
 
 def _refuted(records: Iterable[SourceRecord]) -> list[SourceRecord]:
     verified = (each for each in records if "verificationStatus" in each[1])
-    return [each for each in verified if "refuted" in codes_in(each[1]["verificationStatus"])]
+    return [each for each in verified if "refuted" in concept_codes(each[1]["verificationStatus"])]
 
 
 def _observations(
@@ -300,7 +311,7 @@ def _doubted(
     pregnancy: Pregnancy,
     weight: Weight,
     records: Iterable[SourceRecord],
-    about: tuple[str, Age, date, Catalogue | None],
+    about: tuple[str, Age, date, ConceptCatalogue | None],
     today: date,
 ) -> tuple[Pregnancy, Weight]:
     """In a partial record, where only what was said today cannot be outdated."""

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final, TypeAlias
 
-from p2pmed.medical.catalogue import Catalogue, Diagnosis, diagnosis_in, reasons_in
-from p2pmed.medical.catalogue.diagnoses import REASON
+from p2pmed.medical.catalogue import ConceptCatalogue, Diagnosis, diagnosis_in, reasons_in
+from p2pmed.medical.catalogue.diagnoses import VISIT_REASON_CODE
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.findings import ANSWERED
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
@@ -19,15 +19,20 @@ from p2pmed.medical.fhir.dose_timing import inner
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.secrecy import is_opened
 from p2pmed.medical.patient.chart.inheritance import COMPLAINT, stays_open
-from p2pmed.medical.patient.chart.medicines import MEDICINE
-from p2pmed.medical.record.origins import EntryOrigin, is_dose, origin_event_in, with_origin
+from p2pmed.medical.patient.chart.medicines import MEDICATION_FIELD
+from p2pmed.medical.record.origins import (
+    EntryOrigin,
+    is_dose_under_order,
+    origin_event_in,
+    with_origin,
+)
 from p2pmed.medical.record.typed.fields import LOINC, Coding, codeable_concept, fhir_json
 
 Members: TypeAlias = Mapping[str, Any]
 WITH_REASONS: Final = ("Encounter", "Appointment")
 
 
-def open_illnesses(catalogue: Catalogue, public: Iterable[Members], visit: str) -> set[str]:
+def open_illnesses(catalogue: ConceptCatalogue, public: Iterable[Members], visit: str) -> set[str]:
     """The illnesses that ``public`` entries name as a diagnosis, or as another visit's reason."""
     found = list[Diagnosis]()
     for members in public:
@@ -43,7 +48,9 @@ def _name(meant: Diagnosis) -> str:
     return meant.row.id if meant.row else meant.words.casefold()
 
 
-def revealing_reasons(catalogue: Catalogue, members: Members, known: set[str]) -> list[Members]:
+def revealing_reasons(
+    catalogue: ConceptCatalogue, members: Members, known: set[str]
+) -> list[Members]:
     """The reasons of an Encounter or an Appointment that inherit their visit's restriction.
 
     An illness that is ``known`` openly does not, nor does an allergy or a pregnancy.
@@ -75,7 +82,7 @@ def without_reasons(members: Members, reasons: Iterable[Members]) -> dict[str, A
 
 def complaint_entry(encounter: Members, reason: Members) -> bytes:
     """Build the Observation that holds one reason of an Encounter."""
-    code = codeable_concept(Coding(REASON, LOINC, "Reason for the visit"))
+    code = codeable_concept(Coding(VISIT_REASON_CODE, LOINC, "Reason for the visit"))
     period = inner(encounter, "period")  # a program's Encounter need not have one, nor a subject
     code["coding"].append({"system": LOINC, "code": COMPLAINT})
     return fhir_json(
@@ -92,7 +99,7 @@ def complaint_entry(encounter: Members, reason: Members) -> bytes:
 def warning_apart(members: Members) -> tuple[Members, list[bytes]]:
     """Split a dispensing from its answered warning, which may name the visit's other medicines."""
     if (
-        not (members.get("resourceType") == "MedicationDispense" or is_dose(members))
+        not (members.get("resourceType") == "MedicationDispense" or is_dose_under_order(members))
         or "note" not in members
     ):
         return members, []
@@ -103,7 +110,7 @@ def warning_apart(members: Members) -> tuple[Members, list[bytes]]:
         code={"text": ANSWERED},
         patient=members.get("subject"),
         identifiedDateTime=members.get("whenHandedOver") or members.get("effectiveDateTime"),
-        detail=f"{concept_text(members.get(MEDICINE))} was given. {notes}",
+        detail=f"{concept_text(members.get(MEDICATION_FIELD))} was given. {notes}",
     )
     rest = {name: value for name, value in members.items() if name != "note"}
     return rest, [with_origin(warning, EntryOrigin(event=origin_event_in(members)))]

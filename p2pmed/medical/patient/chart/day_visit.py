@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart.origins import origins_of
+from p2pmed.medical.patient.chart.origins import chart_origins
 from p2pmed.medical.record.access.case_texts import is_of_this_place
-from p2pmed.medical.record.origins import NO_ORIGIN, VISIT_ID, EntryOrigin, origin_event_in
-from p2pmed.medical.record.records import first_version
+from p2pmed.medical.record.origins import NO_ORIGIN, VISIT_ID_PATTERN, EntryOrigin, origin_event_in
+from p2pmed.medical.record.records import first_record_version
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -26,13 +26,14 @@ def last_event_of(node: Records, opened: OpenedChart, day: str) -> EntryOrigin:
     events = [
         (record, origin_event_in(members))
         for record, members in opened.records
-        if record in authors and (status_of(members), occurred_day(members)) == ("finished", day)
+        if record in authors
+        and (resource_status(members), occurred_day(members)) == ("finished", day)
     ]
     ours = (each for each in events if is_of_this_place(node.desk, authors[each[0]]))
-    if not (own := [each for each in ours if VISIT_ID.fullmatch(each[1])]):
+    if not (own := [each for each in ours if VISIT_ID_PATTERN.fullmatch(each[1])]):
         return NO_ORIGIN
     record, name = max(own, key=lambda each: _first_written(node, each[0]))
-    visit = origins_of(opened).visit[record]
+    visit = chart_origins(opened).visit[record]
     return EntryOrigin(event=name, follows=origin_event_in(opened.said.members[visit]))
 
 
@@ -46,5 +47,5 @@ def following_its_day(
 
 def _first_written(node: Records, record: bytes) -> int:
     """A correction does not make a visit the last one."""
-    entry = node.find(first_version(node.state(), record))
+    entry = node.find(first_record_version(node.state(), record))
     return entry.envelope.hlc if entry else 0

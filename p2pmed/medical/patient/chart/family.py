@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.codes import concept_codes
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.patient.chart.sources import SourceRecord
 from p2pmed.values import Redacted
@@ -33,7 +33,7 @@ def relatives_of(records: Iterable[SourceRecord]) -> tuple[Relative, ...]:
         for record, members in records
         if members.get("resourceType") == "RelatedPerson"
         for concept in json_objects(members.get("relationship"))
-        for code in codes_in(concept)
+        for code in concept_codes(concept)
         for each in json_objects(members.get("identifier"))
         if code in ROLES and each.get("system") == RELATIVE
         if re.fullmatch("[0-9a-f]{32}", text_or_empty(each.get("value")))

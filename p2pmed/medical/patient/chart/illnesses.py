@@ -12,18 +12,18 @@ from functools import cache
 from typing import Any, Final
 
 from p2pmed.medical.catalogue import (
-    PROBLEMS,
-    Catalogue,
+    PROBLEM_KINDS,
     Certainty,
+    ConceptCatalogue,
     Diagnosis,
     LabResult,
     diagnosis_in,
+    lab_result_in,
     reasons_in,
-    result_in,
 )
-from p2pmed.medical.catalogue.diagnoses import REASON
+from p2pmed.medical.catalogue.diagnoses import VISIT_REASON_CODE
 from p2pmed.medical.catalogue.proposals import allergies_named, proposed_problems
-from p2pmed.medical.fhir.common_elements import own_codes
+from p2pmed.medical.fhir.common_elements import resource_codes
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.no_allergy import says_none
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
@@ -65,7 +65,9 @@ def is_diagnosed(illness: NamedIllness, problems: ChartItems) -> bool:
     Such a complaint needs no code.
     """
     members = illness.resource
-    is_reason = members.get("resourceType") == "Encounter" or REASON in own_codes(members)
+    is_reason = members.get("resourceType") == "Encounter" or VISIT_REASON_CODE in resource_codes(
+        members
+    )
     if not (is_reason and (visit := origin_event_in(members))):
         return False
     visits = (
@@ -98,7 +100,7 @@ def illnesses_of(
     visits: Iterable[SourceRecord],
     observations: Sequence[SourceRecord],
     today: date,
-    catalogue: Catalogue,
+    catalogue: ConceptCatalogue,
 ) -> tuple[NamedIllness, ...]:
     """List the current ``problems``, then the illnesses named only by a visit or a test.
 
@@ -127,20 +129,22 @@ def illnesses_of(
 
 
 def skin_tests_on(
-    observations: Iterable[SourceRecord], day: date, catalogue: Catalogue
+    observations: Iterable[SourceRecord], day: date, catalogue: ConceptCatalogue
 ) -> list[str]:
     """The tests for an allergy to a medicine that were read on a day, with their results."""
-    tests = (result_in(catalogue, e) for _, e in observations if occurred_day(e) == str(day))
+    tests = (lab_result_in(catalogue, e) for _, e in observations if occurred_day(e) == str(day))
     read = ((each, each.row.about) for each in tests if each.row and each.answer)
     return [_named(e) for e, codes in read if any(c.startswith(DRUG_ALLERGY) for c in codes)]
 
 
 def passed_in(members: Mapping[str, Any]) -> str:
     """The product whose negative skin test a record is; empty for any other record."""
-    return concept_text(members.get("code")) if NEGATIVE_SKIN_TEST in own_codes(members) else ""
+    return (
+        concept_text(members.get("code")) if NEGATIVE_SKIN_TEST in resource_codes(members) else ""
+    )
 
 
-def free_words_in(members: Mapping[str, Any], catalogue: Catalogue) -> list[str]:
+def free_words_in(members: Mapping[str, Any], catalogue: ConceptCatalogue) -> list[str]:
     """List a resource's free texts that match no entry of the clinical catalogue.
 
     It reads diagnoses, visit reasons, tests and denials of allergies.
@@ -148,7 +152,7 @@ def free_words_in(members: Mapping[str, Any], catalogue: Catalogue) -> list[str]
     """
     kind = members.get("resourceType")
     if kind == OBSERVATION:
-        test = result_in(catalogue, members) if _uncoded_sources([(b"", members)]) else None
+        test = lab_result_in(catalogue, members) if _uncoded_sources([(b"", members)]) else None
         return [f"{test.words} {test.said}"] if test and (test.row is None or test.waits) else []
     if kind == "AllergyIntolerance":
         parts = (
@@ -159,7 +163,7 @@ def free_words_in(members: Mapping[str, Any], catalogue: Catalogue) -> list[str]
         return [each for each in texts if not says_none(each)]
     concepts = [members.get("code")] if kind == "Condition" else members.get("reasonCode")
     texts = tuple(map(concept_text, json_objects(concepts)))
-    return [each for each in texts if not catalogue.called(each, PROBLEMS)]
+    return [each for each in texts if not catalogue.called(each, PROBLEM_KINDS)]
 
 
 def _uncoded_sources(observations: Iterable[SourceRecord]) -> list[SourceRecord]:
@@ -168,20 +172,24 @@ def _uncoded_sources(observations: Iterable[SourceRecord]) -> list[SourceRecord]
 
 
 @cached_by_resource
-def proposed_in(catalogue: Catalogue, text: str, in_any_sense: bool) -> tuple[Diagnosis, ...]:
+def proposed_in(
+    catalogue: ConceptCatalogue, text: str, in_any_sense: bool
+) -> tuple[Diagnosis, ...]:
     """Suggest coded diagnoses for the illnesses that a free text mentions."""
     rows = proposed_problems(catalogue, text, in_any_sense=in_any_sense)
     return tuple(Diagnosis(words=e.name(), row=e, codes=(e.code,)) for e in rows if e.code)
 
 
 def _undiagnosed(
-    visits: Iterable[SourceRecord], observations: Sequence[SourceRecord], catalogue: Catalogue
+    visits: Iterable[SourceRecord],
+    observations: Sequence[SourceRecord],
+    catalogue: ConceptCatalogue,
 ) -> Iterator[tuple[bytes, Mapping[str, Any], Diagnosis]]:
     worded = _uncoded_sources(observations)
     for record, members in (*visits, *worded):
         yield from ((record, members, each) for each in reasons_in(catalogue, members))
     for record, members in worded:
-        test = result_in(catalogue, members)
+        test = lab_result_in(catalogue, members)
         if test.row and test.answer and test.answer.id == "positive" and (codes := test.row.about):
             row, codes = catalogue.by_code(codes[0]), tuple(c for e in codes for c in _codes_of(e))
             yield record, members, Diagnosis(words=_named(test), row=row, codes=codes)

@@ -21,7 +21,7 @@ from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.functions.views import View
 from p2pmed.medical.catalogue import diagnosis_in
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.patient.chart import terms
 from p2pmed.medical.patient.chart.appointments import APPOINTMENT, OPEN
 from p2pmed.medical.patient.chart.record_status import Standing
@@ -125,7 +125,7 @@ async def _terms(node: ChartsContext, opened: OpenedChart, chart: Chart) -> dict
     async for record, members in node.desk.paced(chart.records):
         if members.get("resourceType") != APPOINTMENT:
             found[record] = terms.of_record(members, chart.catalogue, codes)
-        elif record in writings and not writings[record].place and status_of(members) in OPEN:
+        elif record in writings and not writings[record].place and resource_status(members) in OPEN:
             found[record] = {DUE}
     for item in () if chart.died else chart.problems.items:
         values = terms.of_diagnosis(diagnosis_in(chart.catalogue, item.resource))

@@ -12,23 +12,23 @@ import re
 from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import Any, Final, TypeAlias
 
-from p2pmed.medical.catalogue import shipped_catalogue, typed_result
-from p2pmed.medical.catalogue.diagnoses import REASON
+from p2pmed.medical.catalogue import parse_lab_result, shipped_catalogue
+from p2pmed.medical.catalogue.diagnoses import VISIT_REASON_CODE
 from p2pmed.medical.catalogue.medicines import MedicineCodes
 from p2pmed.medical.catalogue.proposals import allergies_named
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.common_elements import own_codes
+from p2pmed.medical.fhir.common_elements import resource_codes
 from p2pmed.medical.fhir.derived_findings import is_common
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.loinc import LABORATORY_TESTS
 from p2pmed.medical.fhir.secrecy import is_danger_sign
 from p2pmed.medical.patient.chart.chart_builder import barred_by
 from p2pmed.medical.patient.chart.illnesses import passed_in
-from p2pmed.medical.patient.chart.pregnancy_clues import clues_in
+from p2pmed.medical.patient.chart.pregnancy_clues import pregnancy_clues_in
 from p2pmed.medical.patient.chart.refills import ORDERS, OrderHistory, OrderLink
 from p2pmed.medical.patient.chart.refills import Heir as Heir
-from p2pmed.medical.record.origins import VISIT_ID, origin_event_in, origin_in
+from p2pmed.medical.record.origins import VISIT_ID_PATTERN, origin_event_in, resource_origin
 from p2pmed.values import replace
 
 Members: TypeAlias = Mapping[str, Any]
@@ -119,7 +119,7 @@ def follows_referral(members: Members) -> bool:
 def follows_visit(members: Members) -> bool:
     """Whether a resource is as restricted as the diagnoses and reasons of its visit."""
     kind = members.get("resourceType")
-    kinds = (code for each in json_objects(members.get("category")) for code in codes_in(each))
+    kinds = (code for each in json_objects(members.get("category")) for code in concept_codes(each))
     is_test = "laboratory" in kinds or bool(passed_in(members))
     is_detail = kind in DETAILS and (kind != "Observation" or is_test)
     return is_detail and not stays_open(members)
@@ -129,12 +129,14 @@ def names_illness(members: Members) -> bool:
     """Whether a resource is a diagnosis, or a reason that can restrict its visit."""
     if members.get("resourceType") == "Condition":
         return True
-    return REASON in own_codes(members) and COMPLAINT not in own_codes(members)
+    return VISIT_REASON_CODE in resource_codes(members) and COMPLAINT not in resource_codes(members)
 
 
 def stays_open(members: Members) -> bool:
     """Whether a resource never inherits a restriction."""
-    is_vital = is_danger_sign(members) or barred_by(members) or any(clues_in(b"", members))
+    is_vital = (
+        is_danger_sign(members) or barred_by(members) or any(pregnancy_clues_in(b"", members))
+    )
     name = concept_text(members.get("code"))[:NAME_CHARS_MAX]
     return bool(is_vital or allergies_named(name)) or _is_plain_result(members, name)
 
@@ -151,7 +153,7 @@ def _is_plain_result(members: Members, name: str) -> bool:
         return False
     if is_common(members):
         return True
-    row = typed_result(shipped_catalogue(), name).row
+    row = parse_lab_result(shipped_catalogue(), name).row
     return row is not None and (row.code in LABORATORY_TESTS or not row.about)
 
 
@@ -167,7 +169,7 @@ def restricted_visits(
         if not ((is_event or is_source) and (event := origin_event_in(each.members))):
             continue
         if is_event:
-            later[event] = origin_in(each.members).follows
+            later[event] = resource_origin(each.members).follows
         if is_source:
             found.setdefault(event, now[each.names[0]])
     return {name: found[first] for name, first in later.items() if first in found} | found
@@ -175,9 +177,12 @@ def restricted_visits(
 
 def _of_visits(heirs: Iterable[Heir], visits: Mapping[str, Category]) -> dict[bytes, Category]:
     """Another program's encounter may be a stay of weeks, so only p2pmed's visits count."""
-    found, own = dict[bytes, Category](), {e: visits[e] for e in filter(VISIT_ID.fullmatch, visits)}
+    found, own = (
+        dict[bytes, Category](),
+        {e: visits[e] for e in filter(VISIT_ID_PATTERN.fullmatch, visits)},
+    )
     for each in heirs if own else ():
-        origin = origin_in(each.members)
+        origin = resource_origin(each.members)
         category = own.get(origin.event) or own.get(origin.follows)
         if category and (follows_visit(each.members) or _has_foreign_complaint(each)):
             found[each.names[0]] = category

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date
 from typing import Any, Final
 
-from p2pmed.medical.fhir.common_elements import own_codes, quantity_of, status_of
+from p2pmed.medical.fhir.common_elements import quantity_of, resource_codes, resource_status
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.display.sections import is_from_home
@@ -15,7 +15,7 @@ from p2pmed.medical.fhir.display.specimens import SpecimenKind, specimen_kind, s
 from p2pmed.medical.fhir.observations import IMPOSSIBLE
 from p2pmed.medical.fhir.resources import shown_day
 from p2pmed.medical.fhir.whole_reports import has_unread_fields
-from p2pmed.medical.patient.chart.sources import SourceRecord, first_day, moment_of
+from p2pmed.medical.patient.chart.sources import SourceRecord, fhir_date_start, resource_moment_ms
 
 WEIGHT: Final = "29463-7"
 MEASUREMENTS: Final = {
@@ -60,7 +60,7 @@ def measured_codes(observation: Mapping[str, Any]) -> Iterator[str]:
         return iter(())
     if "specimen" in observation and specimen_kind(specimen_of(observation)) is SpecimenKind.OTHER:
         return iter(())
-    return iter({SAME.get(each, each): None for each in own_codes(observation)})
+    return iter({SAME.get(each, each): None for each in resource_codes(observation)})
 
 
 def latest_of(observations: Iterable[SourceRecord], today: date) -> dict[str, list[SourceRecord]]:
@@ -70,7 +70,7 @@ def latest_of(observations: Iterable[SourceRecord], today: date) -> dict[str, li
     """
     found = dict[str, tuple[date, list[SourceRecord]]]()
     for each in observations:
-        day = first_day(shown_day(each[1]))
+        day = fhir_date_start(shown_day(each[1]))
         if day is None or day > today or is_from_home(each[1]):
             continue
         for code in measured_codes(each[1]):
@@ -84,16 +84,16 @@ def latest_of(observations: Iterable[SourceRecord], today: date) -> dict[str, li
 def repeat_times(resources: Sequence[Mapping[str, Any]]) -> list[int]:
     """For each resource, its time if it is one of several readings of a kind on a day; else 0."""
     kinds = [
-        (shown_day(each), next(own_codes(each), concept_text(each.get("code"))))
+        (shown_day(each), next(resource_codes(each), concept_text(each.get("code"))))
         if each.get("resourceType") == "Observation"
         else None
         for each in resources
     ]
     counts = Counter(filter(None, kinds))
     pairs = zip(resources, kinds, strict=True)
-    return [moment_of(each) if kind and counts[kind] > 1 else 0 for each, kind in pairs]
+    return [resource_moment_ms(each) if kind and counts[kind] > 1 else 0 for each, kind in pairs]
 
 
 def _order(reading: SourceRecord) -> tuple[int, bool]:
     """Of two readings with one time the doubted one is last, so that no other takes its place."""
-    return moment_of(reading[1]), status_of(reading[1]) == "preliminary"
+    return resource_moment_ms(reading[1]), resource_status(reading[1]) == "preliminary"

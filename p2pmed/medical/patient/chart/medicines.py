@@ -11,12 +11,12 @@ from datetime import date, timedelta
 from itertools import chain, filterfalse, starmap
 from typing import Any, Final
 
-from p2pmed.medical.catalogue.medicines import UNKNOWN, MedicineCodes, ProductCode, codes_of
-from p2pmed.medical.earlier.stored_english import value_in
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.catalogue.medicines import UNKNOWN, MedicineCodes, ProductCode, codes_of_system
+from p2pmed.medical.earlier.stored_english import value_in_stored_text
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.codes import codings_of, concept_sentence, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import is_only_planned, is_over
+from p2pmed.medical.fhir.display.record_status import is_no_longer_current, is_only_planned
 from p2pmed.medical.fhir.display.values import is_ingredient
 from p2pmed.medical.fhir.dose_timing import is_once
 from p2pmed.medical.fhir.json import encode_json, parse_json
@@ -37,8 +37,8 @@ from p2pmed.medical.patient.chart.sources import (
     FactState,
     SourceRecord,
     could_mean,
-    days_of,
-    first_day,
+    fhir_date_range,
+    fhir_date_start,
     item_of,
     listed,
     named_by,
@@ -52,28 +52,28 @@ from p2pmed.medical.patient.chart.treatments import (
     supply_days,
 )
 from p2pmed.medical.record.access.recall_contacts import MEDICINE as LIST
-from p2pmed.medical.record.origins import is_dose
+from p2pmed.medical.record.origins import is_dose_under_order
 from p2pmed.values import replace
 
 ORDERED: Final = "MedicationRequest"
 HANDED_OUT: Final = "MedicationDispense"
 STATED: Final = "MedicationStatement"
 ADMINISTERED: Final = "MedicationAdministration"
-MEDICINES: Final = (ORDERED, STATED, HANDED_OUT)
+MEDICATION_TYPES: Final = (ORDERED, STATED, HANDED_OUT)
 UNSAID_DAYS: Final = 90
 """For how long something may be taken that was handed out, if nobody said how long it lasts."""
 COMPLETED_DAYS: Final = 365
 REFILL_DAYS: Final = 7
-MEDICINE: Final = "medicationCodeableConcept"
+MEDICATION_FIELD: Final = "medicationCodeableConcept"
 PRESCRIPTION: Final = "urn:p2pmed:prescription"
 """The system of the identifier of a prescription that p2pmed has issued."""
-_value_in: Final = cached_by_resource(value_in)
+_value_in: Final = cached_by_resource(value_in_stored_text)
 
 
 def product_of(item: ChartItem, codes: MedicineCodes) -> ProductCode:
     """Of a medicine, or of what must not be given."""
-    is_medicine = item.resource.get("resourceType") in (*MEDICINES, ADMINISTERED)
-    concept = item.resource.get(MEDICINE if is_medicine else "code")
+    is_medicine = item.resource.get("resourceType") in (*MEDICATION_TYPES, ADMINISTERED)
+    concept = item.resource.get(MEDICATION_FIELD if is_medicine else "code")
     read = codes.medicine if is_medicine else codes.allergen
     return read({"coding": codings_of(concept), "text": item.name})
 
@@ -91,14 +91,16 @@ def bars(barred: ProductCode, medicine: ProductCode) -> bool:
     return is_meant and barred.bars(medicine)
 
 
-def is_stop(members: Mapping[str, Any]) -> bool:
+def is_medicine_stop(members: Mapping[str, Any]) -> bool:
     """Whether a resource says that the patient no longer takes a medicine."""
-    return members.get("resourceType") == STATED and status_of(members) == "stopped"
+    return members.get("resourceType") == STATED and resource_status(members) == "stopped"
 
 
 def ends_treatment(members: Mapping[str, Any]) -> bool:
     """Whether a resource is a stop, or an order that its prescriber has stopped."""
-    return members.get("resourceType") in (STATED, ORDERED) and status_of(members) == "stopped"
+    return (
+        members.get("resourceType") in (STATED, ORDERED) and resource_status(members) == "stopped"
+    )
 
 
 def is_own_request(members: Mapping[str, Any]) -> bool:
@@ -180,7 +182,7 @@ def _without_restated(
 def _repeated_order(item: ChartItem, orders: Mapping[str, ChartItem]) -> ChartItem | None:
     """The order that a current statement is ``basedOn``, unless its product or dose differs."""
     members = item.resource
-    is_active = members.get("resourceType") == STATED and status_of(members) == "active"
+    is_active = members.get("resourceType") == STATED and resource_status(members) == "active"
     if not is_active or item.state is FactState.NONE:
         return None
     named = (orders[each] for each in _orders_based_on(members) if each in orders)
@@ -240,8 +242,10 @@ def _outdated(group: Sequence[ChartItem], current: Sequence[ChartItem]) -> Itera
 
 def _is_listed(members: Mapping[str, Any]) -> bool:
     """A dose under an order is listed as that order."""
-    is_medicine = members.get("resourceType") in MEDICINES
-    return is_medicine and members.get("doNotPerform") is not True and not is_dose(members)
+    is_medicine = members.get("resourceType") in MEDICATION_TYPES
+    return (
+        is_medicine and members.get("doNotPerform") is not True and not is_dose_under_order(members)
+    )
 
 
 def _stops_until(
@@ -316,7 +320,7 @@ def given_on(records: Iterable[SourceRecord], day: date) -> tuple[ChartItem, ...
     return tuple(
         item_of(record, members)
         for record, members in given
-        if occurred_day(members) == text and status_of(members) == "completed"
+        if occurred_day(members) == text and resource_status(members) == "completed"
     )
 
 
@@ -393,7 +397,7 @@ def _on(item: ChartItem, today: date) -> ChartItem:
     """With whether it is taken ``today``."""
     members = item.resource
     if members.get("resourceType") == HANDED_OUT:
-        given = days_of(item.day)
+        given = fhir_date_range(item.day)
         if given is None or not _was_dispensed(members):
             return replace(item, state=FactState.NONE)
         days = supply_days(members)
@@ -422,7 +426,7 @@ def _used_up(item: ChartItem, days: int | None, today: date) -> ChartItem:
 def _ordered_on(item: ChartItem, today: date) -> ChartItem:
     """An order or a statement, with whether it is taken ``today``."""
     members = item.resource
-    if is_over(members) and not _may_go_on(item):
+    if is_no_longer_current(members) and not _may_go_on(item):
         # Without a date, a completed order may have ended on any day.
         is_undated = _is_supplied_in_full(item) and not reported_end(members, dosages_of(members))
         return replace(item, state=FactState.NONE, guessed_end=str(today) if is_undated else "")
@@ -445,7 +449,7 @@ def _after_end(item: ChartItem, end: OrderEnd, days: int | None, today: date) ->
 
 def _is_unsure(members: Mapping[str, Any], today: date) -> bool:
     is_expired = (valid_until(members) or today) < today
-    return is_expired or is_only_planned(members) or is_over(members)
+    return is_expired or is_only_planned(members) or is_no_longer_current(members)
 
 
 def _may_go_on(item: ChartItem) -> bool:
@@ -454,7 +458,7 @@ def _may_go_on(item: ChartItem) -> bool:
     if _is_supplied_in_full(item):
         is_dated = first_day_of(members, dosages_of(members), item.day) is not None
         return is_dated or bool(says_lasting(members))
-    return item.is_order and status_of(members) == "on-hold"
+    return item.is_order and resource_status(members) == "on-hold"
 
 
 def _is_history(item: ChartItem, today: date) -> bool:
@@ -468,7 +472,7 @@ def _is_history(item: ChartItem, today: date) -> bool:
 def _is_supplied_in_full(item: ChartItem) -> bool:
     """Another program may complete an order once it is dispensed, and that stops nothing."""
     members = item.resource
-    is_completed = status_of(members) == "completed" or may_have_expired(members)
+    is_completed = resource_status(members) == "completed" or may_have_expired(members)
     return item.is_order and is_completed and not is_own_request(members)
 
 
@@ -477,7 +481,7 @@ def _end_of_order(item: ChartItem, today: date) -> tuple[OrderEnd | None, int | 
     members, dosages = item.resource, dosages_of(item.resource)
     first, paper = first_day_of(members, dosages, item.day), valid_until(members)
     if end := reported_end(members, dosages):
-        begun = days_of(start_of(members) or item.day)
+        begun = fhir_date_range(start_of(members) or item.day)
         return end, (end.day - begun[1]).days if begun else None
     # The ledger would know if our own prescription was filled: its days have not begun.
     if is_own_request(members) and (paper or today) >= today:
@@ -519,7 +523,7 @@ def _without_followed(
 def _has_begun(item: ChartItem, today: date) -> bool:
     """An order replaces nothing while it is only proposed, is on hold, or starts later."""
     members = item.resource
-    is_ordered = not is_only_planned(members) and status_of(members) != "on-hold"
+    is_ordered = not is_only_planned(members) and resource_status(members) != "on-hold"
     return not item.is_order or (is_ordered and begins_on(item) <= str(today))
 
 
@@ -621,7 +625,10 @@ def _is_stopped_by(item: ChartItem, stop: ChartItem, among: Sequence[ChartItem])
 
 def _is_same_row(one: ChartItem, other: ChartItem) -> bool:
     """A row's code alone may mean another medicine at another place."""
-    rows = [(codes_of(e.resource.get(MEDICINE), LIST), e.product.substances) for e in (one, other)]
+    rows = [
+        (codes_of_system(e.resource.get(MEDICATION_FIELD), LIST), e.product.substances)
+        for e in (one, other)
+    ]
     return rows[0] == rows[1] and all(rows[0])
 
 
@@ -654,7 +661,7 @@ def _not_replaced(group: Sequence[tuple[str, ChartItem]], today: date) -> list[C
     newest = _newest_doses(doses, today)
 
     def stands(begun: str, item: ChartItem, own: tuple[str, str]) -> bool:
-        days = days_of(_first_taken(begun, item))
+        days = fhir_date_range(_first_taken(begun, item))
         return days is None or not any(
             day > str(days[1])
             and (is_taken or item.state is FactState.NONE or item.ran_out)
@@ -673,7 +680,9 @@ def _first_taken(begun: str, item: ChartItem) -> str:
 
 def _sets_dose(item: ChartItem) -> bool:
     members = item.resource
-    return not (is_only_planned(members) or status_of(members) == "intended" or _is_extra(item))
+    return not (
+        is_only_planned(members) or resource_status(members) == "intended" or _is_extra(item)
+    )
 
 
 def _replaced_supplies(
@@ -768,7 +777,10 @@ def _with_supplied_days(items: Sequence[ChartItem]) -> list[ChartItem]:
     keys = [*starmap(_shared_supply, enumerate(items))]
     for (*_, dose), at in sorted((_supply_order(each), at) for at, each in enumerate(items)):
         item = items[at]
-        days, given = supply_days(item.resource), first_day(max(item.day, start_of(item.resource)))
+        days, given = (
+            supply_days(item.resource),
+            fhir_date_start(max(item.day, start_of(item.resource))),
+        )
         if days is None or given is None or not _was_dispensed(item.resource):
             continue
         end, last_dose, last_name = ends.get(keys[at], (given, dose, item.name))

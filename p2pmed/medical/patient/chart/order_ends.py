@@ -14,7 +14,7 @@ from decimal import Decimal
 from math import ceil
 from typing import Any, Final
 
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.dose_timing import (
     coded_repeat,
@@ -24,7 +24,7 @@ from p2pmed.medical.fhir.dose_timing import (
     repeat_in,
 )
 from p2pmed.medical.fhir.json import decimal_of
-from p2pmed.medical.patient.chart.sources import days_of
+from p2pmed.medical.patient.chart.sources import fhir_date_range
 from p2pmed.medical.patient.chart.treatments import end_of
 from p2pmed.values import Value
 
@@ -105,7 +105,7 @@ def may_have_expired(members: Mapping[str, Any]) -> bool:
 
     It does in OpenMRS, whose orders have their length in ``duration``, beside a code or an event.
     """
-    if status_of(members) != "stopped" or "statusReason" in members:
+    if resource_status(members) != "stopped" or "statusReason" in members:
         return False
     dosages = json_objects(members.get("dosageInstruction"))
     return any(_is_scheduled(each) and _duration_days(each) for each in dosages)
@@ -217,7 +217,7 @@ def _number(value: Any) -> Decimal:
 
 
 def _last_day(value: Any) -> date | None:
-    return days[1] if (days := days_of(text_or_empty(value)[:10])) else None
+    return days[1] if (days := fhir_date_range(text_or_empty(value)[:10])) else None
 
 
 def _inside(members: Mapping[str, Any], *names: str) -> Mapping[str, Any]:

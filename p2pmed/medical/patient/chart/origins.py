@@ -1,7 +1,8 @@
 """The origins of a patient's entries: their visit, the order that they follow, their referral.
 
-Withdrawal, correction, sheet, bill and timeline all ask ``origins_of``. It resolves the names that
-writers stored (``record/origins.py``), and asks ``guessed_origins.py`` only where there is none.
+Withdrawal, correction, sheet, bill and timeline all ask ``chart_origins``. It resolves the names
+that writers stored (``record/origins.py``), and asks ``guessed_origins.py`` only where there is
+none.
 
 An *event* is what was saved at once, and is corrected or withdrawn at once: an Encounter with its
 entries. A *visit* is an event with the later treatments that follow it; it has one sheet and bill.
@@ -14,11 +15,16 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart.chart_builder import GONE
+from p2pmed.medical.patient.chart.chart_builder import WITHDRAWN_MARKS
 from p2pmed.medical.patient.chart.earlier.guessed_origins import next_dates
 from p2pmed.medical.patient.chart.medicines import ORDERED, fills_order, orders_of
 from p2pmed.medical.record.attendance import attendance_in
-from p2pmed.medical.record.origins import NO_ORIGIN, VISIT_ID, origin_event_in, origin_in
+from p2pmed.medical.record.origins import (
+    NO_ORIGIN,
+    VISIT_ID_PATTERN,
+    origin_event_in,
+    resource_origin,
+)
 from p2pmed.medical.record.referrals import ResultReturn
 
 if TYPE_CHECKING:
@@ -60,7 +66,7 @@ class Origins:
     def _event_name(self, record: bytes) -> tuple[str, str]:
         """Another program may use one id on several days."""
         name = origin_event_in(members := self._members[record])
-        return name, "" if VISIT_ID.fullmatch(name) else occurred_day(members)
+        return name, "" if VISIT_ID_PATTERN.fullmatch(name) else occurred_day(members)
 
     @cached_property
     def visit(self) -> dict[bytes, bytes]:
@@ -70,7 +76,7 @@ class Origins:
         """
         events = [each for each in self._items if each.kind == "Encounter"]
         current = self._current_encounters
-        later = ((each.id, origin_in(self._members[each.id]).follows) for each in events)
+        later = ((each.id, resource_origin(self._members[each.id]).follows) for each in events)
         joined = {at: self.event[current[name]] for at, name in later if name and name in current}
         joined |= self.check_ins
         # What they follow may have been joined to another laptop's visit.
@@ -119,7 +125,9 @@ class Origins:
     @cached_property
     def _current_encounters(self) -> dict[str, bytes]:
         """The current Encounters by their ids."""
-        events = (e for e in self._items if e.kind == "Encounter" and GONE.isdisjoint(e.marks))
+        events = (
+            e for e in self._items if e.kind == "Encounter" and WITHDRAWN_MARKS.isdisjoint(e.marks)
+        )
         return {origin_event_in(self._members[each.id]): each.id for each in events}
 
     @cached_property
@@ -157,12 +165,12 @@ class Origins:
         found = dict[bytes, Any]()
         for each in self._items:
             members = self._members[each.id]
-            origin = NO_ORIGIN if _NAMING.isdisjoint(members) else origin_in(members)
+            origin = NO_ORIGIN if _NAMING.isdisjoint(members) else resource_origin(members)
             if value := getattr(origin, name) or found.get(each.replaces):
                 found[each.id] = value
         return found
 
 
-def origins_of(opened: OpenedChart) -> Origins:
+def chart_origins(opened: OpenedChart) -> Origins:
     """Read the origins of a patient's entries; each kind is worked out when it is first used."""
     return Origins(opened)

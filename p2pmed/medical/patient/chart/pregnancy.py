@@ -7,12 +7,12 @@ from dataclasses import dataclass, field
 from datetime import date, timedelta
 from typing import Final
 
-from p2pmed.medical.catalogue import Catalogue, shipped_catalogue
+from p2pmed.medical.catalogue import ConceptCatalogue, shipped_catalogue
 from p2pmed.medical.catalogue.topics import OF_PREGNANCY, may_mean
 from p2pmed.medical.catalogue.uncoded_words import waiting_in
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.age import Age
-from p2pmed.medical.patient.chart.pregnancy_clues import Clue, Says, clues_in
+from p2pmed.medical.patient.chart.pregnancy_clues import Clue, Says, pregnancy_clues_in
 from p2pmed.medical.patient.chart.sources import FactState, SourceRecord
 from p2pmed.values import Redacted, replace
 
@@ -177,7 +177,7 @@ class _Course:
         return Pregnancy(state=unsaid)
 
 
-def could_bear(gender: str, age: Age) -> bool:
+def could_be_pregnant(gender: str, age: Age) -> bool:
     """Whether records can make this patient pregnant; of others none need be read."""
     return gender != "male" and age.may_be(*POSSIBLE_MONTHS)
 
@@ -187,11 +187,15 @@ def pregnancy_of(
     gender: str,
     age: Age,
     today: date,
-    catalogue: Catalogue | None = None,
+    catalogue: ConceptCatalogue | None = None,
 ) -> Pregnancy:
     """By all that ``records`` say up to ``today``."""
     records, since = list(records), str(today - timedelta(UNDATED_DAYS))
-    clues = (clue for record, members in records for clue in clues_in(record, members, catalogue))
+    clues = (
+        clue
+        for record, members in records
+        for clue in pregnancy_clues_in(record, members, catalogue)
+    )
     found = pregnancy_by(clues, gender, age, today)
     recent = (members for _, members in records if occurred_day(members) >= since)
     known = catalogue or shipped_catalogue()
@@ -203,7 +207,7 @@ def pregnancy_of(
 
 def pregnancy_by(reported: Iterable[Clue], gender: str, age: Age, today: date) -> Pregnancy:
     """The same, from clues that were read before."""
-    if not could_bear(gender, age):
+    if not could_be_pregnant(gender, age):
         return Pregnancy(state=FactState.NONE)
     clues = sorted(reported)
     day, course = today.toordinal(), _Course()

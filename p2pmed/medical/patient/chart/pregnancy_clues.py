@@ -7,22 +7,22 @@ from enum import IntEnum
 from typing import Any, Final, NamedTuple
 
 from p2pmed.medical.catalogue import (
-    Catalogue,
     Certainty,
+    ConceptCatalogue,
     diagnosis_in,
-    result_in,
+    lab_result_in,
     shipped_catalogue,
 )
-from p2pmed.medical.catalogue.diagnoses import REASON
-from p2pmed.medical.earlier.stored_english import value_in
-from p2pmed.medical.fhir.common_elements import own_codes, status_of
-from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
+from p2pmed.medical.catalogue.diagnoses import VISIT_REASON_CODE
+from p2pmed.medical.earlier.stored_english import value_in_stored_text
+from p2pmed.medical.fhir.common_elements import resource_codes, resource_status
+from p2pmed.medical.fhir.display.codes import codings_of, concept_codes, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import is_over
+from p2pmed.medical.fhir.display.record_status import is_no_longer_current
 from p2pmed.medical.fhir.display.sections import is_certificate
 from p2pmed.medical.fhir.repeats import cached_by_resource
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart.sources import first_day, moment_of
+from p2pmed.medical.patient.chart.sources import fhir_date_start, resource_moment_ms
 
 
 class Says(IntEnum):
@@ -91,15 +91,15 @@ _ITSELF: Final = ("Z33", "Z34", "Z35", "w78", "w79", "w84", "77386006", "7289200
 """Codes of the pregnancy itself: it does not end when one of its complaints does."""
 
 
-def clues_in(
-    record: bytes, members: Mapping[str, Any], catalogue: Catalogue | None = None
+def pregnancy_clues_in(
+    record: bytes, members: Mapping[str, Any], catalogue: ConceptCatalogue | None = None
 ) -> Iterator[Clue]:
     """What the resource says, each with the day on which it was so."""
     kind, catalogue = text_or_empty(members.get("resourceType")), catalogue or shipped_catalogue()
-    if kind not in TOLD_IN or status_of(members) in ("planned", "preparation"):
+    if kind not in TOLD_IN or resource_status(members) in ("planned", "preparation"):
         return
     says, how, begun, day = None, "", 0, ""
-    if kind == "Observation" and REASON in own_codes(members):
+    if kind == "Observation" and VISIT_REASON_CODE in resource_codes(members):
         says, how = _said(catalogue, _value(members), came_for=True)
     elif kind == "Observation":
         says, begun = _observed(catalogue, members)
@@ -108,7 +108,7 @@ def clues_in(
         if says is Says.PREGNANT and is_pregnancy(members, catalogue):
             if ended := _ordinal(text_or_empty(members.get("abatementDateTime"))):
                 yield Clue(ended, Says.ENDED, 0, 0, record)
-            elif is_over(members):
+            elif is_no_longer_current(members):
                 return
         if says is Says.ENDED and (reported := _reported_later(members)):
             yield Clue(reported, says, 0, 0, record, how)
@@ -121,14 +121,14 @@ def clues_in(
     elif text_or_empty(members.get("questionnaire")).partition("|")[0] == ANTENATAL_FORM:
         says = Says.PREGNANT
     elif is_certificate(dict(members)) and concept_text(members.get("type")) == BIRTH_NOTICE:
-        born = value_in(text_or_empty(members.get("description")), "paper", "born")
+        born = value_in_stored_text(text_or_empty(members.get("description")), "paper", "born")
         says, how, day = (Says.ENDED, "birth", born) if born else (None, "", "")
     if says is not None:
         on = _ordinal(day or occurred_day(members))
-        yield Clue(on, says, moment_of(members), begun, record, how)
+        yield Clue(on, says, resource_moment_ms(members), begun, record, how)
 
 
-def is_pregnancy(members: Mapping[str, Any], catalogue: Catalogue | None = None) -> bool:
+def is_pregnancy(members: Mapping[str, Any], catalogue: ConceptCatalogue | None = None) -> bool:
     """Whether a Condition is a pregnancy itself, and not one of its complaints."""
     catalogue = catalogue or shipped_catalogue()
     if _codes(diagnosis_in(catalogue, members).codes, members.get("code")).isdisjoint(_ITSELF):
@@ -156,14 +156,14 @@ def _reported_later(members: Mapping[str, Any]) -> int:
 
 
 def _ordinal(text: str) -> int:
-    day = first_day(text)
+    day = fhir_date_start(text)
     return day.toordinal() if day else 0
 
 
-def _observed(catalogue: Catalogue, members: Mapping[str, Any]) -> tuple[Says | None, int]:
+def _observed(catalogue: ConceptCatalogue, members: Mapping[str, Any]) -> tuple[Says | None, int]:
     """What it says, and the last period if it tells that."""
     code, text = members.get("code"), text_or_empty(members.get("valueString"))
-    codes, value = frozenset(codes_in(code)), text_or_empty(members.get("valueDateTime"))
+    codes, value = frozenset(concept_codes(code)), text_or_empty(members.get("valueDateTime"))
     day = _ordinal(value) if len(value) >= len("2027-03-31") else 0
     if LAST_PERIOD in codes:
         if all(each.get("display") != PERIOD_WORDS for each in codings_of(code)):
@@ -176,7 +176,7 @@ def _observed(catalogue: Catalogue, members: Mapping[str, Any]) -> tuple[Says | 
     row = catalogue.row_in(code, ("test",))
     if STATUS not in codes and (row is None or row.id != "pregnancy-test"):
         return None, 0
-    test = result_in(catalogue, members)
+    test = lab_result_in(catalogue, members)
     if test.answer and test.answer.id == "positive":
         return Says.PREGNANT, 0
     if test.answer and test.answer.id == "negative":
@@ -190,7 +190,7 @@ def _value(members: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _said(
-    catalogue: Catalogue, *diagnoses: Mapping[str, Any], came_for: bool = False
+    catalogue: ConceptCatalogue, *diagnoses: Mapping[str, Any], came_for: bool = False
 ) -> tuple[Says | None, str]:
     """With the outcome. Of several, the last in its course: a birth's reason is the pregnancy.
 

@@ -8,16 +8,16 @@ from functools import partial
 from typing import Any
 
 from p2pmed.medical.catalogue import (
-    PROBLEMS,
-    Catalogue,
+    PROBLEM_KINDS,
     Certainty,
+    ConceptCatalogue,
     Diagnosis,
     diagnosis_in,
     shipped_catalogue,
 )
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import is_over
+from p2pmed.medical.fhir.display.record_status import is_no_longer_current
 from p2pmed.medical.patient.chart.pregnancy_clues import is_pregnancy
 from p2pmed.medical.patient.chart.sources import (
     ChartItem,
@@ -25,7 +25,7 @@ from p2pmed.medical.patient.chart.sources import (
     EndReason,
     SourceRecord,
     could_mean,
-    days_of,
+    fhir_date_range,
     item_of,
     listed,
 )
@@ -38,7 +38,7 @@ def problems_of(
     *,
     closed: bool,
     pregnant: bool = True,
-    catalogue: Catalogue | None = None,
+    catalogue: ConceptCatalogue | None = None,
 ) -> ChartItems:
     """What has no ``days`` in the catalogue, or no date, stays until a record ends it.
 
@@ -54,7 +54,7 @@ def problems_of(
         ends = [_day_of_cure(e) for e in cures if _is_cured_by(item, e, found, catalogue)]
         ends += (ruled_out := _days_ruled_out(item, it, denials))
         over = partial(replace, item, is_ruled_out=bool(ruled_out))
-        if is_over(item.resource):
+        if is_no_longer_current(item.resource):
             past.append(item)
         elif passed := _passed_on(item, _days(catalogue, it), today):
             past.append(over(ended_on=min(ends, default=passed), is_assumed=not ends))
@@ -68,7 +68,7 @@ def problems_of(
 
 
 def diagnoses_in(
-    records: Iterable[SourceRecord], catalogue: Catalogue
+    records: Iterable[SourceRecord], catalogue: ConceptCatalogue
 ) -> list[tuple[ChartItem, Diagnosis]]:
     """Pair each Condition in ``records``, current or past, with its catalogue diagnosis."""
     found = (item_of(*each) for each in records if each[1].get("resourceType") == "Condition")
@@ -79,22 +79,22 @@ def is_cure(members: Mapping[str, Any]) -> bool:
     """Whether a Condition only says that an illness has ended. One that has a beginning of its own
     is another episode, and ends no other.
     """
-    is_end = "abatementDateTime" in members and is_over(members)
+    is_end = "abatementDateTime" in members and is_no_longer_current(members)
     return is_end and not any(name.startswith("onset") for name in members)
 
 
-def illness_identity(item: ChartItem, catalogue: Catalogue) -> tuple[object, ...]:
+def illness_identity(item: ChartItem, catalogue: ConceptCatalogue) -> tuple[object, ...]:
     """Its row and its site. Words that say more than a name of the row, or that wait to be coded,
     stand for themselves: the wound of a leg does not heal with that of an arm.
     """
     meant = diagnosis_in(catalogue, item.resource)
-    is_row = meant.row in catalogue.called(meant.words, PROBLEMS)
+    is_row = meant.row in catalogue.called(meant.words, PROBLEM_KINDS)
     sites = map(concept_text, json_objects(item.resource.get("bodySite")))
     return (meant.row if is_row else item.name.casefold(), *sites)
 
 
 def _is_cured_by(
-    item: ChartItem, cure: ChartItem, among: Iterable[ChartItem], catalogue: Catalogue
+    item: ChartItem, cure: ChartItem, among: Iterable[ChartItem], catalogue: ConceptCatalogue
 ) -> bool:
     if illness_identity(item, catalogue) != illness_identity(cure, catalogue):
         return False
@@ -121,13 +121,14 @@ def _passed_on(item: ChartItem, days: int, today: date) -> str:
     if not days:
         return ""
     reported = (
-        days_of(text) for text in (item.day, text_or_empty(item.resource.get("recordedDate")))
+        fhir_date_range(text)
+        for text in (item.day, text_or_empty(item.resource.get("recordedDate")))
     )
     last = max((each[1] for each in reported if each), default=today)
     return str(last + timedelta(days + 1)) if (today - last).days > days else ""
 
 
-def _days(catalogue: Catalogue, illness: Diagnosis) -> int:
+def _days(catalogue: ConceptCatalogue, illness: Diagnosis) -> int:
     """0 for what may last, by any of its codes of ICD-10."""
     own = illness.row.code if illness.row else ""
     others = (catalogue.by_code(e) for e in illness.codes if e != own and e[0].isalpha())

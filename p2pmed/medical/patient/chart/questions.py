@@ -10,9 +10,9 @@ from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.wide_parameters import OneOrMore
-from p2pmed.medical.catalogue import Catalogue, ConceptRow, result_in
-from p2pmed.medical.catalogue.results import TESTS, result_of
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.catalogue import ConceptCatalogue, ConceptRow, lab_result_in
+from p2pmed.medical.catalogue.results import TEST_KINDS, lab_result_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.observations import number_in
@@ -26,7 +26,7 @@ from p2pmed.medical.patient.chart.measurements import (
     is_impossible,
     measured_codes,
 )
-from p2pmed.medical.patient.chart.sources import FactState, moment_of
+from p2pmed.medical.patient.chart.sources import FactState, resource_moment_ms
 from p2pmed.medical.patient.chart.terms import Topic
 from p2pmed.medical.patient.search import (
     PAGE,
@@ -160,7 +160,7 @@ class ChartQuestions:
         chart = await self._node.charts._build(opened)
         requested = _Kind(chart.catalogue, kind)
         found = [
-            (shown_day(members), moment_of(members), number, record, members)
+            (shown_day(members), resource_moment_ms(members), number, record, members)
             async for number, (record, members) in self._node.desk.paced(
                 enumerate(chart.observations)
             )
@@ -174,8 +174,8 @@ class ChartQuestions:
         value = number_in(members)
         return replace(
             none,
-            state=FactState.MAYBE if status_of(members) == "preliminary" else FactState.KNOWN,
-            text=result_in(chart.catalogue, members).said,
+            state=FactState.MAYBE if resource_status(members) == "preliminary" else FactState.KNOWN,
+            text=lab_result_in(chart.catalogue, members).said,
             value=value.value if value else None,
             unit=value.unit if value else "",
             comparator=value.comparator if value else "",
@@ -188,19 +188,19 @@ class ChartQuestions:
 class _Kind:
     """A measurement or a test that was asked for."""
 
-    def __init__(self, catalogue: Catalogue, text: str) -> None:
+    def __init__(self, catalogue: ConceptCatalogue, text: str) -> None:
         self._catalogue, self._query_text = catalogue, text.casefold()
         field = self._query_text.replace(" ", "_")
         self._code = MEASUREMENTS.get(field) or SAME.get(text, text)
         coded = catalogue.by_code(self._code)
-        self._row: ConceptRow | None = coded if coded and coded.kind in TESTS else None
-        self._row = self._row or result_of(catalogue, text).row
+        self._row: ConceptRow | None = coded if coded and coded.kind in TEST_KINDS else None
+        self._row = self._row or lab_result_of(catalogue, text).row
         fields = (name for name, code in MEASUREMENTS.items() if code == self._code)
         self.name = self._row.name() if self._row else next(fields, "")
 
     def has_value_in(self, observation: Mapping[str, Any]) -> bool:
         """Whether an Observation is of this kind, and has a value that counts."""
-        result = result_in(self._catalogue, observation)
+        result = lab_result_in(self._catalogue, observation)
         if not (result.said and result.was_done):
             return False
         if is_impossible(observation) or is_from_home(observation):

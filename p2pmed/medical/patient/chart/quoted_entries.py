@@ -12,7 +12,7 @@ from p2pmed.medical.fhir.secrecy import STAY_OPEN
 from p2pmed.medical.patient.timelines import TimelineItem, for_this_role
 from p2pmed.medical.record.access.quoted_copies import EntryCopy, current_copies
 from p2pmed.medical.record.access.record_category import carried_category
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.sentences import say, say_as
 from p2pmed.system.local_time import local_datetime
 
@@ -54,7 +54,7 @@ async def _of_letter(
 ) -> dict[bytes, list[tuple[TimelineItem, str]]]:
     patient = letter.envelope.subject
     key = node.opener.lent_records.case_key(patient, letter.id)
-    row = REFERRALS.get(node.state(), patient, letter.id)
+    row = REFERRAL_TABLE.get(node.state(), patient, letter.id)
     if key is None or row is None:
         return {}
     copies = dict(current_copies(node, patient, key, row.place, readable))

@@ -8,29 +8,29 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
-from p2pmed.medical.catalogue.medicines import OTHER, UNKNOWN, MedicineCodes
+from p2pmed.medical.catalogue.medicines import OTHER_MEDICINE_CODE, UNKNOWN, MedicineCodes
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.repeats import cached_by_resource, remembering
+from p2pmed.medical.fhir.repeats import cached_by_resource, caching_by_resource
 from p2pmed.medical.fhir.secrecy import hinted_restriction, with_restriction_choices
 from p2pmed.medical.patient.chart.medicines import (
     ADMINISTERED,
-    MEDICINES,
+    MEDICATION_TYPES,
     UNSAID_DAYS,
-    is_stop,
+    is_medicine_stop,
     medicine_item,
     ordered_days,
 )
-from p2pmed.medical.patient.chart.sources import ChartItem, first_day
+from p2pmed.medical.patient.chart.sources import ChartItem, fhir_date_start
 from p2pmed.medical.patient.chart.treatments import (
     is_usually_a_course,
     may_last,
     says_lasting,
     supply_days,
 )
-from p2pmed.medical.record.origins import origin_event_in, origin_in
+from p2pmed.medical.record.origins import origin_event_in, resource_origin
 from p2pmed.values import Redacted
 
-ORDERS: Final = frozenset({*MEDICINES, ADMINISTERED})
+ORDERS: Final = frozenset({*MEDICATION_TYPES, ADMINISTERED})
 NAME_BYTES_MIN: Final = 7
 """Seven letters, or three Chinese characters: shorter names stand in unrelated ones."""
 COURSE_DAYS_MAX: Final = 14
@@ -76,15 +76,15 @@ class OrderHistory:
         self._orders = [(medicine_item(e.names[0], e.members, codes), e) for e in orders]
         self._items = {name: item for item, each in self._orders for name in each.names}
         for item, each in self._orders:
-            if first := origin_in(each.members).corrects:
+            if first := resource_origin(each.members).corrects:
                 self._items[first] = item
 
-    @remembering()
+    @caching_by_resource()
     def links(self) -> list[OrderLink]:
         """List each medicine with the orders that it follows, the oldest first."""
         return [*self._linked(self._orders)]
 
-    @remembering()
+    @caching_by_resource()
     def refilled_by(self, members: Mapping[str, Any]) -> Heir | None:
         """The order of which an unwritten medicine is a refill, a changed dose or the stop."""
         if members.get("resourceType") not in ORDERS:
@@ -101,7 +101,7 @@ class OrderHistory:
         last, stopped, refilled = dict[str, ChartItem](), dict[str, str](), dict[bytes, bytes]()
         for item, each in sorted(orders, key=lambda pair: pair[0].day):
             base = _substance(item)
-            named, before = self._items.get(origin_in(each.members).order), last.get(base)
+            named, before = self._items.get(resource_origin(each.members).order), last.get(base)
             source = _refilled(item, named, before, stopped.get(base, ""))
             if source and _is_same_event(item, self._items[source]):
                 source = refilled.get(source, b"")  # a second row, or the version that it corrects
@@ -111,7 +111,7 @@ class OrderHistory:
             yield OrderLink(each, named.record if named else b"", continued, source)
             if each.is_withdrawn:
                 continue
-            if is_stop(each.members):
+            if is_medicine_stop(each.members):
                 stopped[base] = item.day
             else:
                 last[base] = item
@@ -120,7 +120,7 @@ class OrderHistory:
 def _substance(order: ChartItem) -> str:
     """What a treatment is of. With a salt or a form in it, a name may only mention that."""
     product = order.product
-    mentioned = sorted(product.suspects - {OTHER})
+    mentioned = sorted(product.suspects - {OTHER_MEDICINE_CODE})
     if not product.base.startswith(UNKNOWN) or len(mentioned) != 1:
         return product.base
     # An antibiotic's name may mention only its class, and a combination's only its open part.
@@ -143,7 +143,10 @@ def _may_be_same(one: ChartItem, other: ChartItem) -> bool:
     short, long = sorted((e.product.base.removeprefix(UNKNOWN) for e in (one, other)), key=len)
     if len(short.encode()) >= NAME_BYTES_MIN and short in long:
         return True
-    if one.product.suspects - {OTHER} and one.product.suspects == other.product.suspects:
+    if (
+        one.product.suspects - {OTHER_MEDICINE_CODE}
+        and one.product.suspects == other.product.suspects
+    ):
         return True
     return _illness_of(one.name) is not None and _illness_of(one.name) is _illness_of(other.name)
 
@@ -160,7 +163,7 @@ def _refilled(
         return named.record if _goes_on(order, named, is_named=True) else b""
     if before is None:
         return b""
-    if is_stop(order.resource):
+    if is_medicine_stop(order.resource):
         return before.record
     if before.day < stopped < order.day or before.product.form != order.product.form:
         return b""
@@ -207,7 +210,7 @@ def _days_of(order: ChartItem) -> int:
 
 
 def _days_between(earlier: ChartItem, later: ChartItem) -> int | None:
-    begun, day = first_day(earlier.day), first_day(later.day)
+    begun, day = fhir_date_start(earlier.day), fhir_date_start(later.day)
     return (day - begun).days if begun and day else None
 
 

@@ -12,16 +12,22 @@ from datetime import date, timedelta
 from fractions import Fraction
 from typing import Any, Final
 
-from p2pmed.medical.catalogue import Catalogue, LabResult, is_test, result_in, shipped_catalogue
-from p2pmed.medical.catalogue.results import TESTS, answers_in, number_in_words, unparted_test
+from p2pmed.medical.catalogue import (
+    ConceptCatalogue,
+    LabResult,
+    is_lab_test,
+    lab_result_in,
+    shipped_catalogue,
+)
+from p2pmed.medical.catalogue.results import TEST_KINDS, answers_in, number_in_words, unparted_test
 from p2pmed.medical.fhir.common_elements import quantity_of
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.display.specimens import SpecimenKind, specimen_kind, specimen_of
 from p2pmed.medical.fhir.display.values import choice_text
-from p2pmed.medical.fhir.repeats import remembering
+from p2pmed.medical.fhir.repeats import caching_by_resource
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.whole_reports import has_unread_fields
-from p2pmed.medical.patient.chart.sources import SourceRecord, moment_of
+from p2pmed.medical.patient.chart.sources import SourceRecord, resource_moment_ms
 from p2pmed.values import Redacted, Value, replace
 
 RECENT_DAYS: Final = 365
@@ -96,15 +102,15 @@ class _Sample(Redacted):
     result: LabResult
 
 
-@remembering()
+@caching_by_resource()
 def results_of(
-    observations: Iterable[SourceRecord], today: date, catalogue: Catalogue
+    observations: Iterable[SourceRecord], today: date, catalogue: ConceptCatalogue
 ) -> LatestResults:
     """Find the latest result of each test among a chart's ``observations``."""
     since, newest_foreign = str(today - timedelta(RECENT_DAYS)), ""
     numbers, unread = dict[str, list[_Sample]](), list[UnreadResult]()
     for record, members in observations:
-        is_laboratory = is_test(members)
+        is_laboratory = is_lab_test(members)
         if not (is_laboratory or "category" not in members or _may_be_test(catalogue, members)):
             continue
         result, day = _result(catalogue, members), occurred_day(members)
@@ -144,7 +150,7 @@ def results_of(
     )
 
 
-def _maybe(catalogue: Catalogue, result: LabResult) -> str:
+def _maybe(catalogue: ConceptCatalogue, result: LabResult) -> str:
     """The id of the test that an uncoded name may tell a result of, as "eGFR: reduced" does."""
     row = unparted_test(catalogue, result)
     return row.id if row else UNNAMED
@@ -168,10 +174,10 @@ def _is_number(result: LabResult) -> bool:
     return number is not None and "+" not in number.unit
 
 
-def _may_be_test(catalogue: Catalogue, members: Mapping[str, Any]) -> bool:
+def _may_be_test(catalogue: ConceptCatalogue, members: Mapping[str, Any]) -> bool:
     """Whether an observation may be a test; a quick filter that skips most vital signs."""
     has_no_value = "valueQuantity" not in members and not _has_value(members)
-    return has_no_value or catalogue.row_in(members.get("code"), TESTS) is not None
+    return has_no_value or catalogue.row_in(members.get("code"), TEST_KINDS) is not None
 
 
 def _has_value(members: Mapping[str, Any]) -> bool:
@@ -186,12 +192,12 @@ def _counts(members: Mapping[str, Any]) -> bool:
     return specimen_kind(specimen_of(members)) is not SpecimenKind.OTHER
 
 
-def _result(catalogue: Catalogue, members: Mapping[str, Any]) -> LabResult:
+def _result(catalogue: ConceptCatalogue, members: Mapping[str, Any]) -> LabResult:
     """In the starter row's unit, which is that of the limits, whichever a county prefers."""
-    result = result_in(catalogue, members)
+    result = lab_result_in(catalogue, members)
     own = shipped_catalogue().rows.get(result.row.id) if result.row else None
     if own and result.row and own.units[:1] != result.row.units[:1]:
-        return result_in(
+        return lab_result_in(
             shipped_catalogue(), {**members, "code": shipped_catalogue().concept(own, result.words)}
         )
     return result
@@ -224,7 +230,7 @@ def _latest(test: str, samples: Sequence[_Sample], today: date) -> tuple[bytes, 
     day = max((each.day for each in samples if is_sure(each)), default="")
     if not any(map(is_sure, samples)):
         day = max((each.day for each in samples if each.day <= str(today)), default="")
-    timed = [(moment_of(each.observation), each) for each in samples if each.day >= day]
+    timed = [(resource_moment_ms(each.observation), each) for each in samples if each.day >= day]
     last = max((at for at, each in timed if each.day == day and is_sure(each)), default=0)
     rivals = [each for at, each in timed if not 0 < at < last - REPEAT_MS]
     worst, sign = max(rivals, key=badness), "<" if test in LOW_IS_WORSE else ">"
@@ -235,7 +241,7 @@ def _latest(test: str, samples: Sequence[_Sample], today: date) -> tuple[bytes, 
         clears=is_recent and is_sure(worst) and sign not in worst.result.comparator,
         in_other_units=tuple((u, float(e)) for u, e in worst.result.in_other_units().items()),
         comparator=worst.result.comparator,
-        moment_ms=moment_of(worst.observation),
+        moment_ms=resource_moment_ms(worst.observation),
         undated=tuple(_value(e.result) for e in samples if e.day < day and day.startswith(e.day)),
     )
 

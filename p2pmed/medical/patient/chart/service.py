@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING, Final, TypeVar, cast
 from p2pmed.aio.threads import in_thread_if_many
 from p2pmed.errors import Conflict
 from p2pmed.functions.argument_types import Patient
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.function import act
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import CARE, COUNTER
+from p2pmed.functions.roles import CARE, DISPENSING_ROLES
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.catalogue import Catalogue
+from p2pmed.medical.catalogue import ConceptCatalogue
 from p2pmed.medical.catalogue.medicines import MedicineCodes
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display import resource_description
@@ -28,12 +28,12 @@ from p2pmed.medical.fhir.subject import names_own_patient
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.patient.chart import (
     ALLERGY,
-    GONE,
-    MEDICINES,
-    BarReason,
+    MEDICATION_TYPES,
+    WITHDRAWN_MARKS,
     Chart,
     ChartItem,
     ChartItems,
+    ContraindicationReason,
     EndReason,
     FactState,
     SourceRecord,
@@ -47,7 +47,11 @@ from p2pmed.medical.patient.chart.medicines import bars, dose_text, product_of, 
 from p2pmed.medical.patient.chart.questions import ChartQuestions
 from p2pmed.medical.patient.chart.quoted_entries import with_quoted
 from p2pmed.medical.patient.chart.record_status import Standing
-from p2pmed.medical.patient.chart.sources import days_of, first_day, moment_of
+from p2pmed.medical.patient.chart.sources import (
+    fhir_date_range,
+    fhir_date_start,
+    resource_moment_ms,
+)
 from p2pmed.medical.patient.chart.statuses import CHARTED, DATED, statuses_of, unlisted_standing
 from p2pmed.medical.patient.chart.treatments import supply_days
 from p2pmed.medical.patient.chart.writing_order import positions_of
@@ -107,7 +111,7 @@ class OpenedChart(Redacted, kw_only=True):
     """Whether entries may not have come to this village, or may be lost in a gap."""
     has_closed_medicines: bool = False
     """Whether she may have prescriptions under a key that this reader lacks."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""
     erased: bool = False
     """Whether the registration that was asked for was erased."""
@@ -164,7 +168,7 @@ class OpenedChart(Redacted, kw_only=True):
         current = (
             each.id
             for each in self.items
-            if GONE.isdisjoint(each.marks)
+            if WITHDRAWN_MARKS.isdisjoint(each.marks)
             and not (each.kind == "Task" and TimelineMark.FROM_LEAVER in each.marks)
         )
         return [(record, members[record]) for record in current if record in members]
@@ -241,7 +245,7 @@ class Charts:
         if (last := await self._record_statuses(opened, other)) == now:
             return None
         named = [*(e.day for e in (*now.values(), *last.values())), *(e.until for e in medicines)]
-        other = min([other, *(day for day in map(first_day, named) if day and day > same)])
+        other = min([other, *(day for day in map(fhir_date_start, named) if day and day > same)])
         probe = other - timedelta(1)  # nearly always the records name the day; else it is bisected
         while probe > same:
             if await self._record_statuses(opened, probe) == now:
@@ -319,7 +323,9 @@ class Charts:
             await self._build(opened),
         )
         age, pregnancy, weight = chart.age, chart.pregnancy, chart.weight
-        registered = (i for i in opened.items if i.kind == "Patient" and GONE.isdisjoint(i.marks))
+        registered = (
+            i for i in opened.items if i.kind == "Patient" and WITHDRAWN_MARKS.isdisjoint(i.marks)
+        )
         death = FactState.KNOWN if opened.died else chart.death
         shown = PatientChart(
             has_waiting_change=opened.has_waiting_change,
@@ -357,7 +363,7 @@ class Charts:
         )
         return shown if shown.closed or shown.missing else _with_nothing_closed(shown)
 
-    @act(COUNTER, example="3f2a", does="Save")
+    @act(DISPENSING_ROLES, example="3f2a", does="Save")
     async def asked(self, patient: Patient) -> Receipt:
         """Record that the patient was asked, and all her allergies and medicines are listed.
 
@@ -454,11 +460,11 @@ class Charts:
 
     def _parts(
         self, opened: OpenedChart, day: date | None, unwritten: Iterable[bytes]
-    ) -> tuple[OpenedChart, date, Sequence[bytes], MedicineCodes | None, Catalogue]:
+    ) -> tuple[OpenedChart, date, Sequence[bytes], MedicineCodes | None, ConceptCatalogue]:
         """All that a chart is made of. The list of medicines is read only where it is needed."""
         node, new = self._node, tuple(unwritten)
         kinds = (members.get("resourceType") for members in opened.said.members.values())
-        is_needed = new or any(each in MEDICINES or each == ALLERGY for each in kinds)
+        is_needed = new or any(each in MEDICATION_TYPES or each == ALLERGY for each in kinds)
         codes = node.hooks.resolver() if is_needed else None
         return opened, day or clinic_today(node), new, codes, node.codes.catalogue()
 
@@ -493,7 +499,7 @@ class Charts:
         if day is not None:
             await check_dates(self._node, [("day", day_text(day))], patient)
         last = now if or_last or not died else now - 1
-        if days := days_of(died):
+        if days := fhir_date_range(died):
             last = min(now, (days[1] - DAY_ZERO).days)
         if day is None and (or_last or not died):
             return last
@@ -513,20 +519,24 @@ def _has_only_deleted(state: Readable, item: TimelineItem) -> bool:
 
 def needs_chart(item: TimelineItem) -> bool:
     """Whether the standing of a record depends on other records."""
-    return item.kind in CHARTED and GONE.isdisjoint(item.marks)
+    return item.kind in CHARTED and WITHDRAWN_MARKS.isdisjoint(item.marks)
 
 
 def status_today(
     state: Readable, item: TimelineItem, day: date, charted: Mapping[bytes, Standing]
 ) -> Standing | None:
     """A record's standing: as ``charted``, or by its marks and words; ``None`` if it is closed."""
-    if item.kind in OF_FILES and GONE.isdisjoint(item.marks) and _has_only_deleted(state, item):
+    if (
+        item.kind in OF_FILES
+        and WITHDRAWN_MARKS.isdisjoint(item.marks)
+        and _has_only_deleted(state, item)
+    ):
         return Standing("ended", "")
     if item.id in charted:
         return charted[item.id]
     if not item.resource or "/" in item.kind:
         return None
-    if not GONE.isdisjoint(item.marks):
+    if not WITHDRAWN_MARKS.isdisjoint(item.marks):
         return _GONE
     return unlisted_standing(json_members_of(item.resource), day)
 
@@ -541,7 +551,7 @@ def _chart(
     day: date,
     unwritten: Iterable[bytes],
     codes: MedicineCodes | None,
-    catalogue: Catalogue,
+    catalogue: ConceptCatalogue,
 ) -> Chart:
     person = parse_json(opened.registration, "Patient")
     records = [*opened.records, *((b"", parse_json(raw, "record")) for raw in unwritten)]
@@ -667,7 +677,9 @@ def _lines(
 
 def _shown_of(same: Sequence[ChartItem]) -> ChartItem:
     """The newest of one line's items; of one moment the longest supply, whatever their ids."""
-    when = [(each.day, moment_of(each.resource)) for each in same] if same[1:] else [("", 0)]
+    when = (
+        [(each.day, resource_moment_ms(each.resource)) for each in same] if same[1:] else [("", 0)]
+    )
     tied = [each for each, own in zip(same, when, strict=True) if own == when[0]]
     return (
         max(tied, key=lambda e: (supply_days(e.resource) or 0, _text(e))) if tied[1:] else tied[0]
@@ -682,5 +694,5 @@ def _sourced(item: ChartItem, sources: Mapping[bytes, str]) -> str:
 def _text(item: ChartItem) -> str:
     """A reaction that came by import does not name its medicine in its own words."""
     line = resource_description(item.resource).shown()
-    is_unnamed = item.ground is BarReason.REACTION and item.name not in line
+    is_unnamed = item.ground is ContraindicationReason.REACTION and item.name not in line
     return say("{0}: {1}", say_as("medicine", item.name), line) if is_unnamed else line

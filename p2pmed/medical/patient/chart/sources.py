@@ -12,7 +12,7 @@ from typing import Any, Final, TypeAlias
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.catalogue.medicines import ProductCode
 from p2pmed.medical.fhir.display import resource_description
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
 from p2pmed.medical.patient.chart.writing_order import is_written_before
@@ -52,7 +52,7 @@ class EndReason(StrEnum):
     """It was found later that the patient must not have it; nobody has recorded the stop yet."""
 
 
-class BarReason(StrEnum):
+class ContraindicationReason(StrEnum):
     """The reason why a patient must not be given something."""
 
     ENTRY = "entry"
@@ -95,7 +95,7 @@ class ChartItem(Redacted, kw_only=True):
     """Of a past illness: it was only suspected, and a later record denies it."""
     product: ProductCode = ProductCode(base="")
     """Of a medicine: its codes."""
-    ground: BarReason | None = None
+    ground: ContraindicationReason | None = None
     """Why the item must not be given; ``None`` in a chart's other lists.
 
     For a finding or words, ``resource`` is the entry that they amount to, and ``record`` is theirs.
@@ -116,7 +116,7 @@ class ChartItem(Redacted, kw_only=True):
 
         Of equal times the order in one laptop's log decides, and else ``if_unsure``.
         """
-        own, other = (moment_of(each.resource) // 1_000 for each in (self, end))
+        own, other = (resource_moment_ms(each.resource) // 1_000 for each in (self, end))
         is_timed = own and other and end.day == occurred_day(end.resource)
         if is_timed and own != other:
             return own < other
@@ -164,7 +164,7 @@ def item_of(record: bytes, members: Mapping[str, Any]) -> ChartItem:
     """In the record's own words."""
     name = concept_text(members.get("medicationCodeableConcept") or members.get("code"))
     status = members.get("verificationStatus")
-    sure = status is None or UNSURE.isdisjoint(codes_in(status))
+    sure = status is None or UNSURE.isdisjoint(concept_codes(status))
     return ChartItem(
         record=record,
         resource=members,
@@ -212,13 +212,13 @@ def _newest_first(items: Sequence[ChartItem]) -> tuple[ChartItem, ...]:
     days = Counter(each.day for each in items)
 
     def order(item: ChartItem) -> tuple[str, int, bytes, str]:
-        moment = moment_of(item.resource) if days[item.day] > 1 else 0
+        moment = resource_moment_ms(item.resource) if days[item.day] > 1 else 0
         return item.day, moment, item.record, item.name
 
     return tuple(sorted(items, key=order, reverse=True))
 
 
-def first_day(text: str) -> date | None:
+def fhir_date_start(text: str) -> date | None:
     """The first day of a FHIR date, which may be a year or a month; ``None`` if it is no date."""
     try:
         return date.fromisoformat((text + "-01-01")[:10])
@@ -226,9 +226,9 @@ def first_day(text: str) -> date | None:
         return None
 
 
-def days_of(text: str) -> tuple[date, date] | None:
+def fhir_date_range(text: str) -> tuple[date, date] | None:
     """The first and the last day that a FHIR date can mean; ``None`` if it is no date."""
-    first = first_day(text)
+    first = fhir_date_start(text)
     if first is None:
         return None
     if len(text) == len("2027"):
@@ -238,7 +238,7 @@ def days_of(text: str) -> tuple[date, date] | None:
     return first, first
 
 
-def moment_of(members: Mapping[str, Any]) -> int:
+def resource_moment_ms(members: Mapping[str, Any]) -> int:
     """By which records of one day follow each other; 0 if only the day is known."""
     text = next(
         filter(None, (text_or_empty(members[name]) for name in _TIMED if name in members)), ""

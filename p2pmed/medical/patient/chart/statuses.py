@@ -11,18 +11,22 @@ from datetime import date
 from typing import Any, Final
 
 from p2pmed.functions.calendars import DAY_ZERO
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.no_allergy import none_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import is_only_planned, is_over, stands_in_summary
+from p2pmed.medical.fhir.display.record_status import (
+    belongs_in_summary,
+    is_no_longer_current,
+    is_only_planned,
+)
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.statuses import UNKNOWN, may_end
 from p2pmed.medical.patient.chart.allergies import ALLERGY
 from p2pmed.medical.patient.chart.appointments import APPOINTMENT, Writing, ends_of
 from p2pmed.medical.patient.chart.chart_builder import Chart
-from p2pmed.medical.patient.chart.medicines import MEDICINES, begins_on, dosages_of
+from p2pmed.medical.patient.chart.medicines import MEDICATION_TYPES, begins_on, dosages_of
 from p2pmed.medical.patient.chart.order_ends import reported_end
-from p2pmed.medical.patient.chart.pregnancy_clues import Says, clues_in
+from p2pmed.medical.patient.chart.pregnancy_clues import Says, pregnancy_clues_in
 from p2pmed.medical.patient.chart.record_status import Standing
 from p2pmed.medical.patient.chart.sources import (
     ChartItem,
@@ -30,13 +34,13 @@ from p2pmed.medical.patient.chart.sources import (
     EndReason,
     FactState,
     SourceRecord,
-    days_of,
-    first_day,
+    fhir_date_range,
+    fhir_date_start,
 )
 from p2pmed.medical.patient.chart.treatments import start_of, supply_days
 from p2pmed.values import replace
 
-_LISTED: Final = frozenset({"Condition", ALLERGY, *MEDICINES})
+_LISTED: Final = frozenset({"Condition", ALLERGY, *MEDICATION_TYPES})
 CHARTED: Final = _LISTED | {APPOINTMENT}
 """The types whose standing depends on other records, and so needs a chart."""
 _PLANNED: Final = frozenset({"intended", "planned", "proposed", "draft", "preparation"})
@@ -78,9 +82,9 @@ def _fitted(status: Standing, members: Mapping[str, Any]) -> Standing:
 def unlisted_standing(members: Mapping[str, Any], today: date) -> Standing:
     """The standing of a record that is in none of the chart's lists, by what it says itself."""
     kind, day = members.get("resourceType"), occurred_day(members)
-    if status_of(members) in _PLANNED:
+    if resource_status(members) in _PLANNED:
         return Standing("not-begun", day if day > str(today) else "")
-    if kind == ALLERGY and none_of(members) and stands_in_summary(members):
+    if kind == ALLERGY and none_of(members) and belongs_in_summary(members):
         return Standing("assumed-over", "", is_sure=False)  # a partial chart trusts no denial
     if kind in _LISTED:  # such as a diagnosis that is ruled out, a stop, or one dose
         return Standing("ended", _period_text(members, "effectivePeriod") or day)
@@ -93,7 +97,11 @@ def _of_fact(members: Mapping[str, Any], day: str, today: date) -> Standing:
     last = _period_end(members) if kind in _LASTING else None
     if last and last < today:
         return _fitted(Standing("ended", str(last), status=_LASTING[str(kind)]), members)
-    if is_over(members) or status_of(members) == "fulfilled" or not stands_in_summary(members):
+    if (
+        is_no_longer_current(members)
+        or resource_status(members) == "fulfilled"
+        or not belongs_in_summary(members)
+    ):
         return Standing("ended", "")
     is_ahead = day > str(today) and kind in (*_LASTING, APPOINTMENT)
     return Standing("not-begun" if is_ahead else "current", day)
@@ -106,7 +114,7 @@ def _period_text(members: Mapping[str, Any], name: str) -> str:
 
 
 def _period_end(members: Mapping[str, Any]) -> date | None:
-    return days[1] if (days := days_of(_period_text(members, "period"))) else None
+    return days[1] if (days := fhir_date_range(_period_text(members, "period"))) else None
 
 
 def _current(item: ChartItem) -> Standing:
@@ -136,8 +144,8 @@ def _past_illness(item: ChartItem, chart: Chart) -> Standing:
 
 def _has_outcome(pregnancy: ChartItem, chart: Chart) -> bool:
     """Whether a record tells that a pregnancy is over; else only its time has passed."""
-    since = (first_day(pregnancy.day) or date.min).toordinal()
-    clues = (clue for each in chart.records for clue in clues_in(*each, chart.catalogue))
+    since = (fhir_date_start(pregnancy.day) or date.min).toordinal()
+    clues = (clue for each in chart.records for clue in pregnancy_clues_in(*each, chart.catalogue))
     return any(each.says in (Says.ENDED, Says.NOT) and each.day >= since for each in clues)
 
 
@@ -158,11 +166,11 @@ def _past_medicine(item: ChartItem, today: str) -> Standing:
         if item.ended is EndReason.ALLERGY:  # she must not take it, but nobody has recorded a stop
             return _assumed(day)
         return Standing("ended", day, status="stopped")
-    if status_of(members) in _PLANNED:
+    if resource_status(members) in _PLANNED:
         return Standing("not-begun", item.day if item.day > today else "")
     if item.guessed_end:  # the latest day that fits; it may not have come yet
         return _assumed(item.guessed_end if item.guessed_end < today else "")
-    if item.is_supply and status_of(members) == "completed" and supply_days(members) is None:
+    if item.is_supply and resource_status(members) == "completed" and supply_days(members) is None:
         return _assumed("")
     return Standing("ended", _last_reported(item, used_up, today), status="completed")
 

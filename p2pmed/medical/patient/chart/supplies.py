@@ -12,14 +12,14 @@ from typing import Any, Final
 
 from p2pmed.functions.typed_lookups import day_number_of
 from p2pmed.medical.catalogue.medicines import MedicineCodes, ProductCode
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.medicines import (
     HANDED_OUT,
-    MEDICINE,
+    MEDICATION_FIELD,
     UNSAID_DAYS,
     dose_text,
-    is_stop,
+    is_medicine_stop,
 )
 from p2pmed.medical.patient.chart.treatments import (
     is_part_fill,
@@ -40,11 +40,11 @@ def supply_in(
 
     A supply that does not say its days counts as on the chart, and has no dose.
     """
-    product = codes.medicine(members.get(MEDICINE))
+    product = codes.medicine(members.get(MEDICATION_FIELD))
     days, said = supply_days(members), says_lasting(members)
-    if is_stop(members) or status_of(members) == "active":
+    if is_medicine_stop(members) or resource_status(members) == "active":
         return product, "", ENDED
-    if members.get("resourceType") != HANDED_OUT or status_of(members) != "completed":
+    if members.get("resourceType") != HANDED_OUT or resource_status(members) != "completed":
         return None
     if days == (0 if is_part_fill(members) else 1):  # it adds no day to the treatment
         return None

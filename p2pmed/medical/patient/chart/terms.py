@@ -11,9 +11,9 @@ from enum import StrEnum
 from typing import Any, Final, NamedTuple
 
 from p2pmed.medical.catalogue import (
-    PROBLEMS,
-    Catalogue,
+    PROBLEM_KINDS,
     Certainty,
+    ConceptCatalogue,
     ConceptRow,
     Diagnosis,
     diagnosis_in,
@@ -91,7 +91,7 @@ def of_diagnosis(diagnosis: Diagnosis) -> set[str]:
     return {*_with_wider(diagnosis.codes), row, _text_of(diagnosis.words)}
 
 
-def asked_diagnosis(catalogue: Catalogue, text: str) -> Question:
+def asked_diagnosis(catalogue: ConceptCatalogue, text: str) -> Question:
     """A code means itself and those below it; a name means its row, and the kinds of that."""
     meant = typed_diagnosis(catalogue, text)
     if not meant.words:
@@ -101,10 +101,10 @@ def asked_diagnosis(catalogue: Catalogue, text: str) -> Question:
     return Question({*values, _text_of(text), code_value(text)}, tuple(row.name() for row in rows))
 
 
-def _kinds_of(catalogue: Catalogue, wide: ConceptRow, name: str) -> Iterator[ConceptRow]:
+def _kinds_of(catalogue: ConceptCatalogue, wide: ConceptRow, name: str) -> Iterator[ConceptRow]:
     """The rows of the same chapter whose names have ``name`` in them, as Falciparum malaria."""
     within = re.compile(rf"(?i)(?<![a-z-]){re.escape(name.strip())}(?![a-z-])")
-    for row in catalogue.of(*PROBLEMS) if wide.code else ():
+    for row in catalogue.of(*PROBLEM_KINDS) if wide.code else ():
         is_near = row is not wide and row.code[:1] == wide.code[:1]
         if is_near and any(map(within.search, row.every_name)):
             yield row
@@ -132,7 +132,9 @@ def asked_medicine(codes: MedicineCodes, text: str) -> Question:
     return Question({code_value(text), code_value(_together(product))}, (_together(product),))
 
 
-def of_record(members: Mapping[str, Any], catalogue: Catalogue, codes: MedicineCodes) -> set[str]:
+def of_record(
+    members: Mapping[str, Any], catalogue: ConceptCatalogue, codes: MedicineCodes
+) -> set[str]:
     """The terms of a record, whatever its standing; none of a diagnosis that it rules out."""
     meant = reasons_in(catalogue, members)
     if members.get("resourceType") == "Condition":

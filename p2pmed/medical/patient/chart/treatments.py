@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from p2pmed.medical.catalogue.medicines import ProductCode
-from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
+from p2pmed.medical.fhir.display.codes import codings_of, concept_codes, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 
 COURSE: Final = "urn:p2pmed:course-of-therapy"
@@ -56,7 +56,7 @@ def says_lasting(members: Mapping[str, Any]) -> bool | None:
     ours = (
         e.get("valueCode") for e in json_objects(members.get("extension")) if e.get("url") == COURSE
     )
-    codes = {*map(text_or_empty, ours), *codes_in(members.get("courseOfTherapyType"))}
+    codes = {*map(text_or_empty, ours), *concept_codes(members.get("courseOfTherapyType"))}
     if codes & {"continuous", "acute"}:
         return "continuous" in codes
     words = (concept_text(each) for each in json_objects([members.get("courseOfTherapyType")]))

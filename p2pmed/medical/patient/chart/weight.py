@@ -8,15 +8,20 @@ from fractions import Fraction
 from operator import itemgetter
 from typing import Any, Final
 
-from p2pmed.medical.fhir.common_elements import quantity_of, status_of
-from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.common_elements import quantity_of, resource_status
+from p2pmed.medical.fhir.display.codes import concept_codes
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.json import decimal_of
 from p2pmed.medical.fhir.repeats import cached_by_resource
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.age import Age
 from p2pmed.medical.patient.chart.measurements import SAME, WEIGHT, is_impossible
-from p2pmed.medical.patient.chart.sources import FactState, SourceRecord, first_day, moment_of
+from p2pmed.medical.patient.chart.sources import (
+    FactState,
+    SourceRecord,
+    fhir_date_start,
+    resource_moment_ms,
+)
 from p2pmed.medical.patient.chart.writing_order import is_written_before
 from p2pmed.values import Redacted
 
@@ -52,14 +57,18 @@ class Weight(Redacted, kw_only=True):
 
 def weight_of(records: Iterable[SourceRecord], age: Age, today: date) -> Weight:
     """The newest weight. At one moment: the confirmed, then the later written, then the lighter."""
-    weighed = [(first_day(occurred_day(e[1])) or date.min, *e) for e in records if _is_weight(e[1])]
+    weighed = [
+        (fhir_date_start(occurred_day(e[1])) or date.min, *e) for e in records if _is_weight(e[1])
+    ]
     found, last_sure = [], date.min
     for day, record, members in sorted(weighed, key=itemgetter(0), reverse=True):
         if day < last_sure:
             break
         if day <= today and (grams := _grams(members)):
-            sure = status_of(members) != "preliminary"
-            found.append((day, moment_of(members), sure, -grams, record, occurred_day(members)))
+            sure = resource_status(members) != "preliminary"
+            found.append(
+                (day, resource_moment_ms(members), sure, -grams, record, occurred_day(members))
+            )
             last_sure = day if sure else last_sure
     if not found:
         return Weight()
@@ -92,7 +101,7 @@ def _is_weight(members: Mapping[str, Any]) -> bool:
 
 @cached_by_resource
 def _is_of_weight(codes: frozenset[str], concept: Any) -> bool:
-    return not codes.isdisjoint(codes_in(concept))
+    return not codes.isdisjoint(concept_codes(concept))
 
 
 def _grams(members: Mapping[str, Any]) -> Fraction | None:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from p2pmed.medical.record.origins import VISIT_ID, origin_event_in
+from p2pmed.medical.record.origins import VISIT_ID_PATTERN, origin_event_in
 from p2pmed.request import current_request
 
 if TYPE_CHECKING:
@@ -34,7 +34,7 @@ def positions_of(
         if item.id not in members:
             continue
         own, visit = Position(number, item.author), origin_event_in(members[item.id])
-        if VISIT_ID.fullmatch(visit):
+        if VISIT_ID_PATTERN.fullmatch(visit):
             found[item.id] = visits.setdefault(visit, own)
         elif not has_imports:
             found[item.id] = found.get(item.replaces, own)

@@ -17,12 +17,12 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.secrecy import (
     STAY_OPEN,
     RestrictedWords,
-    is_delicate,
-    secret_in,
+    is_kept_off_sheets,
+    restricted_category_in,
     with_restriction_choices,
 )
-from p2pmed.medical.patient.chart import LONGEST_DAYS, Heir, Says, clues_in, names_illness
-from p2pmed.medical.record.origins import origin_event_in, origin_in
+from p2pmed.medical.patient.chart import LONGEST_DAYS, Heir, Says, names_illness, pregnancy_clues_in
+from p2pmed.medical.record.origins import origin_event_in, resource_origin
 
 VISITS: Final = ("Encounter", "Appointment")
 OF_THE_CHART: Final = ("Condition", "MedicationStatement")
@@ -70,8 +70,8 @@ class Source:
     def _is_in(self, members: Members) -> bool:
         """Whether this diagnosis stands in the texts of an entry that names no other secret."""
         with with_restriction_choices(close=[self._name]):
-            is_closed = bool(self._name) and secret_in(members) is not None
-        return is_closed and secret_in(members) is None
+            is_closed = bool(self._name) and restricted_category_in(members) is not None
+        return is_closed and restricted_category_in(members) is None
 
     def taken_out_of(self, members: Members) -> dict[str, Any] | None:
         """A visit without the reasons that repeat this entry; ``None`` if it has none."""
@@ -144,22 +144,28 @@ def _open_visits(entries: Sequence[Heir]) -> set[str]:
 
 
 def _belongs_to(order: Members, visits: set[str]) -> bool:
-    origin, name = origin_in(order), concept_text(order.get("medicationCodeableConcept"))
-    return not (visits.isdisjoint((origin.event, origin.follows)) or is_delicate(name, order))
+    origin, name = resource_origin(order), concept_text(order.get("medicationCodeableConcept"))
+    return not (
+        visits.isdisjoint((origin.event, origin.follows)) or is_kept_off_sheets(name, order)
+    )
 
 
 def resembles(words: RestrictedWords, raw: bytes) -> bool:
     """Whether a resource has a word that begins like a restricted diagnosis, and no secret."""
     members = parse_json(raw, "record")
     with with_restriction_choices(), words.in_force():
-        if secret_in(members):
+        if restricted_category_in(members):
             return False
     return words.resemble(members)
 
 
 def end_days(members: Members) -> list[int]:
     """The days on which an entry says that a pregnancy ended."""
-    return [clue.day for clue in clues_in(b"", members) if clue.says is Says.ENDED and clue.day]
+    return [
+        clue.day
+        for clue in pregnancy_clues_in(b"", members)
+        if clue.says is Says.ENDED and clue.day
+    ]
 
 
 def pregnancy_ended_by(end: Members, others: Mapping[bytes, Members]) -> set[bytes]:
@@ -167,7 +173,9 @@ def pregnancy_ended_by(end: Members, others: Mapping[bytes, Members]) -> set[byt
     days = end_days(end)
     if not days:
         return set()
-    clues = [clue for record, members in others.items() for clue in clues_in(record, members)]
+    clues = [
+        clue for record, members in others.items() for clue in pregnancy_clues_in(record, members)
+    ]
     earlier = (e.day for e in clues if e.says is Says.ENDED and e.day < min(days))
     first = max([min(days) - LONGEST_DAYS - 1, *earlier])
     return {e.record for e in clues if e.says <= Says.PREGNANT and first < e.day <= max(days)}
@@ -180,10 +188,12 @@ def without_pregnancy(members: Members) -> dict[str, Any] | None:
     if not _is_own_visit(members):
         return None
     bare = {name: value for name, value in members.items() if name != "reasonCode"}
-    if any(clues_in(b"", bare)):
+    if any(pregnancy_clues_in(b"", bare)):
         return None
     reasons = json_objects(members.get("reasonCode"))
-    rest = [each for each in reasons if not any(clues_in(b"", bare | {"reasonCode": [each]}))]
+    rest = [
+        each for each in reasons if not any(pregnancy_clues_in(b"", bare | {"reasonCode": [each]}))
+    ]
     return bare | ({"reasonCode": rest} if rest else {})
 
 

@@ -13,8 +13,8 @@ from p2pmed.medical.fhir.labels import KEPT
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.patient.timelines import ALONE, came_with
 from p2pmed.medical.record.access.opener import parse_record
-from p2pmed.medical.record.arriving_resources import Arriving
-from p2pmed.medical.record.records import all_versions, first_version
+from p2pmed.medical.record.arriving_resources import ArrivingResource
+from p2pmed.medical.record.records import all_record_versions, first_record_version
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -34,7 +34,7 @@ async def derived_from(
     sources: Mapping[bytes, Category],
     *,
     with_members: bool = False,
-    arriving: Sequence[Arriving] = (),
+    arriving: Sequence[ArrivingResource] = (),
 ) -> dict[bytes, Category]:
     """The other findings that are as closed as ``sources``, each with its category.
 
@@ -52,8 +52,8 @@ async def derived_from(
         stands = not (item.superseded or item.retracted or item.id in replaced)
         if item.resource and stands and (item.kind in FINDINGS or item.id in sources):
             state = node.state()
-            by_id |= {each.hex(): len(filed) for each in all_versions(state, item.id)}
-            origin = origins.get(first_version(state, item.id), ALONE)
+            by_id |= {each.hex(): len(filed) for each in all_record_versions(state, item.id)}
+            origin = origins.get(first_record_version(state, item.id), ALONE)
             members = await parse_record(item.resource)
             filed.append(
                 Filed(record=item.id, members=members, url=origin.url, document=origin.document)

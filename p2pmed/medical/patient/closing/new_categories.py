@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from p2pmed.medical.catalogue import Catalogue, typed_diagnosis, typed_result
+from p2pmed.medical.catalogue import ConceptCatalogue, parse_lab_result, typed_diagnosis
 from p2pmed.medical.fhir.categories import category_of
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY, without_secrecy
 from p2pmed.medical.fhir.secrecy import (
-    secret_in,
-    secret_of,
+    restricted_category_in,
+    restricted_category_of,
 )
 from p2pmed.medical.patient.closing.copies import (
     OF_THE_CHART,
@@ -30,13 +30,15 @@ Steps: TypeAlias = list[tuple[bytes, Category]]
 
 
 def secret_category(raw: bytes) -> Category | None:
-    return secret_in(parse_json(raw, "record"))
+    return restricted_category_in(parse_json(raw, "record"))
 
 
-def secret_by_names(catalogue: Catalogue, raw: bytes) -> Category | None:
+def secret_by_names(catalogue: ConceptCatalogue, raw: bytes) -> Category | None:
     """By its codes and words, or by a restricted row that this clinic's own wording names."""
     members = parse_json(raw, "record")
-    if (secret := secret_in(members)) or members.get("resourceType") not in _FREE_TEXT_TYPES:
+    if (secret := restricted_category_in(members)) or members.get(
+        "resourceType"
+    ) not in _FREE_TEXT_TYPES:
         return secret
     reasons = members.get("reasonCode")
     concepts = [members.get("code"), *(reasons if isinstance(reasons, list) else ())]
@@ -45,9 +47,9 @@ def secret_by_names(catalogue: Catalogue, raw: bytes) -> Category | None:
         read(catalogue, text).row
         for text in texts
         if isinstance(text, str) and len(text) <= _TEXT_CHARS_MAX
-        for read in (typed_diagnosis, typed_result)
+        for read in (typed_diagnosis, parse_lab_result)
     )
-    return secret_of("", [row.secret for row in rows if row and row.secret])
+    return restricted_category_of("", [row.secret for row in rows if row and row.secret])
 
 
 def unlabelled_resource(raw: bytes) -> tuple[bytes, Category]:

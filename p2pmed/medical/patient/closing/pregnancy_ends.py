@@ -13,11 +13,11 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import Resource
-from p2pmed.medical.patient.chart import LONGEST_DAYS, TOLD_IN, Says, clues_in
+from p2pmed.medical.patient.chart import LONGEST_DAYS, TOLD_IN, Says, pregnancy_clues_in
 from p2pmed.medical.patient.closing.copies import end_days, pregnancy_ended_by, without_pregnancy
 from p2pmed.medical.record.access.medicine_names import open_category_keys
 from p2pmed.medical.record.access.opener import parse_record
-from p2pmed.medical.record.access.record_category import as_chosen
+from p2pmed.medical.record.access.record_category import with_chosen_category
 from p2pmed.medical.record.access.refiled_categories import current_category
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
@@ -25,7 +25,7 @@ from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 if TYPE_CHECKING:
     from p2pmed.medical.patient.closing.context import ClosingContext
     from p2pmed.medical.patient.timelines import TimelineItem
-    from p2pmed.medical.record.arriving_resources import Arriving
+    from p2pmed.medical.record.arriving_resources import ArrivingResource
 
 type Ending = tuple[bytes, Category]
 """The FHIR that ends a pregnancy, and its restricted category."""
@@ -72,7 +72,7 @@ async def new_versions(raw: bytes, members: Any, to: Category) -> list[tuple[byt
 async def with_ends(
     node: ClosingContext,
     patient: bytes,
-    arriving: Sequence[Arriving],
+    arriving: Sequence[ArrivingResource],
     *,
     is_new: bool,
     only_recent: bool,
@@ -102,11 +102,13 @@ async def with_ends(
 
 
 def _any_pregnant(reported: dict[bytes, Any]) -> bool:
-    return any(e.says <= Says.PREGNANT for each in reported.values() for e in clues_in(b"", each))
+    return any(
+        e.says <= Says.PREGNANT for each in reported.values() for e in pregnancy_clues_in(b"", each)
+    )
 
 
 async def _stored(
-    node: ClosingContext, patient: bytes, arriving: Sequence[Arriving], only_recent: bool
+    node: ClosingContext, patient: bytes, arriving: Sequence[ArrivingResource], only_recent: bool
 ) -> tuple[dict[bytes, Any], list[Ending]]:
     """What stays of the record beside ``arriving``, and the restricted ends in it."""
     replaced, ends = {each.supersedes for each in arriving}, list[Ending]()
@@ -130,7 +132,7 @@ async def _stored(
 
 async def _restricted(
     node: ClosingContext,
-    arriving: Sequence[Arriving],
+    arriving: Sequence[ArrivingResource],
     reported: dict[bytes, Any],
     ends: list[Ending],
 ) -> list[Resource]:
@@ -139,7 +141,7 @@ async def _restricted(
         ended = await node.desk.by_size(size, pregnancy_ended_by, await parse_record(raw), reported)
         found = dict.fromkeys(ended, category) | found
     return [
-        as_chosen(each.resource, found[each.name])
+        with_chosen_category(each.resource, found[each.name])
         if each.name in found and each.resource.category not in RESTRICTED_CATEGORIES
         else each.resource
         for each in arriving

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from p2pmed.medical.catalogue import Catalogue
+from p2pmed.medical.catalogue import ConceptCatalogue
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import encode_json, json_members_of, parse_json
 from p2pmed.medical.fhir.labels import category_meta
@@ -17,7 +17,7 @@ from p2pmed.medical.patient.chart import (
     warning_apart,
     without_reasons,
 )
-from p2pmed.medical.record.origins import VISIT_ID, origin_event_in
+from p2pmed.medical.record.origins import VISIT_ID_PATTERN, origin_event_in
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines import TimelineItem
@@ -36,14 +36,14 @@ class SplitEntry(NamedTuple):
 
 
 def revealing_entries(
-    catalogue: Catalogue, items: Sequence[TimelineItem], visits: Mapping[str, Category]
+    catalogue: ConceptCatalogue, items: Sequence[TimelineItem], visits: Mapping[str, Category]
 ) -> list[SplitEntry]:
     """List the open entries of these ``visits`` that have telling words, or had in a version."""
     valid = (each for each in items if not (each.superseded or each.retracted))
     current = [(each, json_members_of(each.resource)) for each in valid if each.resource]
     public = [members for each, members in current if not each.is_restricted]
     by_id, found = {each.id: each for each in items}, list[SplitEntry]()
-    for visit in filter(VISIT_ID.fullmatch, visits):
+    for visit in filter(VISIT_ID_PATTERN.fullmatch, visits):
         own = [each for each in current if origin_event_in(each[1]) == visit]
         known = open_illnesses(catalogue, public, visit)
         found += _of_visit(catalogue, own, by_id, known, visits[visit])
@@ -51,7 +51,7 @@ def revealing_entries(
 
 
 def _of_visit(
-    catalogue: Catalogue,
+    catalogue: ConceptCatalogue,
     entries: Sequence[tuple[TimelineItem, Mapping[str, Any]]],
     by_id: Mapping[bytes, TimelineItem],
     known: set[str],

@@ -34,7 +34,7 @@ from p2pmed.medical.fhir.resources import Resource, reread_resource
 from p2pmed.medical.fhir.secrecy import (
     RestrictedWords,
     hinted_restriction,
-    secret_of,
+    restricted_category_of,
     with_restriction_choices,
 )
 from p2pmed.medical.patient.chart import ORDERS, TOLD_IN, restricted_visits, with_restriction
@@ -78,15 +78,15 @@ from p2pmed.medical.patient.closing.saved_visits import SplitEntry, revealing_en
 from p2pmed.medical.patient.closing.unlinkable_entries import NamelessEntries
 from p2pmed.medical.patient.timelines import heirs_of, inherited_among, order_history
 from p2pmed.medical.record.access.case_texts import is_of_this_place
-from p2pmed.medical.record.access.medicine_names import closed_keys, open_category_keys
+from p2pmed.medical.record.access.medicine_names import open_category_keys, restricted_category_keys
 from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.medical.record.access.opener import REFILED, parse_record
-from p2pmed.medical.record.access.patient_keys import at_hand
+from p2pmed.medical.record.access.patient_keys import opened_by_card
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.access.record_batch import RecordBatch
-from p2pmed.medical.record.access.record_category import as_chosen, decide
+from p2pmed.medical.record.access.record_category import decide_categories, with_chosen_category
 from p2pmed.medical.record.access.refiled_categories import file_for_this_place, filing_of
-from p2pmed.medical.record.arriving_resources import Arriving
+from p2pmed.medical.record.arriving_resources import ArrivingResource
 from p2pmed.medical.record.category_changes import REFILE
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.facilities import holders_named
@@ -94,7 +94,12 @@ from p2pmed.medical.record.keys.keyring import Category, KeyRing
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.origins import origin_event_in
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
-from p2pmed.medical.record.records import RecordAmend, all_versions, later_versions, record_row
+from p2pmed.medical.record.records import (
+    RecordAmend,
+    all_record_versions,
+    later_record_versions,
+    record_row,
+)
 from p2pmed.medical.record.retractions import amendment, sealed_ahead
 from p2pmed.mesh.membership import member
 from p2pmed.request import changed_request, current_request
@@ -211,7 +216,7 @@ class Closing:
                 "that is not one of the choices",
                 hint=say("one of {0}", ", ".join(sorted(RESTRICTED_CATEGORIES))),
             )
-        with at_hand(self._node, patient, card):
+        with opened_by_card(self._node, patient, card):
             raw = await self._resource(patient, record)
             chosen = (
                 category
@@ -229,7 +234,7 @@ class Closing:
         self, patient: Patient, record: PatientRecord, *, card: Card | None = None
     ) -> Refiled:
         """Make a confidential entry visible to everyone who can read the record."""
-        with at_hand(self._node, patient, card):
+        with opened_by_card(self._node, patient, card):
             raw = await self._resource(patient, record)
             raw, usual = await in_thread_if_large(len(raw), unlabelled_resource, raw)
             return await self._with_copies(patient, record, raw, usual)
@@ -265,7 +270,7 @@ class Closing:
             named |= await self._exposed_findings(each, ours, items, named)
             named = await self._exposed_heirs(each, only) | named
             for record, (item, secret) in named.items():
-                newest = later_versions(self._node.state(), record)[-1]  # it may be a copy
+                newest = later_record_versions(self._node.state(), record)[-1]  # it may be a copy
                 why_not = self._why_not(newest) or self._is_missing_key(each, secret)
                 closed = close and not why_not
                 if closed and not self.is_closed(newest, each):
@@ -419,7 +424,7 @@ class Closing:
 
     def can_keep_off(self, record: bytes, patient: bytes) -> bool:
         """Whether this device may restrict another facility's entry for its own facility."""
-        return self._is_anothers(record) and any(closed_keys(self._node, patient))
+        return self._is_anothers(record) and any(restricted_category_keys(self._node, patient))
 
     def _is_anothers(self, record: bytes) -> bool:
         entry = self._node.find(record)
@@ -437,7 +442,7 @@ class Closing:
             *RESTRICTED_CATEGORIES,
         ):
             return False
-        versions = filter(None, map(self._node.find, later_versions(state, record)))
+        versions = filter(None, map(self._node.find, later_record_versions(state, record)))
         bodies = map(self._node.body, versions)
         return not any(isinstance(each, RecordAmend) and each.reason == REFILED for each in bodies)
 
@@ -451,7 +456,9 @@ class Closing:
                 secret := await in_thread_if_large(len(raw), judge, raw)
             ):
                 entry = self._nameless.entry(item.id)
-                newest = entry.id if entry else later_versions(self._node.state(), item.id)[-1]
+                newest = (
+                    entry.id if entry else later_record_versions(self._node.state(), item.id)[-1]
+                )
                 found[newest] = item, secret
         return found
 
@@ -495,7 +502,9 @@ class Closing:
             if (category := found.get(each.id) or each.restriction)
         }
 
-    async def with_record(self, patient: bytes, arriving: Sequence[Arriving]) -> list[Resource]:
+    async def with_record(
+        self, patient: bytes, arriving: Sequence[ArrivingResource]
+    ) -> list[Resource]:
         """Assign each imported resource its final access category, given the patient's record.
 
         Stored findings whose closed source is in the file are closed now, as far as this device
@@ -510,7 +519,7 @@ class Closing:
     async def with_pregnancy_ends(
         self,
         patient: bytes,
-        arriving: Sequence[Arriving],
+        arriving: Sequence[ArrivingResource],
         *,
         is_new: bool = False,
         only_recent: bool = True,
@@ -520,10 +529,12 @@ class Closing:
             self._node, patient, arriving, is_new=is_new, only_recent=only_recent
         )
 
-    async def _with_sources(self, patient: bytes, arriving: Sequence[Arriving]) -> list[Resource]:
+    async def _with_sources(
+        self, patient: bytes, arriving: Sequence[ArrivingResource]
+    ) -> list[Resource]:
         """The record is read only if a finding or a closed source arrives."""
         node = self._node
-        resources = await decide(node, patient, [each.resource for each in arriving])
+        resources = await decide_categories(node, patient, [each.resource for each in arriving])
         arriving = [replace(e, resource=now) for e, now in zip(arriving, resources, strict=True)]
         kinds = {(each.type, each.category in RESTRICTED_CATEGORIES) for each in resources}
         brings_source = any(kind in SOURCES for kind, is_closed in kinds if is_closed)
@@ -615,7 +626,9 @@ class Closing:
         refiled = {record, *(item.id for item, _ in others)} - stay
         sent = [await self._sent(each) for each in items if each.id in refiled]
         reported += filter(None, sent)
-        versions = {each for name in refiled for each in (name, *all_versions(node.state(), name))}
+        versions = {
+            each for name in refiled for each in (name, *all_record_versions(node.state(), name))
+        }
         reported += await letters_with(node, patient, Source(await parse_record(raw), ()), versions)
         return replace(done, copies=copies, left_open=left_open, still_read=tuple(reported))
 
@@ -640,7 +653,10 @@ class Closing:
         self, items: list[TimelineItem], record: bytes, raw: bytes, to: Category
     ) -> list[tuple[TimelineItem, Steps]]:
         """The entries that repeat ``record``; of a prescription's entries only the first."""
-        versions, apart = all_versions(self._node.state(), record), self._node.timelines.apart
+        versions, apart = (
+            all_record_versions(self._node.state(), record),
+            self._node.timelines.apart,
+        )
         source, own = Source(await parse_record(raw), versions), self._nameless.entry(record)
         found: dict[bytes, tuple[TimelineItem, Steps]] = {}
         async for item in self._node.desk.paced(items, 50):
@@ -926,7 +942,9 @@ class Closing:
         entry = self._node.find(record)
         assert entry is not None  # it was just read
         node, owner = self._node, entry.envelope.subject
-        resource = as_chosen(await in_thread_if_large(len(raw), reread_resource, raw), to)
+        resource = with_chosen_category(
+            await in_thread_if_large(len(raw), reread_resource, raw), to
+        )
         sealed = await sealed_ahead(node, record, resource, owner, refiled=True)
         must_be_whole(node.find(record) or entry)  # an erasure meanwhile leaves no new copy
         drafts = amendment(
@@ -943,7 +961,7 @@ def _judged(
     with closed.in_force():
         return [
             *((text, hinted_restriction(text), Category.GENERAL) for text in texts),
-            *((text, secret_of(text), Category.MEDICATION) for text in medicines),
+            *((text, restricted_category_of(text), Category.MEDICATION) for text in medicines),
         ]
 
 

@@ -9,7 +9,7 @@ from p2pmed.functions.receipts import Receipt
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
-from p2pmed.medical.record.access.medicine_names import closed_keys, open_category_keys
+from p2pmed.medical.record.access.medicine_names import open_category_keys, restricted_category_keys
 from p2pmed.medical.record.access.refiled_categories import filing_of, first_of, key_of_name
 from p2pmed.medical.record.category_changes import Filing, seal_filing
 from p2pmed.medical.record.keys.keyring import Category
@@ -62,7 +62,7 @@ class NamelessEntries:
         )  # a name may outlast its key
         if any(own_key(entry, key) != b"" for key in usual):
             return found[0], b""
-        for key in closed_keys(self._node, patient):
+        for key in restricted_category_keys(self._node, patient):
             if own := own_key(entry, key):
                 return key.category, own
         return NARROWEST_CATEGORY, None

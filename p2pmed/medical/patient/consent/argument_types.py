@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says
-from p2pmed.functions.typed_lookups import find_one
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.medical.argument_types import CategoryName
 from p2pmed.medical.record.access.ended_access import declined_grants
@@ -29,12 +29,12 @@ def _grant(desk: Desk, text: str, patient: bytes) -> bytes:
     found += declined_grants(desk, patient)  # a script may go on to end these one by one
     about = (e for name in linked_pseudonyms(desk.state(), patient) for e in desk.about(name))
     cases = (e for e in about if e.kind in ("referral.send", "consult.request", "emergency.open"))
-    return find_one({*(e.id for e in found), *(e.id for e in cases)}, text, "grant", LOOK)
+    return find_by_id_prefix({*(e.id for e in found), *(e.id for e in cases)}, text, "grant", LOOK)
 
 
 def _request(desk: Desk, text: str, patient: bytes) -> bytes:
     found = REQUESTS.scan(desk.state(), patient)
-    return find_one((request for request, _ in found), text, "request", LOOK)
+    return find_by_id_prefix((request for request, _ in found), text, "request", LOOK)
 
 
 GrantId: TypeAlias = Annotated[

@@ -14,7 +14,7 @@ from p2pmed.medical.record.access.ended_access import (
     ended_for_good,
     has_said_no,
     is_for_other_side,
-    last_no,
+    last_access_decline,
 )
 from p2pmed.medical.record.access.lookups import ending_refs
 from p2pmed.medical.record.access.recall_contacts import declined_called, drop_contact
@@ -137,7 +137,7 @@ class Declining:
             raise error("this computer has no access to that patient")
         if not keeps_contact:  # she may ask for that later
             await drop_contact(node, patient)
-            if last_no(node.desk, patient):
+            if last_access_decline(node.desk, patient):
                 body = await sealed_decline(node, patient, keeps_contact=False)
                 refs = node.consent.refs(patient)
                 await node.submit_drafts([Draft(body=body, subject=patient, refs=refs)])

@@ -25,7 +25,7 @@ from p2pmed.medical.record.access.exposed_keys import exposed_keys
 from p2pmed.medical.record.clinic_custody import CUSTODY
 from p2pmed.medical.record.consent import EPOCHS, active_grants
 from p2pmed.medical.record.facilities import (
-    HOLDERS,
+    KEY_HOLDER_TABLE,
     FacilityKey,
     FacilityKeyRow,
     FacilityPolicy,
@@ -39,11 +39,11 @@ from p2pmed.mesh.colleagues import (
     FacilityAsk,
     are_one_facility,
     has_admission,
-    is_dropped,
+    has_lost_admission,
     is_refused,
 )
 from p2pmed.mesh.expulsions import expulsions_of
-from p2pmed.mesh.membership import MEMBERS, incarnations, member
+from p2pmed.mesh.membership import MEMBER_TABLE, device_incarnations, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic, pharmacies_beside_clinic
 from p2pmed.mesh.successors import with_predecessors
 
@@ -122,7 +122,7 @@ class Facility:
 
     def _openings(self, device: bytes) -> list[bytes]:
         """Side logs come last: no other village gets them, and it would refuse what names one."""
-        logs = incarnations(self._node.state(), device)
+        logs = device_incarnations(self._node.state(), device)
         return [
             logs[e].opened_by for e in sorted(logs, key=lambda e: is_side_log(LogKey(device, e)))
         ]
@@ -136,9 +136,9 @@ class Facility:
         place = self.place
         return {
             device: row.box_key
-            for device, row in MEMBERS.scan(self._node.state())
+            for device, row in MEMBER_TABLE.scan(self._node.state())
             if row.place == place and not row.revoked and not STAFF.isdisjoint(row.roles)
-            if not is_dropped(self._node.state(), device)
+            if not has_lost_admission(self._node.state(), device)
         }
 
     async def publish(self, devices: Iterable[bytes] | None = None) -> Receipt:
@@ -252,11 +252,13 @@ class Facility:
     def _given(self, row: FacilityKeyRow) -> set[bytes]:
         """The working devices that a key was given to, wherever they are."""
         state = self._node.state()
-        boxes = given.holders if (given := HOLDERS.get(state, row.entry)) else ()
+        boxes = given.holders if (given := KEY_HOLDER_TABLE.get(state, row.entry)) else ()
         found = (
-            k for k, e in MEMBERS.scan(state) if public_key_id(e.box_key) in boxes and not e.revoked
+            k
+            for k, e in MEMBER_TABLE.scan(state)
+            if public_key_id(e.box_key) in boxes and not e.revoked
         )
-        return {each for each in found if not is_dropped(state, each)}
+        return {each for each in found if not has_lost_admission(state, each)}
 
     def _named_among(self, devices: Sequence[bytes]) -> list[bytes]:
         pharmacies = pharmacies_beside_clinic(self._node.state(), self.place)

@@ -30,8 +30,8 @@ from p2pmed.medical.record.keys.fresh_secrets import (
 )
 from p2pmed.medical.record.keys.keyring import Category, KeyRing, WrappedKeys
 from p2pmed.medical.record.patients import WRAPS_MAX, patient_keys, patient_row
-from p2pmed.medical.record.referrals import REFERRALS
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.programs import version_of
 from p2pmed.values import replace
 
@@ -111,7 +111,7 @@ class SecretSharing:
     ) -> tuple[bytes, ...]:
         """The ids of the exposed keys of this device's referrals, and of a consultation."""
         node, state = self._node, self._node.state()
-        sent = (name for name, _ in REFERRALS.scan(state, patient))
+        sent = (name for name, _ in REFERRAL_TABLE.scan(state, patient))
         ours = (node.find(e) for e in sent if node.opener.lent_records.case_key(patient, e))
         found = list[bytes]()
         for entries in filter(None, (cases, *([each] for each in ours if each))):
@@ -155,13 +155,13 @@ class SecretSharing:
         state, row = self._node.state(), patient_row(self._node.state(), patient)
         home = self._node.desk.describe(row.author).place if row else ""
         referred = (
-            at for _, each in REFERRALS.scan(state, patient) for at in (each.place, each.to)
+            at for _, each in REFERRAL_TABLE.scan(state, patient) for at in (each.place, each.to)
         )
         return {*filter(None, (home, *referred, *map(exposed.place_of, self._key_ids(patient))))}
 
     def _barred(self, patient: bytes, exposed: ExposedKeys) -> tuple[bytes, ...]:
         state, places = self._node.state(), self._places(patient, exposed)
-        keys = [row.box_key for _, row in MEMBERS.scan(state) if row.place in places]
+        keys = [row.box_key for _, row in MEMBER_TABLE.scan(state) if row.place in places]
         keys += (row.public for place in sorted(places) for row in facility_keys(state, place))
         hers = (e for e in patient_keys(state, patient) if exposed.holds_patient_key([e]))
         found = [
@@ -173,7 +173,7 @@ class SecretSharing:
     def _are_updated(self, places: set[str]) -> bool:
         """Whether no reader is known to run a program that could not open the entry."""
         state, exposed = self._node.state(), exposed_keys(self._node.desk)
-        there = ((e, row) for e, row in MEMBERS.scan(state) if row.place in places)
+        there = ((e, row) for e, row in MEMBER_TABLE.scan(state) if row.place in places)
         staying = (
             e
             for e, row in there
@@ -188,7 +188,9 @@ class SecretSharing:
         ids, listed = self._key_ids(patient), node.desk.listed_places()
         keys = [lookups.own_key(node), exposed.patient_key(patient)]
         keys += (each.row.grantee_key for each in active_grants(state, patient))
-        keys += (row.box_key for _, row in MEMBERS.scan(state) if public_key_id(row.box_key) in ids)
+        keys += (
+            row.box_key for _, row in MEMBER_TABLE.scan(state) if public_key_id(row.box_key) in ids
+        )
         keys += (heir for key, heir in exposed.lost.succeeded.items() if key in ids)
         for place in sorted(self._places(patient, exposed)):
             keys += exposed.safe_keys_at(place) or getattr(listed.get(place), "keys", ())

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.local import LocalTable
-from p2pmed.functions.upkeep import PAUSE_S, Upkeep
+from p2pmed.functions.upkeep import PAUSE_S, JobWaker
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.patient.consent.fresh_secrets import SecretSharing
@@ -35,7 +35,7 @@ from p2pmed.medical.record.consent import (
 )
 from p2pmed.medical.record.declines import DECLINE
 from p2pmed.medical.record.facilities import (
-    HOLDERS,
+    KEY_HOLDER_TABLE,
     FacilityKeyRow,
     facility_keys,
     facility_of_key,
@@ -48,7 +48,7 @@ from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.keys.lost_keys import LostKeys, granted_to, lost_keys
 from p2pmed.medical.record.links import UNLINK, undone_links
 from p2pmed.medical.record.patients import patient_keys, patient_row
-from p2pmed.mesh.colleagues import KEEP, is_dropped
+from p2pmed.mesh.colleagues import KEEP, has_lost_admission
 from p2pmed.mesh.expulsions import EXPEL
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import SUCCEED, is_or_succeeds
@@ -75,7 +75,7 @@ def _new_holders(
 ) -> list[bytes]:
     """The successors of former holders. One that had a key before was left out on purpose."""
     counted = (row for row in rows if row.epoch < rows[-1].epoch or row is rows[-1])
-    given = filter(None, (HOLDERS.get(state, row.entry) for row in counted))
+    given = filter(None, (KEY_HOLDER_TABLE.get(state, row.entry) for row in counted))
     ever = [box for each in given for box in each.holders]
     devices = ((key, member(state, key)) for key in staff)
     return [key for key, who in devices if who and _has_inherited(state, who, ever)]
@@ -100,7 +100,7 @@ class KeyRotator:
         """The same for the keys of laptops that their clinics have left out or put out."""
         self.secrets = SecretSharing(node)
         self._rotating = asyncio.Lock()
-        self.upkeep = Upkeep(node, *REVOCATIONS, *_OF_DEVICES, DECLINE, UNLINK, FRESH, "log.open")
+        self.upkeep = JobWaker(node, *REVOCATIONS, *_OF_DEVICES, DECLINE, UNLINK, FRESH, "log.open")
 
     def heard(self, entries: Iterable[Entry]) -> None:
         """Entries were stored: some may be revocations."""
@@ -159,7 +159,7 @@ class KeyRotator:
         if entry is None or entry.author == self._node.key:
             return entry is not None
         registrar = member(state, entry.author)
-        if registrar is None or registrar.revoked or is_dropped(state, entry.author):
+        if registrar is None or registrar.revoked or has_lost_admission(state, entry.author):
             return True
         return bool(self._leavers) and entry.author in clinic_of(self._node.desk).left
 
@@ -255,7 +255,7 @@ class KeyRotator:
         if not rows or rows[-1].author != node.key or not lost_keys(state).succeeded:
             return
         facility = node.consent.facility
-        if HOLDERS.get(state, rows[-1].entry) and (
+        if KEY_HOLDER_TABLE.get(state, rows[-1].entry) and (
             new := _new_holders(state, rows, facility.at_place())
         ):
             await facility.republish([node.key, *facility.holders(), *new])
@@ -324,7 +324,7 @@ class KeyRotator:
     def _is_own_key(self, row: FacilityKeyRow) -> bool:
         """Whether a key of this place is this facility's, or was a lost colleague's or rival's."""
         node, clinic = self._node, clinic_of(self._node.desk)
-        if public_key_id(row.public) in node.opener.secrets() or is_dropped(
+        if public_key_id(row.public) in node.opener.secrets() or has_lost_admission(
             node.state(), row.author
         ):
             return True

@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import REQUEST_ERRORS, Denied, NotFound, P2pmedError
-from p2pmed.functions.upkeep import PAUSE_S, Upkeep
+from p2pmed.functions.upkeep import PAUSE_S, JobWaker
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
@@ -36,7 +36,7 @@ from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.facilities import FacilityKeyRow, facility_keys
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.patients import GrantRow, patient_row
-from p2pmed.mesh.colleagues import JOIN, JOINED, is_pooled
+from p2pmed.mesh.colleagues import JOIN, JOINED_FACILITY_TABLE, is_pooled
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import is_or_succeeds
 
@@ -59,7 +59,7 @@ class OwnPlace:
 
     def __init__(self, node: Records) -> None:
         self._node = node
-        self._upkeep = Upkeep(node, *_OF_CLINIC, REGISTRATION, GRANT)
+        self._upkeep = JobWaker(node, *_OF_CLINIC, REGISTRATION, GRANT)
         self._running = asyncio.Lock()
         self._all_here: object = None
         """The facility's keys and admissions when no patient was awaited."""
@@ -148,7 +148,7 @@ class OwnPlace:
     async def count_awaited(self) -> int:
         """Count the patients whose keys a colleague has yet to give the facility."""
         node, state = self._node, self._node.state()
-        stamp = self._keys(), list(JOINED.scan(state))
+        stamp = self._keys(), list(JOINED_FACILITY_TABLE.scan(state))
         if stamp == self._all_here:
             return 0
         others = (member(state, e) for e in node.consent.facility.holders() if e != node.key)

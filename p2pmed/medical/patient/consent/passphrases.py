@@ -12,7 +12,7 @@ import contextlib
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Conflict, Denied
-from p2pmed.identity.key_stretching import USUAL, Cost
+from p2pmed.identity.key_stretching import USUAL_STRETCH_COST, Cost
 from p2pmed.medical.record.access.rights import PASSPHRASE
 from p2pmed.medical.record.keys.category_locks import Lock
 from p2pmed.medical.record.keys.keyring import Category
@@ -29,7 +29,12 @@ class Passphrases:
         self._node = node
 
     async def set(
-        self, patient: bytes, category: Category, passphrase: str, *, cost: Cost = USUAL
+        self,
+        patient: bytes,
+        category: Category,
+        passphrase: str,
+        *,
+        cost: Cost = USUAL_STRETCH_COST,
     ) -> Receipt:
         """Close ``category`` with ``passphrase`` from now on; empty takes it off.
 

@@ -13,11 +13,16 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.record.access.clinic import Clinic, clinic_of
-from p2pmed.medical.record.facilities import HOLDERS, FacilityPolicy, policy_entry, policy_of
+from p2pmed.medical.record.facilities import (
+    KEY_HOLDER_TABLE,
+    FacilityPolicy,
+    policy_entry,
+    policy_of,
+)
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.policy import DEFAULT_POLICY, Audience, Policy, read_policy
-from p2pmed.mesh.colleagues import JOINED, last_answer
-from p2pmed.mesh.membership import MEMBERS, as_enrolled, member
+from p2pmed.mesh.colleagues import JOINED_FACILITY_TABLE, last_answer
+from p2pmed.mesh.membership import MEMBER_TABLE, as_enrolled, member
 from p2pmed.mesh.successors import with_predecessors
 
 if TYPE_CHECKING:
@@ -47,9 +52,11 @@ class SharingPolicies:
         """The categories that the facility gets by the policy of each laptop, also a newcomer."""
         clinic, state = clinic_of(self._desk), self._desk.state()
         newest = next(clinic.key_rows(), None) if clinic.key else None
-        given = HOLDERS.get(state, newest.entry) if newest else None
+        given = KEY_HOLDER_TABLE.get(state, newest.entry) if newest else None
         boxes = given.holders if given else ()
-        coming = (key for key, row in MEMBERS.scan(state) if public_key_id(row.box_key) in boxes)
+        coming = (
+            key for key, row in MEMBER_TABLE.scan(state) if public_key_id(row.box_key) in boxes
+        )
         policy = self._with_brought(clinic, {self._desk.key, *coming})
         return tuple(each for each in Category if Audience.FACILITY in policy[each])
 
@@ -70,7 +77,7 @@ class SharingPolicies:
         newest = self._desk.find(name)
         if newest is None or self._is_clinics(clinic, newest):
             return newest
-        there = (key for key, row in MEMBERS.scan(state) if row.place == clinic.place)
+        there = (key for key, row in MEMBER_TABLE.scan(state) if row.place == clinic.place)
         written = (e for device in there if clinic.had(device) for e in self._written(device))
         ours = (each for each in written if self._is_clinics(clinic, each))
         # Earlier versions made laptops colleagues by the key alone, under the place's one policy.
@@ -90,7 +97,11 @@ class SharingPolicies:
     def _is_brought(self, clinic: Clinic, entry: Entry) -> bool:
         """Whether its author wrote a policy before it joined this clinic, or has yet to join."""
         desk, author = self._desk, entry.author
-        joins = [e.hlc for _, e in JOINED.scan(desk.state(), author) if e.place == clinic.place]
+        joins = [
+            e.hlc
+            for _, e in JOINED_FACILITY_TABLE.scan(desk.state(), author)
+            if e.place == clinic.place
+        ]
         if joins:
             return entry.envelope.hlc < min(joins)
         if desk.describe(author).place != clinic.place:

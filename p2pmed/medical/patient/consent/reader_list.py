@@ -25,9 +25,9 @@ from p2pmed.medical.record.keys.fresh_secrets import FRESH
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.keys.lost_keys import lost_keys
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.records import all_versions
-from p2pmed.medical.record.referrals import REFERRALS, as_it_stands
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.medical.record.records import all_record_versions
+from p2pmed.medical.record.referrals import REFERRAL_TABLE, as_it_stands
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.sentences import say
 from p2pmed.values import Moment, replace
 
@@ -48,7 +48,7 @@ def who_reads(
     rows = found.without_leavers(of_new_entry=category is not None)
     if category is None:
         return rows
-    versions = {record, *all_versions(node.state(), record)} if record else set()
+    versions = {record, *all_record_versions(node.state(), record)} if record else set()
     sent = (e.grant for e in rows if versions and not versions.isdisjoint(found.carried(e)))
     with_record = set(sent)
     return tuple(each for each in rows if each.grant in with_record or _covers(each, category))
@@ -67,7 +67,9 @@ class _ReaderList:
         self._node, self._patient, self._state = node, patient, node.state()
         self._grants = {each.grant: each for each in node.consent.known_readers(patient)}
         self._own, self._exposed = clinic_of(node.desk).key_ids(), exposed_keys(node.desk)
-        self._devices = {public_key_id(row.box_key): key for key, row in MEMBERS.scan(self._state)}
+        self._devices = {
+            public_key_id(row.box_key): key for key, row in MEMBER_TABLE.scan(self._state)
+        }
         heirs = lost_keys(self._state).succeeded.items()
         self._devices |= {key: self._devices[public_key_id(heir)] for key, heir in heirs}
 
@@ -142,7 +144,7 @@ class _ReaderList:
 
     def _referrals(self, patient: bytes) -> Iterator[ReaderRow]:
         desk = self._node.desk
-        for name, stored in REFERRALS.scan(self._state, patient):
+        for name, stored in REFERRAL_TABLE.scan(self._state, patient):
             row = as_it_stands(self._state, patient + name, stored)
             if row.has_ended(desk.now_ms()) or is_declined_since(desk, patient, row.to, name):
                 continue

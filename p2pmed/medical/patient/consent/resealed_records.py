@@ -19,12 +19,12 @@ from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.aio.write_locks import WorkLock
 from p2pmed.errors import REQUEST_ERRORS, DecodeError, Denied, NotFound, P2pmedError
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.upkeep import PAUSE_S, Upkeep
+from p2pmed.functions.upkeep import PAUSE_S, JobWaker
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.pieces import must_be_whole
-from p2pmed.medical.record.consent import EPOCH_KEYS
+from p2pmed.medical.record.consent import EPOCH_KEY_TABLE
 from p2pmed.medical.record.records import RecordAdd, RecordAmend, RecordReseal, reseals
 from p2pmed.medical.record.sealed_body import seal_body
 
@@ -40,7 +40,7 @@ class Resealing:
 
     def __init__(self, node: Records) -> None:
         self._node = node
-        self.upkeep = Upkeep(node, "access.revoke", "access.rotate")
+        self.upkeep = JobWaker(node, "access.revoke", "access.rotate")
         self._lock = WorkLock()
         """Held while sealing, so that two callers do not both seal one record again."""
 
@@ -68,7 +68,7 @@ class Resealing:
     def _begun(self, patient: bytes) -> dict[int, int]:
         """When each epoch began here or elsewhere: epoch to the earliest hybrid clock."""
         begun: dict[int, int] = {}
-        for name, row in EPOCH_KEYS.scan(self._node.state(), patient):
+        for name, row in EPOCH_KEY_TABLE.scan(self._node.state(), patient):
             entry = self._node.find(name)
             if entry is not None and row.epoch:
                 hlc = entry.envelope.hlc
@@ -114,7 +114,7 @@ class Resealing:
     def _begun_here(self) -> list[bytes]:
         """Patients whose newest epoch this device began: it surely holds both keys."""
         newest: dict[bytes, tuple[int, bytes]] = {}
-        for name, row in EPOCH_KEYS.scan(self._node.state()):
+        for name, row in EPOCH_KEY_TABLE.scan(self._node.state()):
             patient, begun = name[:16], name[16:]
             newest[patient] = max(newest.get(patient, (0, b"")), (row.epoch, begun))
         found = []

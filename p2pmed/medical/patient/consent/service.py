@@ -18,11 +18,11 @@ import msgspec
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.argument_types import CardHolder, UncheckedCard
-from p2pmed.functions.function import Says, act, counts_as
+from p2pmed.functions.function import Says, act, counts_as_operation
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, FRONT_DESK_ROLES
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, FRONT_DESK_ROLES
 from p2pmed.functions.wide_parameters import OneOrMore, TextOrDate
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.fields import DAY_MS
@@ -88,7 +88,7 @@ from p2pmed.medical.record.access.ended_access import ended_for_good
 from p2pmed.medical.record.access.exposed_keys import exposed_keys
 from p2pmed.medical.record.access.link_grants import outlived
 from p2pmed.medical.record.access.parties import emergency_key, newest_key
-from p2pmed.medical.record.access.patient_keys import UnlockedKeys, at_hand
+from p2pmed.medical.record.access.patient_keys import UnlockedKeys, opened_by_card
 from p2pmed.medical.record.access.rights import STAFF_CHANGED
 from p2pmed.medical.record.access.visitor_records import ShownCard
 from p2pmed.medical.record.cards import card_row
@@ -198,7 +198,7 @@ class Consent:
 
     # --- giving -----------------------------------------------------------------------------
 
-    @counts_as("share")
+    @counts_as_operation("share")
     async def grant(
         self,
         patient: bytes,
@@ -308,7 +308,7 @@ class Consent:
         card = card_row(self._node.state(), by.card) if by.card else None
         return (by.custody, card.entry) if card else (by.custody,)
 
-    @counts_as("make_guardian")
+    @counts_as_operation("make_guardian")
     async def delegate(
         self,
         patient: bytes,
@@ -362,7 +362,7 @@ class Consent:
 
     # --- ending -----------------------------------------------------------------------------
 
-    @counts_as("withdraw")
+    @counts_as_operation("withdraw")
     async def revoke(self, patient: bytes, grant: bytes) -> Receipt:
         """End a grant, and give new keys to the patient and all other readers.
 
@@ -563,7 +563,7 @@ class Consent:
         records need the patient's card for a restricted category.
         """
         is_ordinary_only = card is None and not self._node.desk.reads_records()
-        with at_hand(self._node, patient, card) as unlocked_keys:
+        with opened_by_card(self._node, patient, card) as unlocked_keys:
             if request:
                 requested = self.requests.named(patient, request)
                 reader, purpose = requested.requester_key, Purpose(requested.purpose)
@@ -641,7 +641,7 @@ class Consent:
     async def _grant_a_day(
         self, patient: bytes, card: UnlockedKeys, chosen: set[Category], shown_ms: int
     ) -> Receipt:
-        with at_hand(self._node, patient, card) as unlocked_keys:
+        with opened_by_card(self._node, patient, card) as unlocked_keys:
             return await self.grant(
                 patient,
                 self.own_key(),
@@ -697,9 +697,9 @@ class Consent:
         unless she declines that.
         """
         if own and (not grant or self._is_clinics(patient, grant)):
-            with at_hand(self._node, patient, card):
+            with opened_by_card(self._node, patient, card):
                 return await self.declining.decline(patient, keeps_contact=not no_recall_calls)
-        with at_hand(self._node, patient, card or kept_key(self._node, patient)):
+        with opened_by_card(self._node, patient, card or kept_key(self._node, patient)):
             return await end_accesses(self._node, patient, grant, reader)
 
     @act(FRONT_DESK_ROLES, example="3f2a --until 0", wrote="grant", does="Save", reads_to="decide")
@@ -735,7 +735,7 @@ class Consent:
         patient = self.declining.returning(patient or (card.patient if card else None), name, born)
         if card is None and not self._node.desk.reads_records():
             self._must_be_ordinary(chosen_categories(categories))
-        with at_hand(
+        with opened_by_card(
             self._node, patient, card or self.declining.key_without_card(patient)
         ) as unlocked_keys:
             key = self.own_key()
@@ -762,7 +762,7 @@ class Consent:
         card: Card | None = None,
     ) -> ReadersOf:
         """Show who may read a patient's record and why, and who has asked for access."""
-        with at_hand(self._node, patient, card):
+        with opened_by_card(self._node, patient, card):
             found = who_reads(self._node, patient, category)
             requested = [each for each in self.requests.of(patient) if not each.answered]
         requests = tuple(request_row(self._node, each) for each in requested)
@@ -791,7 +791,7 @@ class Consent:
         if card is None:
             raise Invalid("the patient's card is needed", hint="scan the card (--card)")
         guardian: UnlockedKeys = guardian_card
-        with at_hand(self._node, card.patient, card):
+        with opened_by_card(self._node, card.patient, card):
             receipt = await self.delegate(
                 card.patient,
                 guardian.secrets.patient_key,
@@ -813,7 +813,7 @@ class Consent:
         read = audit.told(await audit.all_of(patient)).reads
         return ReadsOf(read, audit.cards_made(patient), await rights_changed(self._node, patient))
 
-    @act(ADMINISTRATOR, name="earlier", words=earlier_lines, does="")
+    @act(ADMIN_ROLES, name="earlier", words=earlier_lines, does="")
     async def earlier(self) -> EarlierRights:
         """Count this computer's older access permissions, cards and keys that are less secure.
 
@@ -844,7 +844,7 @@ class Consent:
         )
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="policy",
         example="--category surgery --to device --to facility",
         words=policy,
@@ -873,7 +873,7 @@ class Consent:
         return PolicyNow({each: tuple(found[each]) for each in Category})
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="facility",
         example="--device 'Ward 1' --device 'Ward 2'",
         words=renewed,
@@ -927,7 +927,7 @@ class Consent:
             waits=clinic_of(self._node.desk).is_apart,
         )
 
-    @act(ADMINISTRATOR, name="pharmacy", does="Save", words=pharmacy_lines, turn=TurnMode.NONE)
+    @act(ADMIN_ROLES, name="pharmacy", does="Save", words=pharmacy_lines, turn=TurnMode.NONE)
     async def separate_pharmacy(
         self,
         *,
@@ -940,13 +940,13 @@ class Consent:
         await (self.pharmacy_keys.keep() if keep else self.pharmacy_keys.end())
         return PharmacyAccess(pharmacies=found, kept=keep)
 
-    @act(ADMINISTRATOR, name="unshared", words=unshared_lines)
+    @act(ADMIN_ROLES, name="unshared", words=unshared_lines)
     async def unshared(self) -> UnsharedKeys:
         """Count patients whose confidential entries our other computers cannot read."""
         return await self.restricted_keys.preview()
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="share",
         confirm="unshared",
         does="Save",

@@ -17,20 +17,20 @@ from p2pmed.functions.argument_types import Card, Patient
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE, FRONT_DESK_ROLES
-from p2pmed.functions.typed_lookups import find_by_digits, find_one
+from p2pmed.functions.typed_lookups import find_by_digits, find_by_id_prefix
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.categories import amended_category
-from p2pmed.medical.fhir.secrecy import secret_of
+from p2pmed.medical.fhir.secrecy import restricted_category_of
 from p2pmed.medical.patient.disputes.answers import DisputeRow as Row
 from p2pmed.medical.patient.disputes.answers import DisputesFound, Raised
 from p2pmed.medical.patient.disputes.formatters import listed
-from p2pmed.medical.record.access.patient_keys import UnlockedKeys, at_hand
-from p2pmed.medical.record.access.record_category import decide_entry
+from p2pmed.medical.record.access.patient_keys import UnlockedKeys, opened_by_card
+from p2pmed.medical.record.access.record_category import decide_entry_category
 from p2pmed.medical.record.access.refiled_categories import current_category
-from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of
+from p2pmed.medical.record.decided_entries import DecidedEntry, categorised_contents
 from p2pmed.medical.record.dispute_rows import DISPUTES, DisputeRow, dispute_row, disputes_of
 from p2pmed.medical.record.disputes import (
     WORDS_BYTES_MAX,
@@ -117,10 +117,10 @@ class Disputes:
         """Record that the patient disputes a record."""
         if card is None:
             raise Invalid("the patient's card is needed", hint="give --card FILE, or --card -")
-        with at_hand(self._node, ward or card.patient, card) as unlocked_keys:
+        with opened_by_card(self._node, ward or card.patient, card) as unlocked_keys:
             assert unlocked_keys is not None  # a card is here
             names = (entry.id for entry in self._node.patients.about(unlocked_keys.patient))
-            found = find_one(names, record, "record", "see `p2pmed patient timeline`")
+            found = find_by_id_prefix(names, record, "record", "see `p2pmed patient timeline`")
             receipt = await self.dispute(found, words, by=unlocked_keys)
         return Raised(receipt=receipt, patient=unlocked_keys.patient)
 
@@ -175,7 +175,9 @@ class Disputes:
                 "no such record of this patient is known here", hint="see `patient timeline`"
             )
         with self._node.opener.lent(by.patient, by.secrets):
-            decided = await decide_entry(self._node, by.patient, words, typed=secret_of)
+            decided = await decide_entry_category(
+                self._node, by.patient, words, typed=restricted_category_of
+            )
             sealed = self._sealed(by.patient, record, decided)
         body = RecordDispute(record=record, sealed=sealed, under=by.under, proof=b"")
         message = signed_message("dispute", self._node.network, by.patient, body.words)
@@ -193,7 +195,9 @@ class Disputes:
         """
         await self._node.catch_up()
         patient, row = self.find(dispute)
-        decided = await decide_entry(self._node, patient, words, typed=secret_of)
+        decided = await decide_entry_category(
+            self._node, patient, words, typed=restricted_category_of
+        )
         sealed = self._sealed(patient, row.record, decided, dispute)
         body = DisputeAnswer(dispute=dispute, sealed=sealed)
         refs = self._node.consent.refs(patient, row.record, dispute)
@@ -264,7 +268,7 @@ class Disputes:
         """Words under the current key of the record's category, unless they name a secret; and as
         closed as the record's later versions, and the ``dispute`` that they answer.
         """
-        words = contents_of(decided)
+        words = categorised_contents(decided)
         ring = self._node.opener.ring(patient)
         entry = self._node.find(record)
         body: Any = self._node.body(entry) if entry else None

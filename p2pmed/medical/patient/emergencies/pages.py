@@ -15,7 +15,7 @@ from p2pmed.errors import Denied, Invalid
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.pages.today import choice
+from p2pmed.medical.pages.today import parse_form_choice
 from p2pmed.medical.patient.emergencies.second_signer import Asked
 from p2pmed.medical.record.emergency import Finding, Reason
 from p2pmed.medical.record.emergency_requests import EMERGENCY_REQUESTS
@@ -96,7 +96,9 @@ async def _go_on(node: Node, patient: bytes, form: Mapping[str, str]) -> bool:
     if requested := _own_request(node, patient):
         request = requested.ask
     else:
-        request = (await requests.ask(patient, reason=choice(Reason, form.get("reason", "")))).id
+        request = (
+            await requests.ask(patient, reason=parse_form_choice(Reason, form.get("reason", "")))
+        ).id
     if form.get("second") and not await requests.seconded(request):
         async with node.sessions._device_staff.visiting(form.get("words", ""), form["second"]):
             require(node.sessions, "emergency.second")
@@ -122,7 +124,7 @@ async def _decide(site: Site, form: Mapping[str, str]) -> None:
             hint="ask somebody else to review it",
         )
     reviewer = StaffSigner(sessions.person, sessions._own_vault)
-    finding = choice(Finding, form.get("finding", ""))
+    finding = parse_form_choice(Finding, form.get("finding", ""))
     receipt = await node.emergency.review(opening, finding, reviewer)
     if not receipt.verdict.applied:
         raise Denied(receipt.meaning)

@@ -17,7 +17,7 @@ from p2pmed.errors import Conflict, Denied, NotFound
 from p2pmed.identity import sealing
 from p2pmed.identity.persons import Countersignature, PersonKeys
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.record.consent import EPOCH_KEYS, Purpose, patient_grants
+from p2pmed.medical.record.consent import EPOCH_KEY_TABLE, Purpose, patient_grants
 from p2pmed.medical.record.drafts import wraps_in
 from p2pmed.medical.record.emergency import OPEN_PURPOSE, EmergencyOpen, Reason, open_digest
 from p2pmed.medical.record.emergency_requests import (
@@ -268,7 +268,7 @@ class EmergencyRequests:
         granted = [
             each.row.entry for each in patient_grants(state, patient) if not each.row.revoked
         ]
-        epochs = [name for name, _ in EPOCH_KEYS.scan(state, patient)]
+        epochs = [name for name, _ in EPOCH_KEY_TABLE.scan(state, patient)]
         first = [row.entry] if row else []
         for name in dict.fromkeys([*first, *granted, *epochs, *secret_entries(state, patient)]):
             entry = self._node.find(name)

@@ -29,9 +29,9 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, CARE
 from p2pmed.functions.typed_lookups import find_by_digits
-from p2pmed.functions.upkeep import PAUSE_S, Upkeep
+from p2pmed.functions.upkeep import PAUSE_S, JobWaker
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.identity import persons, sealing
 from p2pmed.identity.joint import deal
@@ -62,7 +62,7 @@ from p2pmed.medical.patient.emergencies.second_signer import Asked, EmergencyReq
 from p2pmed.medical.record.access.lookups import ending_refs
 from p2pmed.medical.record.access.open_emergencies import loans
 from p2pmed.medical.record.access.parties import emergency_key, refuse_leaver
-from p2pmed.medical.record.consent import EPOCH_KEYS, Purpose, active_grants
+from p2pmed.medical.record.consent import EPOCH_KEY_TABLE, Purpose, active_grants
 from p2pmed.medical.record.emergency import (
     EMERGENCIES,
     EMERGENCY_MS_MAX,
@@ -86,7 +86,7 @@ from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.key_authority import MANAGING
 from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY, Category
 from p2pmed.medical.record.keys.wraps import SHARE_DOMAIN
-from p2pmed.medical.record.patients import PATIENTS, patient_row
+from p2pmed.medical.record.patients import PATIENT_TABLE, patient_row
 from p2pmed.medical.record.vault.face import KeptTogether
 from p2pmed.medical.record.vault.messages import OwnShare
 from p2pmed.mesh.membership import member
@@ -148,7 +148,7 @@ class Emergencies:
         self._node = node
         self.asks = EmergencyRequests(node)
         """Where the second person is at another device."""
-        self.upkeep = Upkeep(node, "emergency.")
+        self.upkeep = JobWaker(node, "emergency.")
 
     # --- the facility's key -----------------------------------------------------------------
 
@@ -476,7 +476,7 @@ class Emergencies:
         """
         state, now = self._node.state(), self._node.opener.now_ms()
         ended = dict.fromkeys(patient for patient, end in self._unturned() if end <= now)
-        return [patient for patient in ended if PATIENTS.get(state, patient) is not None]
+        return [patient for patient in ended if PATIENT_TABLE.get(state, patient) is not None]
 
     def _unturned(self) -> Iterator[tuple[bytes, int]]:
         """Patients whose keys must rotate for an emergency or a loan, and from when."""
@@ -490,7 +490,7 @@ class Emergencies:
                 yield name[:16], row.until
 
     def _rotated_since(self, patient: bytes, at_ms: int) -> bool:
-        for name, row in EPOCH_KEYS.scan(self._node.state(), patient):
+        for name, row in EPOCH_KEY_TABLE.scan(self._node.state(), patient):
             entry = self._node.find(name)
             if row.epoch and entry is not None and entry.envelope.hlc >> 16 >= at_ms:
                 return True
@@ -521,7 +521,7 @@ class Emergencies:
                 with contextlib.suppress(P2pmedError):
                     await self.rotate_read_keys(patient)
 
-    @act(ADMINISTRATOR, name="key", example="--person nurse.keys --person doctor.keys", words=key)
+    @act(ADMIN_ROLES, name="key", example="--person nurse.keys --person doctor.keys", words=key)
     async def make_key(
         self,
         *,
@@ -730,7 +730,7 @@ class Emergencies:
         return await self.close(opening)
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="review",
         example="77c0 --finding justified --person chief.keys",
         reads_to="decide",

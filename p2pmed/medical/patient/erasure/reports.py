@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.json import encode_json, json_members_of
-from p2pmed.medical.fhir.labels import kept_as
+from p2pmed.medical.fhir.labels import with_category_label
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.fhir.whole_reports import entry_name, is_whole_report, report_lines
 from p2pmed.medical.record.access.refiled_categories import current_category
@@ -65,7 +65,7 @@ async def quoting_reports(
             records.append(item.id)
             if not (item.id in going or item.superseded or item.retracted or item.withdrawal):
                 category, rest = current_category(node, item.id), _without(members, lines)
-                raw = encode_json(kept_as(rest, category) if category else rest)
+                raw = encode_json(with_category_label(rest, category) if category else rest)
                 remainders.append(await node.desk.by_size(len(raw), read_resource, raw))
     return QuotingReports(records=tuple(records), remainders=tuple(remainders))
 

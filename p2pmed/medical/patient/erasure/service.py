@@ -20,7 +20,7 @@ from p2pmed.errors import REQUEST_ERRORS, Denied, Invalid, InvalidTransaction, N
 from p2pmed.functions.argument_types import Patient, People
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.functions.typed_lookups import find_by_digits, moment_text
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.persons import Countersignature
@@ -50,7 +50,7 @@ from p2pmed.medical.record.links import linked_pseudonyms, links_of
 from p2pmed.medical.record.name_erasure import NAMES
 from p2pmed.medical.record.proofs import signed_message
 from p2pmed.medical.record.records import RECORDS, RecordAmend, amendments, record_row
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.sentences import say, say_instead
 from p2pmed.values import Redacted, replace
 
@@ -139,7 +139,7 @@ class Erasure:
         """What else is destroyed then: copies of what records say, however sealed."""
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="patient",
         example="3f2a --reason patient-wish --card wang.txt --for-good",
         words=erased,
@@ -178,7 +178,7 @@ class Erasure:
         return replace(done, linked=tuple(left))
 
     @act(
-        ADMINISTRATOR,
+        ADMIN_ROLES,
         name="records",
         command="record",
         example="77c0 --reason unlawful --person nurse.keys --person doctor.keys --for-good",
@@ -413,7 +413,7 @@ class Erasure:
     def known(self, patient: bytes = b"") -> list[Erasing]:
         """List erasures, of all patients or of one, newest first, with their confirmations."""
         state, found = self._node.state(), []
-        members = list(MEMBERS.scan(state))
+        members = list(MEMBER_TABLE.scan(state))
         for shred, row in shreds(state, patient).items():
             entry = self._node.find(shred)
             if entry is None or entry.kind != SHRED_PURPOSE:

@@ -8,7 +8,7 @@ from p2pmed.errors import Conflict
 from p2pmed.functions.answers import plain
 from p2pmed.medical.pages.find import TYPED_CHARS_MAX, rows_found
 from p2pmed.medical.pages.form_page import FormPage, add_form
-from p2pmed.medical.pages.people import Row, rows_of
+from p2pmed.medical.pages.people import Row, people_rows
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.gaps.formatters import ANSWERS, LOST_FILES, SYNC_FIRST, question_of
 from p2pmed.medical.patient.gaps.service import PATIENTS_MAX
@@ -59,7 +59,9 @@ async def _pressed(page: FormPage) -> None:
 
 
 async def _rows(site: Site, patients: list[bytes]) -> list[Row]:
-    return await rows_of(site, [(each, await site.node.people.details(each)) for each in patients])
+    return await people_rows(
+        site, [(each, await site.node.people.details(each)) for each in patients]
+    )
 
 
 async def _page(page: FormPage) -> web.StreamResponse:

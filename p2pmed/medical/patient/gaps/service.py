@@ -12,7 +12,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, COUNTER
+from p2pmed.functions.roles import ADMIN_ROLES, DISPENSING_ROLES
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.context import Records
     from p2pmed.replica.county_sync.device_news import DeviceGap
 
-ANSWERING: Final = COUNTER | ADMINISTRATOR
+ANSWERING: Final = DISPENSING_ROLES | ADMIN_ROLES
 PATIENTS_MAX: Final = 500
 GapName: TypeAlias = Annotated[
     str, Says(help="its reference number, if there are several: `gaps show`", limit=32)

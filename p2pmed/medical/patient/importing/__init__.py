@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.patient.importing.added_bundle import add_bundle
@@ -31,21 +31,21 @@ if TYPE_CHECKING:  # what other functions may import
         PREFIX,
         Imported,
         ImportJournal,
-        Row,
+        ImportJournalRow,
         erase,
         journal_key,
         people_in,
     )
     from p2pmed.medical.patient.importing.known_resources import IMPORTED
     from p2pmed.medical.patient.importing.mentions import own_name
-    from p2pmed.medical.patient.importing.merged_people import Question
+    from p2pmed.medical.patient.importing.merged_people import UnclearIdentity
     from p2pmed.medical.patient.importing.own_system import (
         CASES,
         from_own_system,
         is_from_own_system,
     )
     from p2pmed.medical.patient.importing.persons import (
-        Answers,
+        ImportAnswers,
         Memory,
         Persons,
         UnknownPatient,
@@ -67,10 +67,10 @@ if TYPE_CHECKING:  # what other functions may import
         NUMBERS_MAX,
         TIE,
         by_number,
-        by_value,
         identifier_of,
         keep_numbers,
         may_be_tied,
+        number_value_key,
         set_numbers,
         tied_numbers,
         tied_to,
@@ -96,30 +96,29 @@ __all__ = [
     "PREFIX",
     "THINGS",
     "TIE",
-    "Answers",
     "Document",
     "Earlier",
     "FileName",
     "FiledRecord",
     "FollowUp",
+    "ImportAnswers",
     "ImportJournal",
+    "ImportJournalRow",
     "Imported",
     "Memory",
     "Persons",
     "Plan",
     "Planner",
-    "Question",
-    "Row",
     "Said",
     "Sure",
     "Things",
+    "UnclearIdentity",
     "UnknownPatient",
     "WayBack",
     "Withdrawals",
     "add_bundle",
     "by_details",
     "by_number",
-    "by_value",
     "check_days",
     "check_entries",
     "check_record",
@@ -142,6 +141,7 @@ __all__ = [
     "left_behind",
     "may_be_tied",
     "names_in",
+    "number_value_key",
     "numbered_person",
     "own_name",
     "people_in",
@@ -160,4 +160,4 @@ __all__ = [
     "with_shared_drugs",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())

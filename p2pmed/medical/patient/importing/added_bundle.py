@@ -16,8 +16,8 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.patient.importing.file_record import FileName, file_record
 from p2pmed.medical.patient.importing.subjects import Sure, check_entries
-from p2pmed.medical.record.access.record_category import as_chosen, record_sealer
-from p2pmed.medical.record.arriving_resources import Arriving
+from p2pmed.medical.record.access.record_category import record_sealer, with_chosen_category
+from p2pmed.medical.record.arriving_resources import ArrivingResource
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.records import RecordAdd
@@ -56,10 +56,10 @@ async def add_bundle(
     await check_entries(node, patient, bundle.entries, sure)
     resources = [entry.resource for entry in bundle.entries]
     if category is not None:
-        resources = [as_chosen(resource, category) for resource in resources]
+        resources = [with_chosen_category(resource, category) for resource in resources]
     else:
         arriving = [
-            Arriving(place=at, resource=resources[at], url=entry.full_url or "")
+            ArrivingResource(place=at, resource=resources[at], url=entry.full_url or "")
             for at, entry in enumerate(bundle.entries)
         ]
         resources = await node.hooks.with_record(patient, arriving)

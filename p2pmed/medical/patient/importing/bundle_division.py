@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from p2pmed.medical.fhir.json import encode_json, json_members_of
-from p2pmed.medical.fhir.labels import kept_as
+from p2pmed.medical.fhir.labels import with_category_label
 from p2pmed.medical.fhir.rest.served_resources import references
 from p2pmed.medical.patient.importing.documents import Document
 from p2pmed.medical.patient.importing.filed_records import numbered_person
@@ -55,7 +55,7 @@ def _bundle(document: Document, places: Sequence[int]) -> bytes:
     """Write a Bundle of some resources, each labelled as the whole document restricted it."""
     bundle, listed = document.bundle, list[tuple[int, dict[str, Any]]]()
     for entry in (bundle.entries[each] for each in places):
-        resource = kept_as(json_members_of(entry.resource.raw), entry.resource.category)
+        resource = with_category_label(json_members_of(entry.resource.raw), entry.resource.category)
         address = {"fullUrl": entry.full_url} if entry.full_url else {}
         listed.append((entry.index, address | {"resource": resource}))
     listed += ((e.index, {"request": {"method": "DELETE", "url": e.name}}) for e in bundle.deleted)

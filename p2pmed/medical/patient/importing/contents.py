@@ -12,7 +12,13 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.patient.importing.journal import ID_BYTES, JOURNAL, PREFIX, ImportJournal, Row
+from p2pmed.medical.patient.importing.journal import (
+    ID_BYTES,
+    JOURNAL,
+    PREFIX,
+    ImportJournal,
+    ImportJournalRow,
+)
 from p2pmed.values import Value
 from p2pmed.world import Disk
 
@@ -52,7 +58,7 @@ class Containers:
         value = self._journal.sent(self._start + first) if first else b""
         return _read(value) if value else Contents()
 
-    def row(self, first: bytes, record: bytes, contents: Contents) -> Row:
+    def row(self, first: bytes, record: bytes, contents: Contents) -> ImportJournalRow:
         """The row that is stored with its version ``record``."""
         return self._start + first, record + msgspec.msgpack.encode(contents)
 

@@ -32,7 +32,7 @@ from p2pmed.medical.fhir.bundles import leaves_of
 from p2pmed.medical.fhir.derived_findings import as_closed_as_sources
 from p2pmed.medical.fhir.json import decode_json_as, parse_json
 from p2pmed.medical.fhir.labels import KEPT, of_whole
-from p2pmed.medical.fhir.references import Links, Place, names_of, read_search
+from p2pmed.medical.fhir.references import Links, Place, read_search, reference_spellings
 from p2pmed.medical.fhir.resources import Bundle, Resource, occurred_day
 from p2pmed.medical.fhir.same_person import is_relative, name_words
 from p2pmed.medical.fhir.subject import Named, patient_identifiers, subjects_of
@@ -150,7 +150,10 @@ class Document(Redacted, kw_only=True, dict=True):
             if index in people
             or meant in people
             or (all_people and meant == _UNSAID)
-            or (isinstance(meant, Outside) and any(was_erased(n, "") for n in names_of(meant.name)))
+            or (
+                isinstance(meant, Outside)
+                and any(was_erased(n, "") for n in reference_spellings(meant.name))
+            )
             or was_erased(*self._address(index))
         }
         if not gone:
@@ -166,7 +169,10 @@ class Document(Redacted, kw_only=True, dict=True):
         """What ``without_erased`` asks about resources; slow for a long document, and pure."""
         outside = {each.name for each in self.meant if isinstance(each, Outside)}
         own = map(self._address, range(len(self.bundle.entries)))
-        return [*((each, "") for name in sorted(outside) for each in names_of(name)), *own]
+        return [
+            *((each, "") for name in sorted(outside) for each in reference_spellings(name)),
+            *own,
+        ]
 
     def _address(self, index: int) -> tuple[str, str]:
         """Where a resource is at its server, and what it is called there."""

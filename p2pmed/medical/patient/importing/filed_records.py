@@ -14,7 +14,7 @@ import msgspec
 from p2pmed.medical.fhir.json import encode_json, json_members_of
 from p2pmed.medical.fhir.references import read_search
 from p2pmed.medical.fhir.subject import patient_identifiers, subjects_of
-from p2pmed.medical.patient.importing.journal import JOURNAL, SHORT, Row
+from p2pmed.medical.patient.importing.journal import JOURNAL, SHORT, ImportJournalRow
 from p2pmed.medical.patient.importing.mentions import own_name
 from p2pmed.medical.patient.importing.ties import identifier_of
 from p2pmed.medical.record.access.device_box import open_here, seal_here
@@ -76,7 +76,7 @@ def subject_numbers(raw: bytes) -> list[str]:
     return []
 
 
-def filed_rows(node: Records, filed: Iterable[tuple[bytes, FiledRecord]]) -> list[Row]:
+def filed_rows(node: Records, filed: Iterable[tuple[bytes, FiledRecord]]) -> list[ImportJournalRow]:
     """Build the import journal's rows that mark new records as matched by patient number.
 
     Each record is given with its patient.

@@ -44,7 +44,7 @@ from p2pmed.identity import sealing
 from p2pmed.values import Value, replace
 from p2pmed.world import Disk
 
-Row = tuple[bytes, bytes | None]
+ImportJournalRow = tuple[bytes, bytes | None]
 """Key and value in ``Space.LOCAL``; ``None`` deletes."""
 
 JOURNAL: Final = LocalTable(b"fhir.", erased="hook")
@@ -78,7 +78,7 @@ class Imported(Value, kw_only=True):
 
 def journal_key(signing_seed: bytes) -> bytes:
     """The secret (32 bytes) of this device's journal."""
-    return sealing.derive(signing_seed, salt=b"", info=_INFO)[:32]
+    return sealing.derive_hkdf(signing_seed, salt=b"", info=_INFO)[:32]
 
 
 def forget_people(disk: Disk, patient: bytes) -> None:
@@ -177,14 +177,16 @@ class ImportJournal:
         """Whether an import of the document was cut short."""
         return any(True for _ in self._under(self._part(document)))
 
-    def begun(self, document: bytes) -> Row:
+    def begun(self, document: bytes) -> ImportJournalRow:
         """The first resources of the document are written."""
         return self._part(document) + bytes(2), b""
 
-    def complete(self, document: bytes, file_record: bytes, *, faults: bool = False) -> list[Row]:
+    def complete(
+        self, document: bytes, file_record: bytes, *, faults: bool = False
+    ) -> list[ImportJournalRow]:
         """The document is complete."""
         part = self._part(document)
-        rows: list[Row] = [(document, file_record + b"\x01" * faults)]
+        rows: list[ImportJournalRow] = [(document, file_record + b"\x01" * faults)]
         rows += [(part + name, None) for name, _ in self._under(part)]
         return rows
 
@@ -219,7 +221,7 @@ class ImportJournal:
             rows[key] = b"".join((value, *(each for each in pieces if each not in held)))
         return rows
 
-    def no_longer_leads(self, names: Iterable[str], patient: bytes) -> Iterator[Row]:
+    def no_longer_leads(self, names: Iterable[str], patient: bytes) -> Iterator[ImportJournalRow]:
         """Rows by which ``names`` no longer mean ``patient``: a wrong number was corrected."""
         for name in dict.fromkeys(names):
             known = self.referred(name)
@@ -227,7 +229,7 @@ class ImportJournal:
                 rest = b"".join(each for each in known if each != patient)
                 yield self._hash(b"r", name.encode()), rest or None
 
-    def leads_only_by(self, names: Iterable[str], patient: bytes) -> Iterator[Row]:
+    def leads_only_by(self, names: Iterable[str], patient: bytes) -> Iterator[ImportJournalRow]:
         """Yield the database changes that remove a patient's outdated lookup keys for imports.
 
         Only the keys in ``names`` are kept.
@@ -247,7 +249,7 @@ class ImportJournal:
         """Up to which version of the patient's details the names are known."""
         return self._get(PREFIX + b"k" + patient)
 
-    def is_known(self, patient: bytes, version: bytes) -> Row:
+    def is_known(self, patient: bytes, version: bytes) -> ImportJournalRow:
         """The patient's names are known up to ``version``, a transaction."""
         return PREFIX + b"k" + patient, version
 
@@ -317,15 +319,15 @@ class ImportJournal:
         """The record in the directory that a record of ``patient`` names, or ``None``."""
         return self._get(PREFIX + b"m" + patient + record)
 
-    def names_thing(self, patient: bytes, record: bytes, thing: bytes) -> Row:
+    def names_thing(self, patient: bytes, record: bytes, thing: bytes) -> ImportJournalRow:
         """A record of ``patient`` names ``thing``, a record in the directory."""
         return PREFIX + b"m" + patient + record, thing
 
-    def is_missing_thing(self, patient: bytes, record: bytes, name: str) -> Row:
+    def is_missing_thing(self, patient: bytes, record: bytes, name: str) -> ImportJournalRow:
         """A record of ``patient`` names a thing that may still come."""
         return self._missing_key(name) + patient + record, b""
 
-    def thing_came(self, name: str, thing: bytes) -> Iterator[Row]:
+    def thing_came(self, name: str, thing: bytes) -> Iterator[ImportJournalRow]:
         """What lacked the thing of this name, which means one everywhere, now names it."""
         row = self._missing_key(name)
         for missing, _ in self._under(row):
@@ -349,7 +351,7 @@ class ImportJournal:
         """The pseudonym under which what is about no patient is kept, or ``None``."""
         return self._get(PREFIX + b"o")
 
-    def opened_directory(self, pseudonym: bytes) -> Row:
+    def opened_directory(self, pseudonym: bytes) -> ImportJournalRow:
         """The directory is registered."""
         return PREFIX + b"o", pseudonym
 

@@ -26,7 +26,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.bundles import links_of
 from p2pmed.medical.fhir.json import canonical_json
 from p2pmed.medical.fhir.labels import as_written
-from p2pmed.medical.fhir.references import is_everywhere, is_uuid, read_pointer
+from p2pmed.medical.fhir.references import is_everywhere, is_uuid, parse_fhir_reference
 from p2pmed.medical.fhir.resources import (
     SKELETON_TYPE,
     Bundle,
@@ -409,5 +409,5 @@ def _said(resource: Resource) -> bytes:
 
 def _local(name: str) -> tuple[str, str]:
     """What a server calls a resource, and the server."""
-    pointer = read_pointer(name)
+    pointer = parse_fhir_reference(name)
     return (f"{pointer.type}/{pointer.id}", pointer.base) if pointer else (name, "")

@@ -16,7 +16,13 @@ from msgspec.structs import replace
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import decode_json_as
-from p2pmed.medical.fhir.references import Links, is_everywhere, is_made_up, names_of, read_pointer
+from p2pmed.medical.fhir.references import (
+    Links,
+    is_everywhere,
+    is_made_up,
+    parse_fhir_reference,
+    reference_spellings,
+)
 from p2pmed.medical.fhir.resources import Bundle, BundleEntry
 from p2pmed.medical.fhir.same_person import agreement, name_words, who
 from p2pmed.medical.fhir.subject import patient_identifiers
@@ -176,13 +182,13 @@ def _person(index: int, entry: BundleEntry, links: Links) -> Person:
     read = decode_json_as(resource.raw, _PatientJson, entry.path)
     members = msgspec.json.decode(resource.raw)
     normalised = list(filterfalse(is_made_up, links.names(index)))
-    pointer = read_pointer(entry.full_url or "")
+    pointer = parse_fhir_reference(entry.full_url or "")
     numbers = patient_identifiers(members)
     values = sorted(f"{one.system}|{one.value}".encode() for one in read.identifier if one.value)
     named = bool(read.id and values)
     return Person(
         index=index,
-        names=tuple(dict.fromkeys(one for name in normalised for one in names_of(name))),
+        names=tuple(dict.fromkeys(one for name in normalised for one in reference_spellings(name))),
         bare=tuple(name for name in normalised if not is_everywhere(name)),
         numbers=tuple(numbers),
         server=links.server(index),

@@ -10,7 +10,7 @@ from p2pmed.medical.patient.importing.journal import ImportJournal
 from p2pmed.medical.patient.importing.mentions import Person
 
 
-class Question(InvalidTransaction):
+class UnclearIdentity(InvalidTransaction):
     """It is not clear who somebody in a file is."""
 
     candidates: tuple[bytes, ...] = ()
@@ -24,7 +24,7 @@ class Question(InvalidTransaction):
     filed: tuple[bytes, ...] = ()
     """FHIR resources that are filed already, and that the answer concerns too."""
 
-    def against(self, unlike: Iterable[bytes]) -> Question:
+    def against(self, unlike: Iterable[bytes]) -> UnclearIdentity:
         """Attach to this patient-matching error the candidates whose demographics conflict.
 
         Returns ``self``.
@@ -32,7 +32,7 @@ class Question(InvalidTransaction):
         self.unlike = tuple(unlike)
         return self
 
-    def about(self, person: bytes, candidates: Iterable[bytes]) -> Question:
+    def about(self, person: bytes, candidates: Iterable[bytes]) -> UnclearIdentity:
         """The same question, with whom it is about."""
         self.person, self.candidates = person, tuple(candidates)
         return self
@@ -43,19 +43,21 @@ def going_by(journal: ImportJournal, person: Person) -> set[bytes]:
     return {one for name in person.names for one in journal.referred(name)}
 
 
-def merged_and_unlike(document: Document, person: Person) -> Question:
+def merged_and_unlike(document: Document, person: Person) -> UnclearIdentity:
     """What is asked where the details of the two speak against it."""
-    return Question(
+    return UnclearIdentity(
         f"{_place(document, person)}: it was merged into another patient, who has other details",
         hint="import the file with --new; if they are one person all the same, join them then by "
         "`p2pmed link join`",
     )
 
 
-def two_were_merged(document: Document, person: Person, patients: tuple[bytes, bytes]) -> Question:
+def two_were_merged(
+    document: Document, person: Person, patients: tuple[bytes, bytes]
+) -> UnclearIdentity:
     """What is asked where both are here and nobody has linked them."""
     names = " ".join(patient.hex()[:8] for patient in patients)
-    return Question(
+    return UnclearIdentity(
         f"{_place(document, person)}: two patients here were merged where the file is from",
         hint=f"if they are one person, join them first: `p2pmed link join {names}`; if not, "
         "import the file with --new",

@@ -1,9 +1,9 @@
 """Who the people of a file are: who is known here already, and whom a reference means.
 
 Rule: a person is known by an address at a server, by a UUID, or by a number with its system against
-which nothing speaks. Where it is not clear, the person who imports is asked (``Question``), and the
-answer is an argument of the next import (``Answers``); nothing is guessed. ``Patient/1`` without a
-server means somebody within one export only: the files of one folder.
+which nothing speaks. Where it is not clear, the person who imports is asked (``UnclearIdentity``),
+and the answer is an argument of the next import (``ImportAnswers``); nothing is guessed.
+``Patient/1`` without a server means somebody within one export only: the files of one folder.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.local import put_rows
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.fhir.json import canonical_json
-from p2pmed.medical.fhir.references import names_of, read_pointer
+from p2pmed.medical.fhir.references import parse_fhir_reference, reference_spellings
 from p2pmed.medical.fhir.same_person import (
     agreement,
     are_namesakes,
@@ -30,19 +30,19 @@ from p2pmed.medical.fhir.same_person import (
 )
 from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.patient.importing.documents import Document
-from p2pmed.medical.patient.importing.journal import ImportJournal, Row
+from p2pmed.medical.patient.importing.journal import ImportJournal, ImportJournalRow
 from p2pmed.medical.patient.importing.mentions import Outside, Person, own_name
 from p2pmed.medical.patient.importing.merged_people import (
-    Question,
+    UnclearIdentity,
     going_by,
     merged_and_unlike,
     two_were_merged,
 )
 from p2pmed.medical.patient.importing.referred_patients import Referred, Tail
 from p2pmed.medical.patient.importing.ties import by_number, may_be_tied, tied_to
-from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.access.people import entries_of_histories
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.patients import PATIENT_TABLE
 from p2pmed.medical.record.person import Version
 from p2pmed.sentences import say
 from p2pmed.values import Value
@@ -70,7 +70,7 @@ class UnknownPatient(InvalidTransaction):
         log."""
 
 
-class Answers(Value, kw_only=True):
+class ImportAnswers(Value, kw_only=True):
     """What the person who imports says beforehand."""
 
     patient: bytes = b""
@@ -97,7 +97,11 @@ class Persons:
     """Tells who the patients of one import are."""
 
     def __init__(
-        self, node: Records, journal: ImportJournal, answers: Answers, memory: Memory | None = None
+        self,
+        node: Records,
+        journal: ImportJournal,
+        answers: ImportAnswers,
+        memory: Memory | None = None,
     ) -> None:
         self._node = node
         self._memory = memory or Memory(node)
@@ -112,7 +116,7 @@ class Persons:
         self.whole = False
         """All files were read once: it is known which servers each folder names."""
         self._open_question: tuple[str, str] | None = None
-        """Whom ``Answers.patient`` speaks of: the first who was not clear."""
+        """Whom ``ImportAnswers.patient`` speaks of: the first who was not clear."""
         self._seen = False
 
     @property
@@ -135,7 +139,7 @@ class Persons:
         folder: str,
         others: AbstractSet[bytes] = frozenset(),
     ) -> bytes | None:
-        """Whom the ledger knows as ``person``; ``None`` for somebody new. Raises ``Question``.
+        """Whom the ledger knows as ``person``; ``None`` if new. Raises ``UnclearIdentity``.
 
         ``key`` is the document's; ``others`` of its patients are other people, whatever number they
         share.
@@ -185,7 +189,7 @@ class Persons:
     async def _is_the_one_named(
         self, person: Person, patient: Any, folder: str, others: AbstractSet[bytes]
     ) -> bool:
-        """Whether ``person`` is the patient given in ``Answers.patient``.
+        """Whether ``person`` is the patient given in ``ImportAnswers.patient``.
 
         Name and birth date must agree, and neither an id nor a number may tell the two apart.
         """
@@ -208,7 +212,7 @@ class Persons:
         if not like or self._answers.patient in like:
             return self._answers.patient if like else None
         name = like[0].hex()[:8]
-        raise Question(
+        raise UnclearIdentity(
             say("it may be a patient who was referred here"),
             hint=say(
                 "answer on the page Incoming, or import the file with --patient {0} or --new", name
@@ -216,7 +220,7 @@ class Persons:
         ).about(entry.resource.raw, like)
 
     def merged(self, document: Document, person: Person, into: bytes) -> bytes:
-        """In whose record ``person`` is, who was merged ``into`` somebody. Raises ``Question``."""
+        """Whose record has ``person``, merged ``into`` somebody. Raises ``UnclearIdentity``."""
         known = going_by(self._journal, person) - {into}
         if (
             not known
@@ -262,7 +266,7 @@ class Persons:
     async def may_replace(self, patient: bytes, raw: bytes) -> bool:
         """Whether the Patient ``raw`` may replace the details of ``patient``.
 
-        Raises ``Question`` if that would leave no name, or clearly another person.
+        Raises ``UnclearIdentity`` if that would leave no name, or clearly another person.
         """
         known, new = (
             await self.known(patient) or {},
@@ -273,7 +277,7 @@ class Persons:
             return True
         if self._answers.new:
             return False
-        raise Question(
+        raise UnclearIdentity(
             say("Patient: it would remove the name of {0}", name)
             if blanks
             else say("Patient: it would turn {0} into another person", name),
@@ -294,7 +298,7 @@ class Persons:
             return settled or None
         name = maybe[0].hex()[:8]
         path = document.bundle.entries[person.index].path or "Patient"
-        question = Question(
+        question = UnclearIdentity(
             say("{0}: {1} {2}, who is known here, and other details", path, why, name),
             hint=say(
                 "if it is the same person, import the file with --patient {0}; if not, with --new",
@@ -376,7 +380,7 @@ class Persons:
         own = own_name(outside.name)
         if own is not None and self._node.patients.is_known(own):
             return (own,)
-        names = names_of(outside.name)
+        names = reference_spellings(outside.name)
         people = dict.fromkeys(one for name in names for one in self._journal.referred(name))
         people = people or dict.fromkeys(await self._beside(outside, folder))
         if outside.numbers:
@@ -404,7 +408,7 @@ class Persons:
         """
         people = self._exports.get((folder, outside.name), ())
         servers = self._servers.get(folder, frozenset())
-        pointer = read_pointer(outside.name)
+        pointer = parse_fhir_reference(outside.name)
         if people or not pointer or not self.whole or len(servers) != 1:
             return people
         (server,) = servers
@@ -439,7 +443,7 @@ class Persons:
         who_ = outside.name or "a patient by a number"
         if people:
             return f"about {who_}, the name of several patients here", f"say which: {SAY_WHO}"
-        if outside.name and not names_of(outside.name):
+        if outside.name and not reference_spellings(outside.name):
             return (
                 f"about {who_}, who is in no file beside it; it does not say at which server",
                 f"import it in one folder with the Patient's file, or say whose it is: {SAY_WHO}, "
@@ -485,7 +489,7 @@ class Persons:
         self._seen = True
         node, unseen = self._node, self._memory.unseen
         if (entries := self._memory.tail.new()) is None:
-            unseen.update(patient for patient, _ in PATIENTS.scan(node.state()))
+            unseen.update(patient for patient, _ in PATIENT_TABLE.scan(node.state()))
         else:
             unseen.update(
                 [e.envelope.subject async for e in node.desk.paced(entries) if e.kind in WHO]
@@ -503,7 +507,7 @@ class Persons:
     async def _see(self, patients: list[bytes]) -> None:
         histories = self._node.people.lives(patients)
         with reads_to("select"):
-            async with self._node.reader.reading(entries_in(histories)):
+            async with self._node.reader.reading(entries_of_histories(histories)):
                 for patient, history in histories.items():
                     versions = [
                         await self._node.people.brief([(Version(id=e.id), e)]) for _, e in history
@@ -518,7 +522,7 @@ class Persons:
                     self._stage(self._journal.added(self._journal.leads(now, patient)).items())
                     self._stage([self._journal.is_known(patient, history[-1][1].id)])
 
-    def _stage(self, rows: Iterable[Row]) -> None:
+    def _stage(self, rows: Iterable[ImportJournalRow]) -> None:
         put_rows(self._node.desk.disk, rows)
 
 

@@ -19,7 +19,7 @@ from p2pmed.functions.local import put_rows
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.fhir.json import canonical_json
-from p2pmed.medical.fhir.references import is_everywhere, names_of
+from p2pmed.medical.fhir.references import is_everywhere, reference_spellings
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.fhir.rest.served_resources import references
 from p2pmed.medical.patient.importing.contents import DOCUMENT
@@ -30,10 +30,10 @@ from p2pmed.medical.patient.importing.filed_records import (
     numbered_person,
     sent_person,
 )
-from p2pmed.medical.patient.importing.journal import ImportJournal, Row
+from p2pmed.medical.patient.importing.journal import ImportJournal, ImportJournalRow
 from p2pmed.medical.patient.importing.known_resources import FORMER_TYPE, Item, Known, Step
 from p2pmed.medical.patient.importing.mentions import Outside, Person, own_name
-from p2pmed.medical.patient.importing.merged_people import Question
+from p2pmed.medical.patient.importing.merged_people import UnclearIdentity
 from p2pmed.medical.patient.importing.persons import Persons, json_of
 from p2pmed.medical.patient.importing.ties import keep_numbers, tied_numbers
 from p2pmed.medical.patient.importing.way_back import (
@@ -51,7 +51,7 @@ from p2pmed.medical.record.access.returned_records import returned_entry
 from p2pmed.medical.record.keys.keyring import KeyRing
 from p2pmed.medical.record.past_dates import AFTER_BIRTH, dates_in
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
-from p2pmed.medical.record.records import all_versions, first_version, record_row
+from p2pmed.medical.record.records import all_record_versions, first_record_version, record_row
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -150,8 +150,8 @@ class Planner:
         and ``settled`` says that all people of that were met.
 
         Registers the node's directory if it is the first time that it is needed. Raises
-        ``UnknownPatient``, ``Question``, or ``Denied`` where a known patient's keys are not this
-        device's.
+        ``UnknownPatient``, ``UnclearIdentity``, or ``Denied`` where a known patient's keys are not
+        this device's.
         """
         desk = self._node.desk
         await self._node.catch_up()
@@ -246,7 +246,9 @@ class Planner:
             every[index] = await way_back.said(patient, resource, address, also=also, by_id=by_id)
             self._recognise(plan, index, every[index])
         state = node.state()
-        deleted = [first_version(state, e) for whose, e in plan.withdrawn if whose == patient]
+        deleted = [
+            first_record_version(state, e) for whose, e in plan.withdrawn if whose == patient
+        ]
         async for index in node.desk.paced(places, 16):
             if index in plan.said or plan.steps[index].retracts:
                 self._fit_parts(plan, index, every)
@@ -268,7 +270,9 @@ class Planner:
         if isinstance(to := plan.document.links.find(reference, index), str):
             return to
         to = like if (like := plan.steps[to].like) >= 0 else to
-        known = plan.steps[to].record and first_version(self._node.state(), plan.steps[to].record)
+        known = plan.steps[to].record and first_record_version(
+            self._node.state(), plan.steps[to].record
+        )
         return plan.firsts.get(to) or plan.said.get(to) or known or reference
 
     def _fit_parts(self, plan: Plan, index: int, every: Mapping[int, Said]) -> None:
@@ -301,7 +305,7 @@ class Planner:
             earlier = self._answered(plan, index, said)
         if earlier is None:
             if step.supersedes:
-                plan.firsts[index] = first_version(self._node.state(), step.supersedes)
+                plan.firsts[index] = first_record_version(self._node.state(), step.supersedes)
             if not (step.record or step.former):
                 plan.said[index] = said
             return
@@ -329,7 +333,7 @@ class Planner:
             return None
         if plan.document.server:
             return self.way_back.earlier(replace(said, likely=said.local))
-        raise Question(
+        raise UnclearIdentity(
             say(
                 "{0}: an earlier export had this id with another code or day",
                 f"{said.type}/{plan.resources[index].id}",
@@ -489,16 +493,16 @@ class Planner:
         return results + [
             (patient, version)
             for patient, record in dict.fromkeys(found)
-            for version in all_versions(state, record)
+            for version in all_record_versions(state, record)
             if (row := record_row(state, version)) is not None and not row.retracted
         ]
 
     # --- what the journal is to remember --------------------------------------------------------
 
-    def written(self, plan: Plan, done: Mapping[int, bytes]) -> list[Row]:
+    def written(self, plan: Plan, done: Mapping[int, bytes]) -> list[ImportJournalRow]:
         """Rows of the resources that were written, by their places, as these transactions."""
         added: list[tuple[bytes, bytes]] = []
-        rows: list[Row] = []
+        rows: list[ImportJournalRow] = []
         for index, record in done.items():
             step = plan.steps[index]
             added.append((step.row, step.imported(record).pack()))
@@ -550,7 +554,7 @@ class Planner:
             if own_name(meant.name) == patient:
                 return b"", ()
             numbers = meant.numbers or tied_numbers(self._node, patient)
-            return numbered_person(numbers), tuple(names_of(meant.name))
+            return numbered_person(numbers), tuple(reference_spellings(meant.name))
         found = plan.people.get(meant)
         found = found or next(
             (e for e in plan.people.values() if plan.subjects[e.index] == patient), None
@@ -575,7 +579,7 @@ class Planner:
             if not number % PEOPLE_A_COMMIT:
                 await desk.flush()
 
-    def complete(self, plan: Plan, made: Sequence[bytes]) -> list[Row]:
+    def complete(self, plan: Plan, made: Sequence[bytes]) -> list[ImportJournalRow]:
         """Rows of a document that is complete with ``made``: its skeleton and its file record."""
         added = [self._known.frame(plan.home, record) for record in made]
         faults = bool(plan.document.bundle.faults)

@@ -13,10 +13,10 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.fhir.resources import without_files
 from p2pmed.medical.patient.importing.journal import ImportJournal, journal_key
-from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.access.people import entries_of_histories
 from p2pmed.medical.record.names.duplicates import CANDIDATE_SCORE_MIN, Compared
 from p2pmed.medical.record.names.search_terms import person_of_resource
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -61,7 +61,7 @@ class Referred:
         """Read who was referred or corrected since, and remember them for after the referral."""
         node, lent = self._node, self._node.opener.lent_records
         if (entries := self._tail.new()) is None:
-            rows = node.desk.paced(REFERRALS.scan(node.state()))
+            rows = node.desk.paced(REFERRAL_TABLE.scan(node.state()))
             changed = {key[:16] async for key, row in rows if lent.takes_answers(row)}
         else:
             changed = {
@@ -79,7 +79,7 @@ class Referred:
         unread = [each for each, known in self._people.items() if not known and lent.received(each)]
         histories = node.people.lives(unread)
         with reads_to("select"):
-            async with node.reader.reading(entries_in(histories)):
+            async with node.reader.reading(entries_of_histories(histories)):
                 async for patient, history in node.desk.paced(histories.items(), 16):
                     if raw := await node.people.brief(history):
                         self._people[patient] = Compared(person_of_resource(raw))

@@ -15,12 +15,12 @@ from p2pmed.errors import Invalid, InvalidTransaction
 from p2pmed.functions.function import Says
 from p2pmed.functions.program_arguments import check_names
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.fhir.references import names_of
+from p2pmed.medical.fhir.references import reference_spellings
 from p2pmed.medical.fhir.subject import patient_identifiers
 from p2pmed.medical.patient.importing.journal import ImportJournal, journal_key
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.past_dates import AFTER_BIRTH, SKEW_MS, dates_in
-from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.patients import PATIENT_TABLE
 from p2pmed.medical.record.subject import Subject, differences, subject_of
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -155,9 +155,9 @@ async def _numbered(
     if not numbers or set(numbers) & set(patient_identifiers(parse_json(known, "Patient"))):
         return None
     journal = ImportJournal(node.desk.disk, journal_key(node.keys.signing_seed))
-    from p2pmed.medical.patient.importing.persons import Answers, Persons
+    from p2pmed.medical.patient.importing.persons import ImportAnswers, Persons
 
-    people = await Persons(node, journal, Answers()).numbered(numbers)
+    people = await Persons(node, journal, ImportAnswers()).numbered(numbers)
     return (
         None if not people or {patient, *node.linking.person(patient)} & set(people) else people[0]
     )
@@ -171,10 +171,10 @@ def _other(node: _SubjectsContext, patient: bytes, reference: str) -> bytes | No
     name = reference.partition("/_history/")[0].rpartition("/")[2]
     if len(name) >= DIGITS_MIN and set(name) <= set("0123456789abcdef"):
         start = bytes.fromhex(name[: len(name) // 2 * 2])
-        known = [start + rest for rest, _ in PATIENTS.scan(node.state(), start)]
+        known = [start + rest for rest, _ in PATIENT_TABLE.scan(node.state(), start)]
         meant = [found for found in known if found.hex().startswith(name)]
         if meant:
             return None if set(meant) & {patient, *person} else meant[0]
     journal = ImportJournal(node.desk.disk, journal_key(node.keys.signing_seed))
-    people = [one for name in names_of(reference) for one in journal.referred(name)]
+    people = [one for name in reference_spellings(reference) for one in journal.referred(name)]
     return None if not people or set(people) & {patient, *person} else people[0]

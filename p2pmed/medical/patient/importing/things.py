@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from p2pmed.medical.fhir.references import is_everywhere, read_pointer
-from p2pmed.medical.patient.importing.journal import ImportJournal, Row
+from p2pmed.medical.fhir.references import is_everywhere, parse_fhir_reference
+from p2pmed.medical.patient.importing.journal import ImportJournal, ImportJournalRow
 from p2pmed.medical.patient.importing.shared_drugs import POINTERS
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ class Things:
                     same = self._met.setdefault((folder, name), record) == record
                     self._met[folder, name] = record if same else b""
 
-    def rows(self, plan: Plan, folder: str) -> list[Row]:
+    def rows(self, plan: Plan, folder: str) -> list[ImportJournalRow]:
         """Which things the records of a document name that are not in the same patient's record."""
         resources = plan.document.resources
         found = [
@@ -74,7 +74,7 @@ class Things:
 
     def _known(self, name: str) -> bytes:
         """What came before from a server that has a name."""
-        pointer, directory = read_pointer(name), self._journal.directory()
+        pointer, directory = parse_fhir_reference(name), self._journal.directory()
         if pointer is None or directory is None or not (pointer.base and is_everywhere(name)):
             return b""
         row = self._journal.resource(directory, f"{pointer.type}/{pointer.id}")

@@ -33,7 +33,7 @@ def by_number(number: str) -> str:
     return f"Patient?identifier={number}"
 
 
-def by_value(number: str) -> str:
+def number_value_key(number: str) -> str:
     """Build the import journal's lookup key for a patient number, ignoring its system."""
     return f"number {number.rpartition('|')[2]}"
 
@@ -74,7 +74,7 @@ def set_numbers(node: Records, patient: bytes, identifiers: Sequence[Mapping[str
         [
             name(each)
             for each in patient_identifiers({"identifier": some})
-            for name in (by_number, by_value)
+            for name in (by_number, number_value_key)
         ]
         for some in (known, [*identifiers])
     )

@@ -22,7 +22,7 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.stored_summary import death_of
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.fhir.references import is_uuid, read_pointer
+from p2pmed.medical.fhir.references import is_uuid, parse_fhir_reference
 from p2pmed.medical.fhir.resources import Resource, occurred_day, read_resource
 from p2pmed.medical.fhir.rest.parameters import resource_types
 from p2pmed.medical.fhir.rest.served_resources import CHOSEN, led_to
@@ -39,20 +39,20 @@ from p2pmed.medical.patient.importing.journal import (
     ID_BYTES,
     JOURNAL,
     ImportJournal,
-    Row,
+    ImportJournalRow,
     journal_key,
 )
-from p2pmed.medical.record.access.record_category import decide, record_sealer
+from p2pmed.medical.record.access.record_category import decide_categories, record_sealer
 from p2pmed.medical.record.access.refiled_categories import as_refiled
 from p2pmed.medical.record.access.returned_records import (
     CORRECTED,
-    going_back,
+    referral_for_return,
     result_drafts,
     returned_entry,
     sealed_result,
 )
 from p2pmed.medical.record.drafts import record_drafts
-from p2pmed.medical.record.records import all_versions, record_row
+from p2pmed.medical.record.records import all_record_versions, record_row
 from p2pmed.medical.record.retractions import amendment, retraction, sealed_ahead
 from p2pmed.medical.record.subject import led_to as about
 from p2pmed.medical.record.typed.fields import without_empty
@@ -122,7 +122,7 @@ class Withdrawals(Redacted, kw_only=True):
     """What goes with a change of reports and documents."""
 
     drafts: tuple[Draft, ...] = ()
-    rows: tuple[Row, ...] = ()
+    rows: tuple[ImportJournalRow, ...] = ()
     """For the journal, in the same commit."""
 
 
@@ -257,13 +257,13 @@ class WayBack:
         """
         return bool(self._journal.sent(self._journal.sent_row(patient, b"noted", first)))
 
-    def rows(self, said: Said, record: bytes, first: bytes = b"") -> list[Row]:
+    def rows(self, said: Said, record: bytes, first: bytes = b"") -> list[ImportJournalRow]:
         """What the journal stores with ``record``, which is a version of ``first`` or new."""
         name, patient = first or record, said.patient
         head = record + msgspec.msgpack.encode((said.content, said.standing))
         keys = [said.content, *said.identities, self._key(said)]
         keys += () if said.has_address else (said.likely, said.local)
-        rows: list[Row] = [(key, name) for key in dict.fromkeys(keys) if key]
+        rows: list[ImportJournalRow] = [(key, name) for key in dict.fromkeys(keys) if key]
         if said.moment:
             is_only = self._journal.sent(said.moment) in (b"", name)
             rows.append((said.moment, name if is_only else _SEVERAL))
@@ -288,7 +288,7 @@ class WayBack:
         """Whether a resource was deleted, or withdrawn with its report or document."""
         return self._containers(patient).is_gone(first)
 
-    def gone_row(self, patient: bytes, first: bytes) -> Row:
+    def gone_row(self, patient: bytes, first: bytes) -> ImportJournalRow:
         """Build the import log's database row that marks an imported FHIR resource as removed."""
         return self._containers(patient).gone_row(first), first
 
@@ -355,13 +355,13 @@ class WayBack:
         if returned_entry(self._node, head[:ID_BYTES]):
             yield head[:ID_BYTES]
         else:
-            rows = ((each, record_row(state, each)) for each in all_versions(state, first))
+            rows = ((each, record_row(state, each)) for each in all_record_versions(state, first))
             yield from (each for each, row in rows if row and not row.retracted)
 
     def _part(self, patient: bytes, found: Said | bytes | str) -> Part:
         if not isinstance(found, str):
             return (self._key(found) if isinstance(found, Said) else found,)
-        pointer = read_pointer(found)
+        pointer = parse_fhir_reference(found)
         if pointer and not pointer.base and re.fullmatch("[0-9a-f]{64}", pointer.id):
             return (bytes.fromhex(pointer.id),)
         return tuple(self._journal.sent_row(patient, e, found.encode()) for e in (b"is", b"id"))
@@ -382,7 +382,7 @@ class WayBack:
         earlier: Earlier | None,
         *,
         leaving: Withdrawals | None = None,
-        noted: Callable[[bytes], Iterable[Row]] = lambda _: (),
+        noted: Callable[[bytes], Iterable[ImportJournalRow]] = lambda _: (),
     ) -> Receipt:
         """Write one resource, in the place of ``earlier`` or as a new one.
 
@@ -390,7 +390,7 @@ class WayBack:
         """
         node, patient, first = self._node, said.patient, earlier.first if earlier else b""
         back = b"" if earlier else node.opener.lent_records.way_back(patient)
-        [resource] = await decide(node, patient, [resource], goes_back=back)
+        [resource] = await decide_categories(node, patient, [resource], goes_back=back)
         said = self.with_contents(said, first)
         along = await self.withdrawals(patient, [(first, said)])
         if leaving:
@@ -404,7 +404,7 @@ class WayBack:
             drafts = amendment(
                 node, old, resource, patient, reason=CORRECTED, before=at, sealed=new
             )
-        elif referral := going_back(node, patient, resource.category):
+        elif referral := referral_for_return(node, patient, resource.category):
             ahead = await sealed_result(node, patient, referral, resource)
             drafts = result_drafts(node, patient, referral, resource, before=at, ahead=ahead)
         else:
@@ -441,7 +441,7 @@ class WayBack:
             return None
         sent = b"" if earlier else sent_person(members, patient)
 
-        def noted(record: bytes) -> list[Row]:
+        def noted(record: bytes) -> list[ImportJournalRow]:
             filed = FiledRecord(first=record, type=resource.type, person=sent)
             return filed_rows(node, [(patient, filed)] if sent else [])
 
@@ -508,4 +508,4 @@ def self_contained(
 def lacks_keys(node: Records, patient: bytes, resources: Sequence[Resource]) -> bool:
     """Whether one of a Bundle's resources, or its frame, would need the referral's key."""
     categories = {Category.GENERAL, *(each.category for each in resources)}
-    return any(going_back(node, patient, each) for each in categories)
+    return any(referral_for_return(node, patient, each) for each in categories)

@@ -22,7 +22,7 @@ from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ALL_STAFF, FRONT_DESK_ROLES
-from p2pmed.functions.typed_lookups import find_one
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.patient.linking.answers import Candidate, Candidates, LinkRow, LinksOf
@@ -79,7 +79,7 @@ from p2pmed.medical.record.names.duplicates import (
     seal_encoding,
 )
 from p2pmed.medical.record.names.search_terms import person_of_resource
-from p2pmed.medical.record.patients import PATIENTS, patient_row
+from p2pmed.medical.record.patients import PATIENT_TABLE, patient_row
 from p2pmed.medical.record.pseudonyms import purpose_pseudonym
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.visitors import VISITOR
@@ -149,7 +149,7 @@ class Linking:
         key = CategoryKey(category=Category.GENERAL, epoch=0, key_id=bytes(16), key=bytes(32))
         node, found, pairs = self._node, {}, dict[str, int]()
         await node.views.refresh(NAMES)
-        patients = [patient for patient, _ in PATIENTS.scan(node.state())]
+        patients = [patient for patient, _ in PATIENT_TABLE.scan(node.state())]
         for at in range(0, len(patients), AT_ONCE):
             details = await compared_details(node, patients[at : at + AT_ONCE])
             async for patient, raw in node.desk.paced(details.items(), SLICE):
@@ -300,7 +300,7 @@ class Linking:
         """Undo a link, and end the access that it gave."""
         held = [each.id for each in self.links(patient) if each.in_force]
         return await self.unlink(
-            find_one(held, link, "link", "see `p2pmed link show`"), reason=reason
+            find_by_id_prefix(held, link, "link", "see `p2pmed link show`"), reason=reason
         )
 
     async def unlink(self, link: bytes, *, reason: str) -> Receipt:
@@ -426,7 +426,9 @@ class Linking:
         return self._without({patient for patient, _ in self._node.search._table.matches()})
 
     def _without(self, encoded: Container[bytes]) -> int:
-        rest = [row for patient, row in PATIENTS.scan(self._node.state()) if patient not in encoded]
+        rest = [
+            row for patient, row in PATIENT_TABLE.scan(self._node.state()) if patient not in encoded
+        ]
         return sum(
             bool((entry := self._node.find(row.entry)) and not entry.is_blank) for row in rest
         )
@@ -446,7 +448,7 @@ class Linking:
 
     def _unencoded(self, place: str, key: CategoryKey) -> Iterator[bytes]:
         """Patients without an encoding that serves ``place``, or with one of former details."""
-        for patient, _ in list(PATIENTS.scan(self._node.state())):
+        for patient, _ in list(PATIENT_TABLE.scan(self._node.state())):
             entry_id = self._node.search._table.match_of(patient)
             entry = self._node.find(entry_id) if entry_id else None
             body = self._node.body(entry) if entry else None

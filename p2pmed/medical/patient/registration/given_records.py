@@ -14,7 +14,7 @@ from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.fhir.statuses import as_written, may_end, with_status
 from p2pmed.medical.patient.importing import Sure, check_days
 from p2pmed.medical.patient.registration.typed_person import Typed
-from p2pmed.medical.record.access.returned_records import SENT_BACK
+from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
 from p2pmed.medical.record.operations import PLANNED
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.typed.corrections import corrected, is_correctable
@@ -53,7 +53,9 @@ def subject_of(node: Records, record: bytes) -> bytes:
     if row is not None:
         return row.subject
     entry = node.find(record)
-    if entry is None or not (entry.kind in (SENT_BACK, PLANNED) or node.people.is_about(entry)):
+    if entry is None or not (
+        entry.kind in (RESULT_RETURN_TYPE, PLANNED) or node.people.is_about(entry)
+    ):
         raise NotFound("no such record is known here")
     return entry.envelope.subject
 

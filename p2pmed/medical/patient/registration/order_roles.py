@@ -9,7 +9,7 @@ from p2pmed.errors import Denied
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.patient.registration.given_records import new_person as new_person
 from p2pmed.medical.record.access.refiled_categories import writers
-from p2pmed.medical.record.records import all_versions
+from p2pmed.medical.record.records import all_record_versions
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.registration.context import RegistrationContext
@@ -28,7 +28,7 @@ async def require_role_for_orders(
         others: set[bytes] = set()
         for record in records:
             if writers(node, record) - {node.sessions._actor}:
-                others.update(all_versions(node.state(), record))
+                others.update(all_record_versions(node.state(), record))
         if not others:
             return
         with reads_to("select"):

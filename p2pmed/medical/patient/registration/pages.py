@@ -13,7 +13,7 @@ from p2pmed.functions.calendars import age_date, lived_date
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
-from p2pmed.medical.pages.people import rows_of
+from p2pmed.medical.pages.people import people_rows
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.registration.typed_person import with_identity
 from p2pmed.medical.patient.search.namesakes import namesakes
@@ -82,7 +82,9 @@ def add_registration(site: Site) -> None:
         found = [] if is_sure else await namesakes(site.node, who.to_fhir())
         holders = [one for one in found if who.identifiers and "number-shared" in one.reasons]
         found = holders if holders or fields["same"] else found
-        alike = await rows_of(site, [(one.patient, one.demographics) for one in found[:ALIKE_MAX]])
+        alike = await people_rows(
+            site, [(one.patient, one.demographics) for one in found[:ALIKE_MAX]]
+        )
         if alike:
             return shown(alike=alike, has_the_number=bool(holders))
         hooks, card = site.node.hooks, fields["shows"]

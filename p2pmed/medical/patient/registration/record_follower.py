@@ -28,9 +28,9 @@ from p2pmed.medical.patient.timelines import RECORDS, TimelineItem
 from p2pmed.medical.record.access import lookups, visitor_records
 from p2pmed.medical.record.access.pieces import is_keyless
 from p2pmed.medical.record.consent import patient_grants
-from p2pmed.medical.record.records import later_versions
+from p2pmed.medical.record.records import later_record_versions
 from p2pmed.medical.record.timeline import causal_order
-from p2pmed.medical.record.unlinkable_notes import NOTE
+from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.values import Redacted
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
@@ -250,7 +250,9 @@ class Follower(Stream[Followed[T]]):
                 work = await self._opened_by(name, entry.envelope.subject)
             body = None if entry.kind == "record.add" else node.body(entry)  # it undoes nothing
             undone = filter(None, map(node.find, undone_by(entry, body)))
-            own = () if entry.kind == NOTE and not entry.envelope.refs else (entry,)  # no record
+            own = (
+                () if entry.kind == RECORD_NOTE_TYPE and not entry.envelope.refs else (entry,)
+            )  # no record
             work.records.extend(each for each in (*own, *undone) if self._may_be_wanted(each.kind))
             if entry.kind in RECORDS:
                 self._owners.recent.append(entry.envelope.subject)
@@ -341,7 +343,7 @@ class Follower(Stream[Followed[T]]):
         if not item.superseded or item.retracted:
             return False
         access = work.before or self._passed_access(item.patient)
-        later = filter(self._is_passed, later_versions(node.state(), item.id)[1:])
+        later = filter(self._is_passed, later_record_versions(node.state(), item.id)[1:])
         return any(access.was_wider or access.opens(e) for e in filter(None, map(node.find, later)))
 
     def _cursor(self, last: Entry) -> bytes:

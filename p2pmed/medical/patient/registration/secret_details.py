@@ -14,7 +14,7 @@ from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.patient.registration.given_records import read_record
 from p2pmed.medical.record.access.open_details import note_text, open_secrets, without_secrets
 from p2pmed.medical.record.access.record_batch import RecordBatch, must_be_short
-from p2pmed.medical.record.access.record_category import as_chosen, record_sealer
+from p2pmed.medical.record.access.record_category import record_sealer, with_chosen_category
 from p2pmed.medical.record.drafts import record_drafts
 
 if TYPE_CHECKING:
@@ -54,7 +54,9 @@ class SecretDetails:
         """The drafts of a new patient's notes, to follow her registration in its submission."""
         drafts = list[Draft]()
         for note in map(read_resource, notes):
-            sealed = record_sealer(self._node, patient, ring)(as_chosen(note, note.category))
+            sealed = record_sealer(self._node, patient, ring)(
+                with_chosen_category(note, note.category)
+            )
             drafts += record_drafts(sealed, patient, (), before=before + len(drafts))
         return drafts
 

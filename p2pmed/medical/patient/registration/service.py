@@ -16,12 +16,12 @@ from p2pmed.functions.answers import notes_of
 from p2pmed.functions.argument_types import Resource as ResourceFile
 from p2pmed.functions.argument_types import UncheckedCard
 from p2pmed.functions.as_of import NOT_CHECKED
-from p2pmed.functions.function import Says, act, counts_as
+from p2pmed.functions.function import Says, act, counts_as_operation
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.program_arguments import check_names
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ALL_STAFF, CARE, FRONT_DESK_ROLES, PRESCRIBER
+from p2pmed.functions.roles import ALL_STAFF, CARE, FRONT_DESK_ROLES, PRESCRIBER_ROLES
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
@@ -88,24 +88,29 @@ from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.colleague_notes import submit_if_noted, submit_noted
 from p2pmed.medical.record.access.gap_cautions import note_answers
 from p2pmed.medical.record.access.open_details import open_secrets
-from p2pmed.medical.record.access.patient_keys import Custody, at_hand
-from p2pmed.medical.record.access.record_category import as_chosen, by_words, decide, record_sealer
+from p2pmed.medical.record.access.patient_keys import Custody, opened_by_card
+from p2pmed.medical.record.access.record_category import (
+    by_words,
+    decide_categories,
+    record_sealer,
+    with_chosen_category,
+)
 from p2pmed.medical.record.access.refiled_categories import as_refiled
-from p2pmed.medical.record.access.returned_records import SENT_BACK
+from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
 from p2pmed.medical.record.access.visitor_records import listed_as, must_be_known
 from p2pmed.medical.record.consent import Grant, Purpose, active_grants
 from p2pmed.medical.record.drafts import part_drafts, record_drafts
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
 from p2pmed.medical.record.patients import (
-    PATIENTS,
+    PATIENT_TABLE,
     REGISTRATION_PURPOSE,
     PatientRegister,
     patient_row,
 )
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.public_reasons import CareReason
-from p2pmed.medical.record.records import OpenedBody, RecordDraft, SealBinding, first_version
+from p2pmed.medical.record.records import OpenedBody, RecordDraft, SealBinding, first_record_version
 from p2pmed.medical.record.referrals import ResultReturn
 from p2pmed.medical.record.retractions import (
     amendment,
@@ -114,7 +119,7 @@ from p2pmed.medical.record.retractions import (
     versions_to_retract,
 )
 from p2pmed.medical.record.scopes import seal_reader_note
-from p2pmed.medical.record.timeline import rivals_of
+from p2pmed.medical.record.timeline import rival_amendments
 from p2pmed.medical.record.typed.corrections import corrected, is_correctable
 from p2pmed.medical.record.typed.fields import PatientName, check_patient
 from p2pmed.medical.record.typed.resources import Demographics
@@ -140,7 +145,7 @@ class Registration:
 
     # --- writing ----------------------------------------------------------------------------
 
-    @counts_as("receive", turn=TurnMode.NONE)
+    @counts_as_operation("receive", turn=TurnMode.NONE)
     async def register(
         self,
         demographics: Demographics | bytes | None = None,
@@ -262,7 +267,7 @@ class Registration:
         # Only a finished body has its fields checked if other drafts follow it.
         return [*drafts, Draft(body=body if drafts else body(()), subject=pseudonym)]
 
-    @counts_as("write", turn=TurnMode.NONE)
+    @counts_as_operation("write", turn=TurnMode.NONE)
     async def add(
         self,
         record: Clinical | bytes,
@@ -293,9 +298,9 @@ class Registration:
         if resource.type == "Patient":
             return await self._correct(subject, resource.raw, **sure)
         if category is not None:
-            resource = as_chosen(resource, category)
+            resource = with_chosen_category(resource, category)
         referral = self._node.opener.lent_records.way_back(subject)
-        [resource] = await decide(self._node, subject, [resource], goes_back=referral)
+        [resource] = await decide_categories(self._node, subject, [resource], goes_back=referral)
         try:
             seal = record_sealer(self._node, subject, moves_stock=bool(rows))
             sealed = await in_thread_if_large(len(resource.raw), seal, resource)
@@ -311,7 +316,7 @@ class Registration:
         await note_answers(self._node, subject, [(resource, receipt.id)])
         return receipt
 
-    @counts_as("write")
+    @counts_as_operation("write")
     async def _add_bundle(
         self,
         raw: bytes,
@@ -325,7 +330,7 @@ class Registration:
         """
         return await add_bundle(self._node, raw, patient, category=category, sure=sure)
 
-    @counts_as("put_right")
+    @counts_as_operation("put_right")
     async def _correct(
         self,
         patient: bytes,
@@ -397,10 +402,10 @@ class Registration:
         Prefer ``add``.
         """
         category = by_words(resource, self._node.restricted.known(patient)).category
-        sealed = record_sealer(self._node, patient)(as_chosen(resource, category))
+        sealed = record_sealer(self._node, patient)(with_chosen_category(resource, category))
         return record_drafts(sealed, patient, self._refs(patient))
 
-    @counts_as("replace")
+    @counts_as_operation("replace")
     async def amend(
         self,
         target: bytes,
@@ -435,7 +440,7 @@ class Registration:
             # First: without their key nothing changes, and a power cut loses no text.
             if await self._secret_details.write_notes(patient, notes):
                 note_saved_so_far(say("the confidential notes"), say("correct the details again"))
-        [resource] = await decide(self._node, patient, [resource])
+        [resource] = await decide_categories(self._node, patient, [resource])
         target = target if answers else as_refiled(self._node, target)
         sealed = await sealed_ahead(self._node, target, resource, patient)
         drafts = amendment(
@@ -447,7 +452,7 @@ class Registration:
             await self._node.hooks.follow_readings([target])
         return receipt
 
-    @counts_as("take_back")
+    @counts_as_operation("take_back")
     async def retract(self, target: bytes, *, reason: str, answers: bytes = b"") -> Receipt:
         """Mark the record ``target`` as entered in error; it stays in the timeline.
 
@@ -566,7 +571,7 @@ class Registration:
         """
         if entry is None:
             return None
-        if entry.kind == SENT_BACK:
+        if entry.kind == RESULT_RETURN_TYPE:
             results = await self._node.hooks.results(entry.envelope.subject)
             found = (each for each in results if each.id == entry.id)
             return next(((each.kind, each.resource, each.occurred_ms) for each in found), None)
@@ -782,7 +787,7 @@ class Registration:
         """The pseudonyms above one, in order; the state is read a 256th at a time."""
         for first in range(after[0] if after else 0, 256):
             start = bytes([first])
-            rows = PATIENTS.scan(self._node.state(), start)
+            rows = PATIENT_TABLE.scan(self._node.state(), start)
             later = [start + rest for rest, _ in rows if start + rest > after]
             yield from (each for each in later if listed_as(self._node, each) == each)
 
@@ -831,7 +836,7 @@ class Registration:
     # --- what is written --------------------------------------------------------------------
 
     @act(
-        PRESCRIBER,
+        PRESCRIBER_ROLES,
         name="add",
         example="3f2a visit.json",
         words=formatters.added,
@@ -863,7 +868,7 @@ class Registration:
         """
         if card is not None and card.patient != patient:
             raise Invalid("that card is another patient's", hint="see `p2pmed card scan`")
-        with at_hand(self._node, patient, card), self._node.hooks.collecting() as stay:
+        with opened_by_card(self._node, patient, card), self._node.hooks.collecting() as stay:
             if (await read_record(fhir)).type == "Bundle":
                 receipts = await self._add_bundle(fhir, patient=patient, category=category, **sure)
             else:
@@ -879,7 +884,7 @@ class Registration:
         )
 
     @act(
-        PRESCRIBER,
+        PRESCRIBER_ROLES,
         name="amend",
         example="3f2a 77c0 visit.json --reason typing-error",
         words=formatters.amended,
@@ -896,7 +901,7 @@ class Registration:
         **sure: Unpack[Sure],
     ) -> Amended:
         """Amend a record with a new version."""
-        earlier = rivals_of(
+        earlier = rival_amendments(
             self._node.state(), record if dispute else as_refiled(self._node, record)
         )
         with self._node.hooks.collecting() as stay:
@@ -929,9 +934,9 @@ class Registration:
         await self._must_have_role(patient, [record])
         node, implants = self._node, list[bytes]()
         is_other = reason == "wrong-patient"  # what was implanted is then in another's body too
-        entry = node.find(first_version(node.state(), record)) if is_other else None
+        entry = node.find(first_record_version(node.state(), record)) if is_other else None
         # A referral's receiver corrects a plan by sending back an entry that names it.
-        refs = entry.envelope.refs if entry and entry.kind == SENT_BACK else ()
+        refs = entry.envelope.refs if entry and entry.kind == RESULT_RETURN_TYPE else ()
         for plan in filter(None, (entry, *map(node.find, refs))):
             implants += await node.hooks.implants_of(plan.id) if plan.kind == "surgery.plan" else []
         records = [*implants, record]
@@ -941,7 +946,7 @@ class Registration:
     async def _must_have_role(self, patient: bytes, records: Iterable[bytes]) -> None:
         await require_role_for_orders(self._node, patient, records)
 
-    @counts_as("take_back")
+    @counts_as_operation("take_back")
     async def _take_back_all(
         self,
         patient: bytes,

@@ -15,8 +15,8 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import Calendar, age_date, lived_date
 from p2pmed.functions.importing.choices import ImportChoices
 from p2pmed.functions.importing.column_mapping import WORDS_MAX, MappedSheet, sheets_in
-from p2pmed.functions.importing.column_mapping import Row as TableRow
-from p2pmed.functions.importing.fields import NAME_MAX, SKIP, Fields
+from p2pmed.functions.importing.column_mapping import SheetRow as TableRow
+from p2pmed.functions.importing.fields import NAME_MAX, SKIP_COLUMN, ImportFields
 from p2pmed.functions.importing.grids import stamp_in
 from p2pmed.functions.importing.unread import UNKNOWN, read_lines
 from p2pmed.functions.views import OpenedRecord, Row, View
@@ -27,10 +27,10 @@ from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.record.typed.resources import Demographics, Identifier, PatientName
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.wire.text import nfc_text
 
-REGISTER: Final = Fields.beside(__name__, "register.toml")
+REGISTER: Final = ImportFields.beside(__name__, "register.toml")
 LINES_MAX: Final = REGISTER.lines_max
 TAG: Final = "urn:p2pmed:roster"
 """Of a Patient that came from a line: the line's mark, which outlasts a correction."""
@@ -222,7 +222,7 @@ def _ask_about_deaths(table: MappedSheet) -> list[int]:
     """
     dead, sources = list[TableRow](), list[int]()
     texts = table.columns(*REGISTER.needs[0], "address", "phone")
-    for at in (*texts, *table.places[SKIP]) if table.choices.is_shown else ():
+    for at in (*texts, *table.places[SKIP_COLUMN]) if table.choices.is_shown else ():
         cells = _cells_of_dead(table, at)
         if cells := cells if at in texts else cells | _remarks_of_dead(table, at):
             dead += (row for row in table.rows if row.cells[at] in cells)
@@ -467,9 +467,9 @@ def _as_one(linked: list[dict[str, str]]) -> dict[str, str]:
 
 def mark_of(raw: bytes) -> str:
     """Equal for two Patients whose lines are."""
-    return digest("roster", msgspec.json.encode([*map(_plainly, cells_of(raw).values())])).hex()[
-        :32
-    ]
+    return labelled_digest(
+        "roster", msgspec.json.encode([*map(_plainly, cells_of(raw).values())])
+    ).hex()[:32]
 
 
 def marked(raw: bytes, load: str) -> bytes:

@@ -18,11 +18,11 @@ from p2pmed.functions.argument_types import Day
 from p2pmed.functions.calendars import DAY_ZERO, calendar_day
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.choices import SkippedLine, Summary
-from p2pmed.functions.importing.fields import SKIP
+from p2pmed.functions.importing.fields import SKIP_COLUMN
 from p2pmed.functions.importing.loads import Choose, Load, Run, begin, going_with, shared
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.roles import ADMINISTRATOR, FRONT_DESK_ROLES
+from p2pmed.functions.roles import ADMIN_ROLES, FRONT_DESK_ROLES
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
 from p2pmed.functions.sheet_files import Cells, file_of
 from p2pmed.functions.sheet_tables import SHOWN_MAX
@@ -33,7 +33,7 @@ from p2pmed.medical.fhir.display.stored_summary import is_directory
 from p2pmed.medical.patient.roster import formatters, lines
 from p2pmed.medical.patient.roster.answers import RosterLine, RosterRead, RosterSaved
 from p2pmed.medical.record.access.medicine_names import secrets_used
-from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.access.people import entries_of_histories
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.names.duplicates import (
     BLOCK_MAX,
@@ -142,7 +142,7 @@ class Roster:
         self._adding = WorkLock()
 
     @act(
-        FRONT_DESK_ROLES | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMIN_ROLES,
         example="register.xlsx --ages-on 2027-01-31",
         words=formatters.read,
         progress="report",
@@ -158,7 +158,7 @@ class Roster:
         return read
 
     @act(
-        FRONT_DESK_ROLES | ADMINISTRATOR,
+        FRONT_DESK_ROLES | ADMIN_ROLES,
         example="register.xlsx",
         words=formatters.read,
         progress="report",
@@ -259,11 +259,11 @@ class Roster:
                 if line.state == "alike":
                     requested = (
                         say("line {0}: {1}: {2}", where, line.name, line.why),
-                        (SKIP, "different"),
+                        (SKIP_COLUMN, "different"),
                     )
                     if (
-                        run.choices.ask(f"/line {where}", *requested, SKIP, holds_for="file")
-                        != SKIP
+                        run.choices.ask(f"/line {where}", *requested, SKIP_COLUMN, holds_for="file")
+                        != SKIP_COLUMN
                     ):
                         line = replace(line, state="new", why="")
                 if line.state == "new":
@@ -294,12 +294,12 @@ class Roster:
         question = say("on which date were the ages in the table correct? Write it as 2027-01-31")
         typed = run.choices.ask("age/on", question, (), holds_for="file")
         run.choices.settle()
-        return typed_lookups.calendar_day(self._node.desk.days, typed, "age/on")
+        return typed_lookups.parse_clinic_date(self._node.desk.days, typed, "age/on")
 
     async def _audit(self, patients: list[bytes]) -> None:
         for at in range(0, len(patients), AT_ONCE):
             histories = self._node.people.lives(patients[at : at + AT_ONCE])
-            async with self._node.reader.reading(entries_in(histories)):
+            async with self._node.reader.reading(entries_of_histories(histories)):
                 await yield_to_loop()
 
     async def _judged(
@@ -347,7 +347,7 @@ class Roster:
             rows.append([cells[name] for name in HEAD])
         return [HEAD, *sorted(rows)], closed
 
-    @act(ADMINISTRATOR, example="patients.xlsx", progress="report", does="Save", reads_to="list")
+    @act(ADMIN_ROLES, example="patients.xlsx", progress="report", does="Save", reads_to="list")
     async def save(
         self,
         file: Annotated[

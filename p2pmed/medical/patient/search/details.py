@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.patient.search.names import NAMES, copies_of
 from p2pmed.medical.record.access.copies import Copy, is_let_out, still_opens
-from p2pmed.medical.record.access.people import Life, entries_in
+from p2pmed.medical.record.access.people import Life, entries_of_histories
 from p2pmed.medical.record.access.role_limit import role_limit
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ async def audited_details(
     """Audit a list in one entry; returns those of its ``copies`` and ``others`` that are open."""
     before = node.views.deletions() if copies else None
     histories, found = node.people.lives(others), dict[bytes, bytes]()
-    async with node.reader.reading_copies(list(copies.values()), entries_in(histories)):
+    async with node.reader.reading_copies(list(copies.values()), entries_of_histories(histories)):
         async for patient, history in node.desk.paced(histories.items(), SLICE):
             if raw := await read(history):
                 found[patient] = raw
@@ -68,7 +68,7 @@ async def compared_details(node: RecordAccess, patients: Sequence[bytes]) -> dic
     copies = copies_of(node, await as_in_view(node, patients))
     found = {patient: copy.raw for patient, copy in copies.items()}
     if histories := {each: node.people.indexable(each) for each in patients if each not in found}:
-        async with node.reader.reading(entries_in(histories)):
+        async with node.reader.reading(entries_of_histories(histories)):
             async for patient, history in node.desk.paced(histories.items(), SLICE):
                 if raw := await node.people.brief(history):
                     found[patient] = raw

@@ -14,7 +14,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Conflict, DecodeError, Denied, Invalid, InvalidTransaction, P2pmedError
-from p2pmed.functions.upkeep import PAUSE_S, Upkeep
+from p2pmed.functions.upkeep import PAUSE_S, JobWaker
 from p2pmed.identity.credentials import common_place
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.roles import CARE_ROLES
@@ -36,7 +36,7 @@ from p2pmed.medical.record.keys.wraps import INDEX_PURPOSE
 from p2pmed.medical.record.patients import WRAPS_MAX
 from p2pmed.medical.record.vault.face import KeptBox
 from p2pmed.mesh.colleagues import facility_places, is_at_facility
-from p2pmed.mesh.membership import MEMBERS, as_enrolled, member
+from p2pmed.mesh.membership import MEMBER_TABLE, as_enrolled, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic, pharmacies_beside_clinic
 from p2pmed.sentences import say
 
@@ -54,7 +54,7 @@ class IndexKeys:
         self._rings: dict[bytes, KeyRing | None] = {}
         self._seen = -1
         self._beginning = asyncio.Lock()
-        self.upkeep = Upkeep(node, "facility.key", "facility.join", "index.key")
+        self.upkeep = JobWaker(node, "facility.key", "facility.join", "index.key")
 
     def own_place(self) -> str:
         """The place in this device's credential; empty if there is none."""
@@ -255,7 +255,8 @@ class IndexKeys:
         if ring is None:
             raise Denied("this computer has no access to that search index")
         known = {
-            public_key_id(row.box_key): row.box_key for _, row in MEMBERS.scan(self._node.state())
+            public_key_id(row.box_key): row.box_key
+            for _, row in MEMBER_TABLE.scan(self._node.state())
         }
         survivors = [known[name] for name in self._grantees(use, place) if name in known]
         fresh = self._made(use, place, ring.epoch + 1)
@@ -269,7 +270,7 @@ class IndexKeys:
     # --- parts ------------------------------------------------------------------------------
 
     def _refuse_neighbour(self, place: str, reader: bytes) -> None:
-        rows = (row for _, row in MEMBERS.scan(self._node.state()) if row.box_key == reader)
+        rows = (row for _, row in MEMBER_TABLE.scan(self._node.state()) if row.box_key == reader)
         theirs = next((row.place for row in rows), place)
         if not may_begin(place, theirs):
             both = common_place(place, theirs)
@@ -296,7 +297,7 @@ class IndexKeys:
         if place != self.own_place():
             return [row.box_key for row in devices_at(self._node.desk, place).values()]
         state, found = self._node.state(), self._holders()
-        for device, row in MEMBERS.scan(state):
+        for device, row in MEMBER_TABLE.scan(state):
             is_carer = row.place == place and not row.revoked and CARE_ROLES.intersection(row.roles)
             if is_carer and self._is_colleague(device):
                 found.append(row.box_key)
@@ -328,7 +329,7 @@ class IndexKeys:
             return True
         if node.desk.is_invited(node.key):
             there = (
-                key for key, row in MEMBERS.scan(node.state()) if row.place == self.own_place()
+                key for key, row in MEMBER_TABLE.scan(node.state()) if row.place == self.own_place()
             )
             if not all(map(node.desk.is_invited, there)):
                 return True

@@ -20,7 +20,7 @@ from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.patient.search.index_keys import IndexKeys
 from p2pmed.medical.patient.search.index_table import IndexTable
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.access.people import entries_in, sources_of
+from p2pmed.medical.record.access.people import entries_of_histories, sources_of
 from p2pmed.medical.record.blind_index import (
     PERSON_TOKENS,
     IndexEntry,
@@ -31,7 +31,7 @@ from p2pmed.medical.record.blind_index import (
 )
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
 from p2pmed.medical.record.names.search_terms import person_terms
-from p2pmed.medical.record.patients import PATIENTS, patient_row
+from p2pmed.medical.record.patients import PATIENT_TABLE, patient_row
 
 if TYPE_CHECKING:
     from p2pmed.medical.access_context import RecordAccess
@@ -117,7 +117,7 @@ class Indexing:
         histories = {patient: people.indexable(patient) for _, patient in groups}
         drafts, done = list[Draft](), list[bytes]()
         with reads_to("select"):
-            async with self._node.reader.reading(entries_in(histories)):
+            async with self._node.reader.reading(entries_of_histories(histories)):
                 async for place, patient in self._node.desk.paced(groups, SLICE):
                     ring, history = self._keys.ring(IndexUse.SEARCH, place), histories[patient]
                     assert ring is not None  # it was found for this place
@@ -178,7 +178,7 @@ class Indexing:
                 yield source, entry.id
 
     def _registrations(self) -> Iterator[Waiting]:
-        for _, row in PATIENTS.scan(self._node.state()):
+        for _, row in PATIENT_TABLE.scan(self._node.state()):
             if (entry := self._node.find(row.entry)) and not entry.is_blank:
                 yield entry, entry.id
 

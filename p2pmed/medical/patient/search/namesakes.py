@@ -14,7 +14,7 @@ from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.resources import without_files
 from p2pmed.medical.patient.search.details import audited_details
 from p2pmed.medical.patient.search.names import NAMES, copies_of, sharing_most
-from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.access.people import entries_of_histories
 from p2pmed.medical.record.access.visitor_records import listed_as
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.names.duplicates import CANDIDATE_SCORE_MIN, Compared, likeness_of
@@ -68,7 +68,7 @@ async def namesakes(
     histories = node.people.lives(nearest)
     found = []
     with reads_to("select"):
-        async with node.reader.reading(entries_in(histories)):
+        async with node.reader.reading(entries_of_histories(histories)):
             for patient, history in histories.items():
                 if not (known := await node.people.whole(history)):
                     continue

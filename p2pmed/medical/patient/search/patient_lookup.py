@@ -21,10 +21,10 @@ from p2pmed.functions.typed_lookups import DIGITS_MIN
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.patient.search.names import NAMES, joined, names_in, words_of
-from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.access.people import entries_of_histories
 from p2pmed.medical.record.access.visitor_records import listed_as
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.patients import PATIENT_TABLE
 from p2pmed.request import changed_request, current_request
 from p2pmed.sentences import say, say_count
 from p2pmed.values import Redacted
@@ -141,7 +141,7 @@ def _by_digits(desk: Desk, digits: str) -> list[bytes]:
     if len(digits) < DIGITS_MIN or not set(digits) <= HEX or len(digits) > 32:
         return []
     start = bytes.fromhex(digits[: len(digits) // 2 * 2])
-    known = (start + rest for rest, _ in PATIENTS.scan(desk.state(), start))
+    known = (start + rest for rest, _ in PATIENT_TABLE.scan(desk.state(), start))
     return [patient for patient in known if patient.hex().startswith(digits)]
 
 
@@ -172,7 +172,7 @@ async def _by_name(node: _NamingContext, text: str) -> dict[bytes, _Named]:
 async def _fitting(node: Records, patients: Iterable[bytes], text: str) -> dict[bytes, _Named]:
     histories = node.people.lives(patients)
     found: dict[bytes, _Named] = {}
-    async with node.reader.reading(entries_in(histories)):
+    async with node.reader.reading(entries_of_histories(histories)):
         for patient, history in histories.items():
             await yield_to_loop()  # votes must not wait for a name
             raw = await node.people.whole(history)

@@ -21,7 +21,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, CARE
 from p2pmed.functions.wide_parameters import OneOrMore, TextOrDate
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
@@ -51,7 +51,7 @@ from p2pmed.medical.patient.search.names import (
     sounding_so,
 )
 from p2pmed.medical.patient.search.namesakes import FoundPatient, namesakes, shown
-from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.access.people import entries_of_histories
 from p2pmed.medical.record.blind_index import SCOPES, Field, IndexUse, query_tokens
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.keyring import Category
@@ -223,7 +223,7 @@ class Search:
         """Open ``patients``; returns those who fit, and those who are closed here."""
         found, closed = list[FoundPatient](), set[bytes]()
         histories = self._node.people.lives(patients)
-        async with self._node.reader.reading(entries_in(histories)):
+        async with self._node.reader.reading(entries_of_histories(histories)):
             for number, (patient, history) in enumerate(histories.items()):
                 if number % SLICE == SLICE - 1:
                     await yield_to_loop()
@@ -416,7 +416,7 @@ class Search:
         """
         return await self._node.hooks.records_with(code, drug, limit, cursor)
 
-    @act(ADMINISTRATOR, name="index", does="Start", turn=TurnMode.NONE)
+    @act(ADMIN_ROLES, name="index", does="Start", turn=TurnMode.NONE)
     async def index_all(
         self,
         *,
@@ -429,12 +429,12 @@ class Search:
         places = sorted({row.place for _, row in SCOPES.scan(self._node.state())})
         return Indexed(indexed=await self._index(again=again), places=tuple(places))
 
-    @act(ADMINISTRATOR, reads_to="decide")
+    @act(ADMIN_ROLES, reads_to="decide")
     async def begin(self, *, place: Place = None, linkage: Linkage = False) -> Receipt:
         """Set up the encrypted search index that a facility's devices share."""
         return await self._keys.begin(_use(linkage), place)
 
-    @act(ADMINISTRATOR, example="'Mu clinic'", reads_to="decide")
+    @act(ADMIN_ROLES, example="'Mu clinic'", reads_to="decide")
     async def admit(
         self, device: DeviceKey, *, place: Place = None, linkage: Linkage = False
     ) -> Receipt:
@@ -442,7 +442,7 @@ class Search:
         where = await self._keys.own_index(_use(linkage)) if place is None else place
         return await self._keys.admit(_use(linkage), where, self._reader(device))
 
-    @act(ADMINISTRATOR, example="'Mu clinic'")
+    @act(ADMIN_ROLES, example="'Mu clinic'")
     async def expel(
         self, device: DeviceKey, *, place: Place = None, linkage: Linkage = False
     ) -> PutOut:

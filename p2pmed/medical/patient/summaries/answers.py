@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.values import Redacted
@@ -77,5 +77,5 @@ class CodeSaid(Redacted, kw_only=True):
     """Whether its signer is a member of this network."""
     record_incomplete: bool = False
     """The county has not answered this village, and may know more."""
-    checked_as_of: AsOf = OWN
+    checked_as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""

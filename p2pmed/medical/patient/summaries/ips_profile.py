@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.sections import SECTIONS, codes_of
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.summaries.summary_document import SUMMARY, references_in
@@ -185,7 +185,7 @@ def _of_entry(
     yield from _missing_members(
         resource, DEMANDS.get(str(resource.get("resourceType")), ()), where + "."
     )
-    if resource.get("resourceType") == "Flag" and status_of(resource) != "active":
+    if resource.get("resourceType") == "Flag" and resource_status(resource) != "active":
         yield f"{where}.status: not active"
     for name in references_in(resource):
         if not name.startswith(("#", "http://", "https://")) and _resolved(name, entries) is None:

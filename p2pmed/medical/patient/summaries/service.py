@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 from p2pmed.aio.threads import LONG_BYTES, MANY, in_thread, in_thread_if_large
 from p2pmed.errors import DecodeError, Invalid, InvalidTransaction, NotFound
 from p2pmed.functions.argument_types import Patient
-from p2pmed.functions.as_of import OWN
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ALL_STAFF, CARE
@@ -147,7 +147,7 @@ class Summaries:
             raise Invalid(error_sentence(error), hint="scan the code again") from None
         signer = member(self._node.state(), found.signer)
         desk, ours = self._node.desk, found.code.network == self._node.network
-        as_of = desk.asking.as_of(_shown(desk, code)) if ours else OWN
+        as_of = desk.asking.as_of(_shown(desk, code)) if ours else AS_OF_OWN_VIEW
         return CodeSaid(
             **described(found.code),
             network=found.code.network,

@@ -20,22 +20,22 @@ from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.calendars import DAY_ZERO
-from p2pmed.medical.catalogue import Catalogue
+from p2pmed.medical.catalogue import ConceptCatalogue
 from p2pmed.medical.catalogue.medicines import MedicineCodes
 from p2pmed.medical.fhir.bundles import urls_of
 from p2pmed.medical.fhir.display import ResourceDescription
 from p2pmed.medical.fhir.display.no_allergy import none_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import is_over
+from p2pmed.medical.fhir.display.record_status import is_no_longer_current
 from p2pmed.medical.fhir.display.references import References
 from p2pmed.medical.fhir.display.sections import SECTIONS, is_from_home, newest_of_each, section_of
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import read_skeleton, shown_day
 from p2pmed.medical.patient.chart import (
     ALLERGIES,
-    MEDICINES,
-    BarReason,
+    MEDICATION_TYPES,
     Chart,
+    ContraindicationReason,
     FactState,
     chart_of,
     reaction_texts,
@@ -49,7 +49,7 @@ from p2pmed.medical.patient.summaries.summary_document import (
 from p2pmed.medical.patient.summaries.summary_parts import BRIEF_CHARS_MAX, Heading, Kept, Maker
 from p2pmed.sentences import say
 from p2pmed.values import MutableStruct, Redacted, field, replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 __all__ = ["Heading", "Kept", "Maker", "Summary", "assemble", "skeleton_head", "skeleton_urls"]
 
@@ -145,7 +145,7 @@ def assemble(
     made_ms: int | None = None,
     who: bytes = b"",
     codes: MedicineCodes | None = None,
-    catalogue: Catalogue | None = None,
+    catalogue: ConceptCatalogue | None = None,
     has_gap: bool = False,
 ) -> Summary:
     """The summary of a person: ``kept`` in causal order, with a Patient among them.
@@ -244,7 +244,7 @@ class _Document(MutableStruct):
     closed: int
     references: References[Kept]
     codes: MedicineCodes | None
-    catalogue: Catalogue | None
+    catalogue: ConceptCatalogue | None
     told: dict[bytes, ResourceDescription] = field(default_factory=dict)
 
     def _placed(self, day: date) -> dict[str, list[Kept]]:
@@ -277,7 +277,7 @@ class _Document(MutableStruct):
             section = _section_of(each, ran_out)
             if section == "problems" and each.record in past:
                 section, each = "past_problems", replace(each, marks=(*each.marks, PAST))
-            elif section == "medications" and each.type in MEDICINES:
+            elif section == "medications" and each.type in MEDICATION_TYPES:
                 is_barred = each.members.get("doNotPerform") is True
                 section = section if each.record in shown or is_barred else ""
             elif _is_formula(each) and each.members.get("encounter", {}) in stopped:
@@ -303,7 +303,9 @@ class _Document(MutableStruct):
 
     def _reactions(self, chart: Chart) -> list[Kept]:
         """The serious reactions, each in words that begin with what it bars."""
-        barred = (e for e in chart.must_not_have.items if e.ground is BarReason.REACTION)
+        barred = (
+            e for e in chart.must_not_have.items if e.ground is ContraindicationReason.REACTION
+        )
         words = {each.record: reaction_texts(each) for each in barred}
         return [replace(e, words=words[e.record]) for e in self.kept if e.record in words]
 
@@ -311,8 +313,10 @@ class _Document(MutableStruct):
         """An allergy entry for each allergy that is a diagnosis, a reason or a skin test."""
         found, by_record = {}, {each.record: each for each in self.kept}
         for item in chart.must_not_have.items:
-            if item.ground in (BarReason.FINDING, BarReason.WORDS):
-                name = digest("summary allergy", item.record + item.name.encode(errors="replace"))
+            if item.ground in (ContraindicationReason.FINDING, ContraindicationReason.WORDS):
+                name = labelled_digest(
+                    "summary allergy", item.record + item.name.encode(errors="replace")
+                )
                 members = {**item.resource, "clinicalStatus": ACTIVE}
                 if item.state is FactState.MAYBE:
                     members["verificationStatus"] = UNCONFIRMED
@@ -332,7 +336,7 @@ class _Document(MutableStruct):
                 self.told[each.record] = self._described(each)
             found, left_out = newest_of_each(some, self._about, lambda each: each.moment_ms)
             # What does not hold today comes last; stable: then causal.
-            found.sort(key=lambda each: (is_over(each.members), -each.moment_ms))
+            found.sort(key=lambda each: (is_no_longer_current(each.members), -each.moment_ms))
             if section.name == "allergies" and not found and placed["not_to_be_given"]:
                 said = (SEE_BARRED,)
                 yield Heading(section=section, lines=said, said=said, records=(), left_out=0)

@@ -22,7 +22,7 @@ from p2pmed.sentences import say
 from p2pmed.values import Redacted
 from p2pmed.wire import base45, codec, cose
 from p2pmed.wire.codec import Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.wire.text import nfc_text
 
 CODE_PREFIX: Final = "P2PS1:"
@@ -67,7 +67,7 @@ class CheckedCode(Redacted, kw_only=True):
 
 def document_digest(document: bytes) -> bytes:
     """What ties a printed code to the FHIR document (its bytes as written): 32 bytes."""
-    return digest("summary document", document)
+    return labelled_digest("summary document", document)
 
 
 def code_of(summary: Summary, *, network: bytes, person: dict[str, str]) -> SummaryCode:

@@ -13,8 +13,8 @@ from p2pmed.medical.fhir.display.parts import is_parts
 from p2pmed.medical.fhir.display.sections import codes_of
 from p2pmed.medical.fhir.instants import day_of, instant_of
 from p2pmed.medical.fhir.json import encode_json
-from p2pmed.medical.fhir.labels import LEVELS, confidentiality, kept_as
-from p2pmed.medical.fhir.references import read_pointer, read_search
+from p2pmed.medical.fhir.labels import LEVELS, confidentiality, with_category_label
+from p2pmed.medical.fhir.references import parse_fhir_reference, read_search
 from p2pmed.medical.fhir.types import PATIENT_FIELDS
 from p2pmed.medical.patient.summaries.summary_parts import (
     Heading,
@@ -25,7 +25,7 @@ from p2pmed.medical.patient.summaries.summary_parts import (
     uuid_of,
 )
 from p2pmed.values import Redacted
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 SUMMARY: Final = "60591-5"
 """LOINC: a patient summary."""
@@ -109,7 +109,7 @@ class Writer(Redacted, kw_only=True):
         """The document: the headings' composition, what is ``drawn`` in, and who made it."""
         urls = {each.record: entry_url(self.pseudonym, each.record) for each in drawn}
         seed = b"".join((self.pseudonym, self.maker.device, *urls))
-        name = uuid_of(digest("summary", seed + made_ms.to_bytes(8, "big", signed=True)))
+        name = uuid_of(labelled_digest("summary", seed + made_ms.to_bytes(8, "big", signed=True)))
         device, place = (
             entry_url(self.maker.device, what) for what in (b"device", self.maker.place.encode())
         )
@@ -127,7 +127,9 @@ class Writer(Redacted, kw_only=True):
         ]
         if named:
             composition["relatesTo"] = named
-        entries = [(f"urn:uuid:{uuid_of(digest('composition', name.encode()))}", composition)]
+        entries = [
+            (f"urn:uuid:{uuid_of(labelled_digest('composition', name.encode()))}", composition)
+        ]
         entries += [(urls[each.record], self._rewritten(each, urls)) for each in drawn]
         meta: dict[str, Any] = {"profile": [PROFILE + "Bundle-uv-ips"]}
         if LEVELS.index(level) > LEVELS.index("N"):
@@ -203,7 +205,7 @@ class Writer(Redacted, kw_only=True):
         """A resource with its references led to entries, and what IPS demands."""
         made: dict[str, Any] = {
             name: self._led(value, each, urls)
-            for name, value in kept_as(each.members, each.category).items()
+            for name, value in with_category_label(each.members, each.category).items()
             if not is_parts(value)
         }
         drug = made.get("medicationReference")
@@ -249,20 +251,24 @@ class Writer(Redacted, kw_only=True):
 
 def _level(each: Kept) -> str:
     """How confidential a record is, by its labels and by where it is kept."""
-    return confidentiality(kept_as(each.members, each.category))
+    return confidentiality(with_category_label(each.members, each.category))
 
 
 def _may_be_patient(reference: Mapping[str, Any]) -> bool:
     """Whether a reference may be to a patient: not to a group or a device."""
     name = str(reference.get("reference", ""))
-    pointer, search = read_pointer(name), read_search(name)
+    pointer, search = parse_fhir_reference(name), read_search(name)
     kind = (pointer and pointer.type) or (search and search[0]) or reference.get("type", "Patient")
     return kind == "Patient" and not name.startswith("#")
 
 
 def _unled(reference: dict[str, Any], name: str, source: Kept) -> dict[str, Any]:
     """A reference to what is not in the document: by an address or a number, or in words."""
-    pointer, search, server = read_pointer(name), read_search(name), read_pointer(source.url)
+    pointer, search, server = (
+        parse_fhir_reference(name),
+        read_search(name),
+        parse_fhir_reference(source.url),
+    )
     made = {member: value for member, value in reference.items() if member != "reference"}
     system, _, value = search[1].rpartition("|") if search else ("", "", "")
     if pointer and server and server.base:

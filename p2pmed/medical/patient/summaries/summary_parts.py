@@ -11,7 +11,7 @@ from typing import Any, Final
 from p2pmed.medical.fhir.display.sections import Section
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.values import Redacted, Value
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.wire.text import printable
 
 BRIEF_CHARS_MAX: Final = 60
@@ -74,7 +74,7 @@ class Heading(Redacted, kw_only=True):
 
 def entry_url(where: bytes, what: bytes) -> str:
     """The ``fullUrl`` of an entry, from what it is and whose."""
-    return f"urn:uuid:{uuid_of(digest('summary entry', where + what))}"
+    return f"urn:uuid:{uuid_of(labelled_digest('summary entry', where + what))}"
 
 
 def uuid_of(found: bytes) -> str:

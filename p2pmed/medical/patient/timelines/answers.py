@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.desk import Device
 from p2pmed.functions.hooks import Withdrawal
 from p2pmed.functions.notes import NotedAnswer
@@ -142,7 +142,7 @@ class Timeline(NotedAnswer, Redacted, kw_only=True):
     """So many are damaged on this device, and left out until a peer has sent them again."""
     keyless: tuple[bytes, ...] = ()
     """Those of the ``missing`` that lack only their key, though nobody erased them."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""
 
 

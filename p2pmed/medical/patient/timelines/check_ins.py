@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.json import json_members_of
-from p2pmed.medical.record.origins import VISIT_ID, origin_event_in
+from p2pmed.medical.record.origins import VISIT_ID_PATTERN, origin_event_in
 from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.values import replace
 
@@ -26,10 +26,10 @@ def with_finished_visits(items: list[TimelineItem]) -> list[TimelineItem]:
     for each in encounters:
         members = json_members_of(each.resource or b"")
         visits.setdefault(origin_event_in(members), []).append(
-            (each, status_of(members) == "finished")
+            (each, resource_status(members) == "finished")
         )
     settled: dict[bytes, TimelineItem] = {}
-    for name in filter(VISIT_ID.fullmatch, visits):
+    for name in filter(VISIT_ID_PATTERN.fullmatch, visits):
         settled |= _settled(visits[name])
     return [settled.get(each.id, each) for each in items]
 

@@ -17,7 +17,12 @@ from p2pmed.functions.hooks import Result, TimelineSource, load
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.fhir.labels import kept_as, labelled_category, labels_in, without_secrecy
+from p2pmed.medical.fhir.labels import (
+    labelled_category,
+    labels_in,
+    with_category_label,
+    without_secrecy,
+)
 from p2pmed.medical.functions import functions
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.opener import parse_record
@@ -166,4 +171,4 @@ class Apart:
 
 
 def _labelled(raw: bytes, category: Category) -> bytes:
-    return encode_json(kept_as(without_secrecy(parse_json(raw, "record")), category))
+    return encode_json(with_category_label(without_secrecy(parse_json(raw, "record")), category))

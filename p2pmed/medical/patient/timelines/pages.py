@@ -11,7 +11,7 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.medical.node_types import Node
-from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.person import open_patient_for_page
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.story import history, story_entries
 from p2pmed.medical.patient.timelines.answers import TimelineItem
@@ -30,7 +30,9 @@ def add_then(site: Site) -> None:
         number = min(int(at), len(moments) - 1) if at.isdecimal() else len(moments) - 1
         then = now
         if moments:
-            then = await person_of(site.node, now.patient, now.handle, known_ms=moments[number])
+            then = await open_patient_for_page(
+                site.node, now.patient, now.handle, known_ms=moments[number]
+            )
         return await site.show_long(
             request,
             "then.html",

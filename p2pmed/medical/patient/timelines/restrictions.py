@@ -22,7 +22,7 @@ from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.fhir.secrecy import (
     STAY_OPEN,
     RestrictedWords,
-    secret_in,
+    restricted_category_in,
     with_restriction_choices,
 )
 from p2pmed.medical.patient import chart
@@ -33,10 +33,10 @@ from p2pmed.medical.record.access.record_category import carried_category
 from p2pmed.medical.record.access.restricted_diagnoses import words_of
 from p2pmed.medical.record.access.role_limit import role_limit
 from p2pmed.medical.record.consent import Purpose
-from p2pmed.medical.record.origins import origin_in
+from p2pmed.medical.record.origins import resource_origin
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
-from p2pmed.medical.record.records import all_versions, first_version
-from p2pmed.medical.record.referrals import REFERRALS, ResultReturn
+from p2pmed.medical.record.records import all_record_versions, first_record_version
+from p2pmed.medical.record.referrals import REFERRAL_TABLE, ResultReturn
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -93,7 +93,7 @@ def _by_hand(
     node: RecordAccess, items: Iterable[TimelineItem], chosen: Mapping[bytes, Category | None]
 ) -> dict[bytes, Category | None]:
     """What this facility has ``chosen`` for an entry holds for all its versions."""
-    first = ((each.id, first_version(node.state(), each.id)) for each in items if chosen)
+    first = ((each.id, first_record_version(node.state(), each.id)) for each in items if chosen)
     return {record: chosen[name] for record, name in first if name in chosen}
 
 
@@ -123,7 +123,9 @@ def _found(
 
 def _named(entries: Iterable[Heir]) -> dict[bytes, Category]:
     heirs = (e for e in entries if not (e.restriction or e.is_settled or is_left_open(e.members)))
-    return {each.names[0]: secret for each in heirs if (secret := secret_in(each.members))}
+    return {
+        each.names[0]: secret for each in heirs if (secret := restricted_category_in(each.members))
+    }
 
 
 def _with_versions(items: list[TimelineItem], found: dict[bytes, Category]) -> list[TimelineItem]:
@@ -144,7 +146,9 @@ def _diagnoses(entries: Sequence[Heir]) -> RestrictedWords:
 def _is_unlisted_answer(diagnosis: Heir) -> bool:
     """Whether it is restricted, came from elsewhere, and has a name that no list restricts."""
     is_answer = diagnosis.referral or diagnosis.is_foreign
-    return bool(diagnosis.restriction and is_answer) and not secret_in(diagnosis.members)
+    return bool(diagnosis.restriction and is_answer) and not restricted_category_in(
+        diagnosis.members
+    )
 
 
 async def inherited_among(
@@ -171,7 +175,7 @@ async def heirs_of(
         if _is_clinical(item) and not item.superseded:
             raw = item.resource or b""
             members = await node.desk.by_size(len(raw), json_members_of, raw)
-            earlier = all_versions(node.state(), item.id) if item.replaces else ()
+            earlier = all_record_versions(node.state(), item.id) if item.replaces else ()
             found.append(
                 chart.Heir(
                     names=(item.id, *earlier),
@@ -194,7 +198,7 @@ class _RestrictedReferrals:
         self._rows = {
             name: (row, node.hooks.referral_restriction(patient, name))
             for patient in patients
-            for name, row in REFERRALS.scan(node.state(), patient)
+            for name, row in REFERRAL_TABLE.scan(node.state(), patient)
         }
 
     def __bool__(self) -> bool:
@@ -204,7 +208,9 @@ class _RestrictedReferrals:
         """The restriction of the referral that an entry answers."""
         entry = self._node.find(item.id)
         body = self._node.body(entry) if entry and entry.kind == "result.return" else None
-        name = body.referral if isinstance(body, ResultReturn) else origin_in(members).referral
+        name = (
+            body.referral if isinstance(body, ResultReturn) else resource_origin(members).referral
+        )
         row = self._rows.get(name or self._way_back(item))
         return row[1] if row else None
 
@@ -230,7 +236,7 @@ async def inherited_by(
     reported = cache(partial(node.hooks.referral_restriction, patient))
     for name, each in zip(names, new, strict=True):
         members = await node.desk.by_size(len(each.raw), json_members_of, each.raw)
-        answers = origin_in(members).referral
+        answers = resource_origin(members).referral
         entries.append(
             chart.Heir(
                 names=(name,),

@@ -71,7 +71,7 @@ from p2pmed.medical.record.timeline import (
     causal_order,
     is_ahead,
     is_late,
-    rivals_of,
+    rival_amendments,
 )
 from p2pmed.mesh.competence import FLAGS, Flag
 from p2pmed.mesh.departures import CHANGES, ChangeState, is_beyond_point, points
@@ -642,9 +642,9 @@ class _Items:
         target, reason = (body.supersedes, body.reason) if type(body) is RecordAmend else (b"", "")
         corrects = kind in ("Patient", "") and node.people.is_about(entry)
         # Corrections made apart do not contradict each other: ``medical/record/person.py``.
-        rivals = () if not row or not target or corrects else rivals_of(self._state, target)
+        rivals = () if not row or not target or corrects else rival_amendments(self._state, target)
         superseded = name in self._former or (
-            bool(row and row.superseded_by and rivals_of(self._state, name)) and not corrects
+            bool(row and row.superseded_by and rival_amendments(self._state, name)) and not corrects
         )
         withdrawal = (result.withdrawal if result else None) or self._story.withdrawals.get(name)
         ahead = resource is not None and is_ahead(occurred, min(recorded, self._now_ms))

@@ -6,7 +6,7 @@ from typing import Any
 
 from aiohttp import web
 
-from p2pmed.app.web.pages.square_codes import drawn
+from p2pmed.app.web.pages.square_codes import draw_square_code
 from p2pmed.errors import Invalid
 from p2pmed.functions.answers import plain
 from p2pmed.functions.typed_lookups import own_place
@@ -23,7 +23,7 @@ from p2pmed.medical.pages.storeroom import (
 )
 from p2pmed.medical.public_health.feedback import formatters
 from p2pmed.medical.public_health.feedback.slips import QUESTIONS, Tick
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.sentences import say
 
 
@@ -33,7 +33,7 @@ def add_feedback(site: Site) -> None:
     async def shows(request: web.Request) -> dict[str, Any]:
         found, own = await site.node.feedback.boxes(), own_place(site.node.desk)
         carers = (
-            e for _, e in MEMBERS.scan(site.node.state()) if not CARE_ROLES.isdisjoint(e.roles)
+            e for _, e in MEMBER_TABLE.scan(site.node.state()) if not CARE_ROLES.isdisjoint(e.roles)
         )
         below = {e.place for e in carers if place_covers(own, e.place) and not e.revoked} - {own}
         return {
@@ -41,7 +41,7 @@ def add_feedback(site: Site) -> None:
             "boxes": [(each, formatters.rate(plain(each))) for each in found.boxes],
             "places": sorted(below) if site.node.feedback.is_council else [],
             "questions": QUESTIONS,
-            "drawn": drawn,
+            "drawn": draw_square_code,
         }
 
     buttons = [

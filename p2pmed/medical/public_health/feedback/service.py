@@ -20,14 +20,14 @@ from p2pmed.functions.argument_types import NamedFacility
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, BILLING
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, BILL_ROLES
 from p2pmed.functions.typed_lookups import day_text, find_by_digits, own_place, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.offices import holder_of, stands_for
+from p2pmed.medical.offices import holds_office, office_holder
 from p2pmed.medical.public_health.feedback import formatters, rules, slips
 from p2pmed.medical.public_health.feedback.answers import (
     SlipBox,
@@ -40,7 +40,7 @@ from p2pmed.medical.public_health.feedback.answers import (
 from p2pmed.medical.public_health.feedback.rows import WEEK
 from p2pmed.medical.public_health.feedback.rules import BAG_SLOTS, BOXES, SLIPS, BoxRow
 from p2pmed.medical.public_health.feedback.slips import QUESTIONS, Slip, Tick
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.successors import with_predecessors
 from p2pmed.sentences import say
 
@@ -84,7 +84,7 @@ class Feedback:
             e for _, e in BOXES.scan(desk.state()) if place_covers(place, e.place) and e.day > since
         ]
         rows.sort(key=lambda each: each.hlc, reverse=True)
-        come = await self._answers([each for each in rows if stands_for(desk, each.council)])
+        come = await self._answers([each for each in rows if holds_office(desk, each.council)])
         return SlipBoxes(
             collects=self._week() is not None,
             waiting=len(self._waiting(_OUT)),
@@ -93,7 +93,7 @@ class Feedback:
 
     # --- at the council -----------------------------------------------------------------------
 
-    @act(ADMINISTRATOR, example="shan/mu 200", words=formatters.printed)
+    @act(ADMIN_ROLES, example="shan/mu 200", words=formatters.printed)
     async def print(
         self, place: NamedFacility, count: Annotated[int, Says(help="how many slips, 50 to 500")]
     ) -> SlipsPrinted:
@@ -101,7 +101,7 @@ class Feedback:
         desk, own = self._desk, own_place(self._desk)
         if not self.is_council or own == place or not place_covers(own, place):
             raise Denied(say("only an office above a facility prints its slips"))
-        if all(each.place != place for _, each in MEMBERS.scan(desk.state())):
+        if all(each.place != place for _, each in MEMBER_TABLE.scan(desk.state())):
             raise NotFound("no device of that facility is known here")
         if not rules.SLIPS_MIN <= count <= rules.SLIPS_MAX:
             raise Invalid(say("a box has {0} to {1} slips", rules.SLIPS_MIN, rules.SLIPS_MAX))
@@ -110,7 +110,7 @@ class Feedback:
         receipt = await desk.submit(rules.FeedbackBox(place, desk.days.this_day(), marks))
         return SlipsPrinted(receipt=receipt, place=place, codes=tuple(map(slips.code_of, secrets)))
 
-    @act(ADMINISTRATOR, example="3f2a 20", reads_to="decide")
+    @act(ADMIN_ROLES, example="3f2a 20", reads_to="decide")
     async def publish(
         self, box: Box, returned: Annotated[int, Says(help="unused slips that came back")]
     ) -> Receipt:
@@ -133,7 +133,7 @@ class Feedback:
             body = rules.FeedbackResult(box=box, returned=returned, secrets=secrets, tally=tally)
             return await self._desk.submit(validated_body(lambda: body))
 
-    @act(ADMINISTRATOR, example="3f2a")
+    @act(ADMIN_ROLES, example="3f2a")
     async def comments(self, box: Box) -> SlipComments:
         """Read what patients wrote on the slips of a box; only its council can."""
         every = (await self._answers([self._own(box)]))[box]
@@ -143,7 +143,7 @@ class Feedback:
 
     # --- at the facility ----------------------------------------------------------------------
 
-    @act(BILLING, example="3f2a 175 5 190", reads_to="decide")
+    @act(BILL_ROLES, example="3f2a 175 5 190", reads_to="decide")
     async def account(
         self,
         box: Box,
@@ -166,7 +166,7 @@ class Feedback:
 
     # --- anywhere else ------------------------------------------------------------------------
 
-    @act(BILLING, does="Save")
+    @act(BILL_ROLES, does="Save")
     async def collect(
         self, *, stop: Annotated[bool, Says(help="take part no longer")] = False
     ) -> SlipTaken:
@@ -175,7 +175,7 @@ class Feedback:
             await self._send(last=stop)
         return SlipTaken(waiting=0)
 
-    @act(BILLING, example="ABCD-EFGH-IJKL-MNOP --respect yes --waiting no", does="Save")
+    @act(BILL_ROLES, example="ABCD-EFGH-IJKL-MNOP --respect yes --waiting no", does="Save")
     async def answer(
         self,
         slip: Annotated[str, Says(help="the code inside the slip", limit=64)],
@@ -199,7 +199,10 @@ class Feedback:
         """Enter a patient's feedback slip about another facility."""
         desk, ticks = self._desk, (respect, explained, waiting, medicines, harm)
         secret, box = self._slip(slip)
-        is_own, council = stands_for(desk, box.council), holder_of(desk.state(), box.council)
+        is_own, council = (
+            holds_office(desk, box.council),
+            office_holder(desk.state(), box.council),
+        )
         if not any(ticks) and not text.strip():
             raise Invalid("nothing was answered")
         if council is None or council.revoked:
@@ -223,7 +226,7 @@ class Feedback:
         await desk.flush()
         return SlipTaken(waiting=len(self._waiting(_OUT)))
 
-    @act(BILLING, reads_to="decide")
+    @act(BILL_ROLES, reads_to="decide")
     async def send(self) -> Receipt:
         """Send this week's bag early; doing so after each answer would tell when it was given."""
         if self._week() is None:
@@ -296,7 +299,7 @@ class Feedback:
 
     def _own(self, box: bytes) -> BoxRow:
         row = BOXES.get(self._desk.state(), box)
-        if row is None or not stands_for(self._desk, row.council):
+        if row is None or not holds_office(self._desk, row.council):
             raise (NotFound if row is None else Denied)(
                 say("only the council that printed this box can do that")
             )

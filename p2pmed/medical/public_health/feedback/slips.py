@@ -22,7 +22,7 @@ from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.wire.typed_codes import read_base32
 
 QUESTIONS: Final = {
@@ -81,7 +81,7 @@ def secrets_in(code: str) -> Iterator[bytes]:
 
 def mark_of(council: bytes, secret: bytes) -> bytes:
     """What the ledger has of a slip. No other council can claim it by copying this."""
-    return digest("feedback slip", council + secret)
+    return labelled_digest("feedback slip", council + secret)
 
 
 def sealed(slip: Slip, reader: bytes) -> bytes:

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.identity.roles import Role
 
 if TYPE_CHECKING:  # what other functions may import
@@ -18,14 +18,14 @@ if TYPE_CHECKING:  # what other functions may import
 
 __all__ = ["FUNCTION", "Alert"]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="outbreaks",
     help="notifiable illnesses by village; alerts; contacts",
     service="p2pmed.medical.public_health.outbreaks.service:Outbreaks",
     attribute="outbreaks",
-    places=(*CLINICS, Role.COUNTY),
+    places=(*CLINIC_DEVICE_ROLES, Role.COUNTY),
     context="records",
     needs=("codes", "medicines", "phones", "reports", "timelines"),
     kinds=("p2pmed.medical.public_health.outbreaks.rules",),

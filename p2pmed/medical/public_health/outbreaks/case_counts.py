@@ -16,14 +16,14 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from p2pmed.functions.calendars import DAY_ZERO, Calendar
-from p2pmed.medical.fhir.repeats import remembering
+from p2pmed.medical.fhir.repeats import caching_by_resource
 from p2pmed.medical.oversight.reports import (
-    FACTS,
+    REPORT_FACTS_VIEW,
     Cell,
-    Fact,
     History,
     Period,
     Person,
+    ReportFact,
     has_illness,
     illness_of,
     months_of,
@@ -31,7 +31,7 @@ from p2pmed.medical.oversight.reports import (
     period_reader,
     tally,
 )
-from p2pmed.medical.patient.chart import days_of
+from p2pmed.medical.patient.chart import fhir_date_range
 from p2pmed.medical.public_health.outbreaks.rules import VILLAGES_MAX, Threshold
 from p2pmed.medical.public_health.outbreaks.signals import Counts, date_of, monday, runs
 from p2pmed.medical.public_health.outbreaks.thresholds import (
@@ -41,7 +41,7 @@ from p2pmed.medical.public_health.outbreaks.thresholds import (
     is_fever,
 )
 from p2pmed.values import Redacted
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -59,7 +59,7 @@ class Case(Redacted, kw_only=True):
     onset: int
     """The day of care, unless the record has an earlier day of onset."""
     person: Person
-    fact: Fact
+    fact: ReportFact
     months: int | None
     is_confirmed: bool
     died: bool
@@ -74,7 +74,7 @@ class Case(Redacted, kw_only=True):
     @property
     def name(self) -> bytes:
         """Its contacts know it by this; the visit's id is sealed, and goes with an erasure."""
-        return digest("outbreak case", self.fact.first + self.fact.visit.encode())[:8]
+        return labelled_digest("outbreak case", self.fact.first + self.fact.visit.encode())[:8]
 
 
 def span(first: int, last: int) -> Period:
@@ -101,7 +101,7 @@ async def _cases(
     definition, illnesses = definition_of(rows), illnesses_of(rows)
     codes = [code for row in illnesses.values() if row.count == "cases" for code in row.codes]
     async for history in period_reader.histories_with(node, period, definition.lines, codes):
-        with remembering():  # each visit asks again what the earlier diagnoses mean
+        with caching_by_resource():  # each visit asks again what the earlier diagnoses mean
             counted = [*tally.counted(definition, period, history, ())]
         for cell, event in counted:
             row, fact = illnesses.get(cell), event.fact
@@ -111,7 +111,7 @@ async def _cases(
                 yield case
 
 
-def _is_again(row: Threshold, history: History, fact: Fact) -> bool:
+def _is_again(row: Threshold, history: History, fact: ReportFact) -> bool:
     """Whether this facility has just counted the person: for diarrhoea, say, that is cholera."""
     if is_fever(row):
         return False
@@ -124,7 +124,7 @@ def _is_again(row: Threshold, history: History, fact: Fact) -> bool:
     return any(illness_of(e) != illness_of(fact) and not e.is_ruled_out for e in ill)
 
 
-def _causes(history: History) -> list[Fact]:
+def _causes(history: History) -> list[ReportFact]:
     """The cause of death that any place wrote last, if it is coded and not ruled out since."""
     said = [each for each in history.of("illness") if each.is_fatal]
     last = max((each.written_ms for each in said), default=0)
@@ -139,7 +139,7 @@ def _causes(history: History) -> list[Fact]:
     ]
 
 
-def _case(row: Threshold, history: History, fact: Fact) -> Case | None:
+def _case(row: Threshold, history: History, fact: ReportFact) -> Case | None:
     """Somebody of unknown age counts in every band: a missed case costs more than a false one."""
     months, (least, under) = history.months(fact.day), months_of(row.age) or (0, None)
     if months is not None and not least <= months < (under or months + 1):
@@ -155,7 +155,7 @@ def _case(row: Threshold, history: History, fact: Fact) -> Case | None:
     if row.words and not any(history.is_called(each, [row.words]) for each in (fact, *beside)):
         return None
     onset = ordinal(str(msgspec.json.decode(fact.dates or b"{}").get("onsetDateTime", "")))
-    died = days_of(history.person.died)
+    died = fhir_date_range(history.person.died)
     is_soon = died[0].toordinal() - fact.day <= EPISODE_DAYS if died else bool(history.person.died)
     causes = _causes(history)
     test = history.row(fact) if row.count == "tests" else None
@@ -208,7 +208,7 @@ def own_counts(
     counts.places[place] = {place}
     sql = "SELECT 1 FROM report_fact WHERE here = 1 AND day BETWEEN ?1 AND ?1 + 6 LIMIT 1"
     for week in weeks:
-        if week == monday(today) or node.views.query(FACTS, sql, (week + _DAY_ZERO,)):
+        if week == monday(today) or node.views.query(REPORT_FACTS_VIEW, sql, (week + _DAY_ZERO,)):
             counts.until[place, week] = min(week + 6, today)
     for case in (each for each in cases if not each.fact.is_closed):
         village = village_of(case.person.village, villages, place)

@@ -11,9 +11,9 @@ from typing import Final
 
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.views import OpenedRecord, Row, View
-from p2pmed.medical.fhir.common_elements import own_codes, time_of
+from p2pmed.medical.fhir.common_elements import resource_codes, resource_time
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import stands_in_summary
+from p2pmed.medical.fhir.display.record_status import belongs_in_summary
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.oversight.reports import ordinal
 from p2pmed.medical.public_health.outbreaks import reported_cases
@@ -84,9 +84,9 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     if record.type != "Observation" or SYSTEM.encode() not in record.raw:
         return
     members = parse_json(record.raw, "record")
-    day = ordinal(time_of(members)) - DAY_ZERO.toordinal()
-    codes, value = set(own_codes(members)), text_or_empty(members.get("valueString"))
-    if day < 0 or not stands_in_summary(members):
+    day = ordinal(resource_time(members)) - DAY_ZERO.toordinal()
+    codes, value = set(resource_codes(members)), text_or_empty(members.get("valueString"))
+    if day < 0 or not belongs_in_summary(members):
         return
     if _FOLLOWED in codes:
         yield "outbreak_day", day, value, record.written_ms

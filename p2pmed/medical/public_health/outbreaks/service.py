@@ -15,18 +15,18 @@ from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound, P2p
 from p2pmed.functions.argument_types import Day, Patient
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.importing.cells import cannot_be
+from p2pmed.functions.importing.cells import invalid_cell_error
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, CARE
 from p2pmed.functions.table_files import table_lines
-from p2pmed.functions.typed_lookups import find_one, own_place
+from p2pmed.functions.typed_lookups import find_by_id_prefix, own_place
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.credentials import place_covers
-from p2pmed.medical.catalogue import PROBLEMS, ConceptRow
+from p2pmed.medical.catalogue import PROBLEM_KINDS, ConceptRow
 from p2pmed.medical.oversight.reports import NotCounted, Sums, noted, period_reader
 from p2pmed.medical.public_health.outbreaks import (
     case_counts,
@@ -119,13 +119,13 @@ class Outbreaks:
     def _row(self, illness: str) -> Threshold:
         known = thresholds.illnesses_of(self.watched())
         catalogue = self._node.codes.catalogue()
-        row = catalogue.rows.get(illness) or catalogue.named(illness, PROBLEMS)
+        row = catalogue.rows.get(illness) or catalogue.named(illness, PROBLEM_KINDS)
         found = known.get(illness) or (row and (known.get(row.id) or thresholds.one_case_of(row)))
         if not found:
-            raise cannot_be("outbreaks", "illness", illness, known)
+            raise invalid_cell_error("outbreaks", "illness", illness, known)
         return found
 
-    @act(ADMINISTRATOR, example="thresholds.csv --village Mu --village Nawng", words=table_lines)
+    @act(ADMIN_ROLES, example="thresholds.csv --village Mu --village Nawng", words=table_lines)
     async def publish(
         self,
         table: Annotated[
@@ -459,7 +459,7 @@ class Outbreaks:
         new = [] if village else [each for each in found if not is_raised(each, own)]
         return next(iter(new or (e for e in found if e.village == (village or self._place))), None)
 
-    @act(CARE | ADMINISTRATOR, example="measles --village Mu", reads_to="decide")
+    @act(CARE | ADMIN_ROLES, example="measles --village Mu", reads_to="decide")
     async def alert(
         self,
         illness: Annotated[
@@ -489,7 +489,7 @@ class Outbreaks:
         if village not in known:
             village = next((e for e in known if e.casefold() == village.casefold()), village)
         if village and village not in known and village not in self._node.reports.places():
-            raise cannot_be("outbreaks", "village", village, known[:20])
+            raise invalid_cell_error("outbreaks", "village", village, known[:20])
         async with self._writing:
             signal = await self._signal(illness, village)
             village = signal.village if signal else village or place
@@ -530,7 +530,7 @@ class Outbreaks:
                 await self.send()
         return receipt
 
-    @act(CARE | ADMINISTRATOR, example="3f2a9c verified", reads_to="decide")
+    @act(CARE | ADMIN_ROLES, example="3f2a9c verified", reads_to="decide")
     async def mark(
         self,
         alert: AlertId,
@@ -545,7 +545,7 @@ class Outbreaks:
         known = {each.id: each for each in self.alerts()}
         steps = rules.STEPS.scan(self._node.state())
         known |= {name: known[row.alert.name] for name, row in steps if row.alert.name in known}
-        held = known[find_one(known, alert, "alert", "see `p2pmed outbreaks show`")]
+        held = known[find_by_id_prefix(known, alert, "alert", "see `p2pmed outbreaks show`")]
         is_own = place_covers(self._place, held.place)
         if not is_own and stage != AlertStage.VERIFIED:
             raise Denied(say("only {0} and its county may do this", held.place))
@@ -661,9 +661,9 @@ class Outbreaks:
             raise Invalid(say("the table of thresholds has no days of follow-up for {0}", illness))
         cases, _ = await self._cases([row], self._weeks(), None)
         known = {each.name: each for each in cases if not each.fact.is_closed}
-        name = find_one(known, case, "case", "see `p2pmed outbreaks cases`")
+        name = find_by_id_prefix(known, case, "case", "see `p2pmed outbreaks cases`")
         if self._person(known[name].person.patient) == self._person(patient):
-            raise cannot_be("outbreaks", "case", case)
+            raise invalid_cell_error("outbreaks", "case", case)
         raw = contacts.listed(patient, row, name, exposure, self._day(day))
         return await self._write(patient, raw)
 

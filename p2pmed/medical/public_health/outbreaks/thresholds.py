@@ -11,10 +11,10 @@ from typing import Final
 import msgspec
 
 from p2pmed.errors import INPUT_ERRORS
-from p2pmed.functions.importing.cells import RowCells, cannot_be
+from p2pmed.functions.importing.cells import RowCells, invalid_cell_error
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import IgnoredContent
-from p2pmed.medical.catalogue import Catalogue, ConceptRow, shipped_catalogue
+from p2pmed.medical.catalogue import ConceptCatalogue, ConceptRow, shipped_catalogue
 from p2pmed.medical.oversight.reports import (
     FEVER,
     Line,
@@ -31,7 +31,7 @@ from p2pmed.medical.public_health.outbreaks.rules import (
     Threshold,
 )
 from p2pmed.medical.public_health.outbreaks.signals import BASELINES
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 EPISODE_DAYS: Final = 28
 """After so long without a record, the same illness is a new case, as in the weekly report."""
@@ -56,7 +56,9 @@ def shipped() -> OutbreakDefine:
 
 @lru_cache(maxsize=4)
 def with_notified(
-    table: tuple[Threshold, ...], catalogue: Catalogue, classes: tuple[tuple[str, ...], ...] = ()
+    table: tuple[Threshold, ...],
+    catalogue: ConceptCatalogue,
+    classes: tuple[tuple[str, ...], ...] = (),
 ) -> tuple[Threshold, ...]:
     """A table, and a row for each notifiable illness, and each test for one, that it lacks.
 
@@ -134,7 +136,7 @@ def _counts(row: Threshold, illness: ConceptRow) -> bool:
     return row.count == "cases" and has_illness(row.codes, [illness.code.replace(".", "")])
 
 
-def notified_by(row: Threshold, catalogue: Catalogue) -> list[ConceptRow]:
+def notified_by(row: Threshold, catalogue: ConceptCatalogue) -> list[ConceptRow]:
     """The notifiable illness that a threshold is named after, or else those that it takes in."""
     notified = [each for each in catalogue.rows.values() if each.notify]
     own = [each for each in notified if row.illness in (each.id[:24], _id_of_cases(each))]
@@ -180,22 +182,24 @@ def must_fit(rows: Iterable[tuple[str, Threshold]]) -> None:
     first: dict[str, Threshold] = {}
     for where, row in rows:
         if row.rule not in BASELINES:
-            raise cannot_be(where, "rule", row.rule, BASELINES)
+            raise invalid_cell_error(where, "rule", row.rule, BASELINES)
         if row.count not in ("cases", "tests"):
-            raise cannot_be(where, "count", row.count, ("cases", "tests"))
+            raise invalid_cell_error(where, "count", row.count, ("cases", "tests"))
         if row.age and months_of(row.age) is None:
-            raise cannot_be(where, "age", row.age, ("0-<5y", "5y+"))
+            raise invalid_cell_error(where, "age", row.age, ("0-<5y", "5y+"))
         if not row.number:
-            raise cannot_be(where, "number", 0)
+            raise invalid_cell_error(where, "number", 0)
         if row.rule == "rate" and not row.people:
-            raise cannot_be(where, "people", 0)
+            raise invalid_cell_error(where, "people", 0)
         for name in _OF_CASES:
             if getattr(first.setdefault(row.illness, row), name) != getattr(row, name):
-                raise cannot_be(where, name, getattr(row, name))
+                raise invalid_cell_error(where, name, getattr(row, name))
         try:
             must_be_understood(definition_of([row]))
         except INPUT_ERRORS:
-            raise cannot_be(where, "illness, codes", " ".join((row.illness, *row.codes))) from None
+            raise invalid_cell_error(
+                where, "illness, codes", " ".join((row.illness, *row.codes))
+            ) from None
 
 
 def illnesses_of(rows: Iterable[Threshold]) -> dict[str, Threshold]:
@@ -227,4 +231,4 @@ def definition_of(rows: Iterable[Threshold]) -> ReportDefine:
 def mark_of(rows: Iterable[Threshold]) -> str:
     """Stands for what counts as a case: counts under different marks are not added up."""
     cases = sorted({(row.illness, row.count, row.codes, row.words, row.age) for row in rows})
-    return digest("outbreak cases", msgspec.json.encode(cases)).hex()[:16]
+    return labelled_digest("outbreak cases", msgspec.json.encode(cases)).hex()[:16]

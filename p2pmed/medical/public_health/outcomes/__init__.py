@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 
 FUNCTION: Final = Function(
@@ -16,7 +16,7 @@ FUNCTION: Final = Function(
     help="how patients are after an operation or rehabilitation",
     service="p2pmed.medical.public_health.outcomes.service:Outcomes",
     attribute="outcomes",
-    places=CLINICS,
+    places=CLINIC_DEVICE_ROLES,
     context="records",
     needs=("charts", "surgery", "visits"),
     views=("p2pmed.medical.public_health.outcomes.records:OUTCOMES",),

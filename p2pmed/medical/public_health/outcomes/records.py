@@ -10,9 +10,9 @@ from typing import Final
 
 from p2pmed.functions.typed_lookups import day_number_of, day_text
 from p2pmed.functions.views import OpenedRecord, Row, View
-from p2pmed.medical.fhir.common_elements import time_of
+from p2pmed.medical.fhir.common_elements import resource_time
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import stands_in_summary
+from p2pmed.medical.fhir.display.record_status import belongs_in_summary
 from p2pmed.medical.fhir.display.stored_summary import death_of
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference
@@ -76,7 +76,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     names = [
         e.get("value") for e in json_objects(members.get("identifier")) if e.get("system") == SYSTEM
     ]
-    if not names or not stands_in_summary(members):
+    if not names or not belongs_in_summary(members):
         return
     name = bytes.fromhex(text_or_empty(names[0]))
     if record.type == "CarePlan":
@@ -90,7 +90,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
         each["code"]["coding"][0]["code"]: each.get("valueInteger", each.get("valueBoolean"))
         for each in members["component"]
     }
-    day = day_number_of(time_of(members))
+    day = day_number_of(resource_time(members))
     yield "outcome_answer", name, day, *map(said.get, _QUESTION_TEXTS), record.written_ms
 
 

@@ -16,7 +16,7 @@ from p2pmed.functions.decision_reads import showing_nothing
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
-from p2pmed.functions.typed_lookups import clinic_day_at, day_text, find_one, own_place
+from p2pmed.functions.typed_lookups import clinic_day_at, day_text, find_by_id_prefix, own_place
 from p2pmed.medical.care.surgery import is_cancelled
 from p2pmed.medical.public_health.outcomes import formatters, outcome_totals, records
 from p2pmed.medical.public_health.outcomes.answers import (
@@ -267,7 +267,7 @@ def _chosen(courses: list[Course], digits: str, day: int) -> Course:
     """
     hint = "see `p2pmed outcomes list`"
     if digits:
-        name = find_one((each.id for each in courses), digits, "entry", hint, "course")
+        name = find_by_id_prefix((each.id for each in courses), digits, "entry", hint, "course")
         return next(each for each in courses if each.id == name)
     going = [e for e in courses if day <= max((b for _, b in e.windows().values()), default=day)]
     going = going or courses  # a late answer is kept, and not counted

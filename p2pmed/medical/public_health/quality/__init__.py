@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 from p2pmed.identity.roles import Role
 
@@ -18,7 +18,7 @@ FUNCTION: Final = Function(
     help="indicators, waiting times and deadlines, compared between places",
     service="p2pmed.medical.public_health.quality.service:Quality",
     attribute="quality",
-    places=(*CLINICS, Role.COUNTY),
+    places=(*CLINIC_DEVICE_ROLES, Role.COUNTY),
     context="records",
     needs=("consultations", "emergency", "outbreaks", "reports"),
     views=("p2pmed.medical.public_health.quality.process:SIGNINGS",),

@@ -18,7 +18,7 @@ from p2pmed.medical.oversight.reports import Period, ReportSign, period_on, sign
 from p2pmed.medical.public_health.outbreaks import Alert
 from p2pmed.medical.public_health.quality.indicators import Counts, Definition
 from p2pmed.medical.record.emergency import REVIEW_MS
-from p2pmed.medical.supply.stockbook import norm
+from p2pmed.medical.supply.stockbook import stock_norm_value
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -96,7 +96,7 @@ def deadlines(
     desk, now = node.desk, node.desk.now_ms()
     since = desk.days.begins_ms((month.first - DAY_ZERO).days)
     until = desk.days.begins_ms((month.last - DAY_ZERO).days + 1)
-    days = norm(desk.state(), "quality.report-days")
+    days = stock_norm_value(desk.state(), "quality.report-days")
     weeks = list(_weeks(node, month, places, days))
     yield ARRIVED, tallied(places, ((place, came) for place, came, _ in weeks))
     timely = replace(IN_TIME, numerator=IN_TIME.numerator.format(days))

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 from p2pmed.errors import Invalid
 from p2pmed.functions.answers import plain
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, CARE
+from p2pmed.functions.roles import ADMIN_ROLES, CARE
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.oversight.reports import Cells
@@ -16,10 +16,10 @@ from p2pmed.medical.oversight.reports import formatters as report_words
 from p2pmed.medical.public_health.quality import formatters, indicators, process
 from p2pmed.medical.public_health.quality.answers import Indicator, Indicators, Measures
 from p2pmed.medical.public_health.quality.indicators import Counts, Definition
-from p2pmed.medical.supply.stockbook import is_published, norm
+from p2pmed.medical.supply.stockbook import is_published, stock_norm_value
 from p2pmed.sentences import say
 from p2pmed.values import replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.public_health.quality.context import QualityContext
@@ -33,7 +33,7 @@ class Quality:
     def __init__(self, node: QualityContext) -> None:
         self._node = node
 
-    @act(CARE | ADMINISTRATOR, example="2027-03", words=formatters.shown, reads_to="list")
+    @act(CARE | ADMIN_ROLES, example="2027-03", words=formatters.shown, reads_to="list")
     async def show(
         self, period: Month = "", *, patience_s: Annotated[float | None, Says(hidden=True)] = None
     ) -> Indicators:
@@ -62,7 +62,7 @@ class Quality:
             last=month.last.isoformat(),
             complete=is_whole and month.last < clinic_today(node),
             notes=tuple(notes),
-            report_days=norm(node.state(), "quality.report-days"),
+            report_days=stock_norm_value(node.state(), "quality.report-days"),
             report_days_confirmed=is_published(node.state(), "quality.report-days"),
             indicators=tuple(
                 replace(self._indicator(each, counts, sizes), in_report=each not in absent)
@@ -74,7 +74,7 @@ class Quality:
             ),
         )
 
-    @act(CARE | ADMINISTRATOR, example="2027-03", words=formatters.bundle, reads_to="list")
+    @act(CARE | ADMIN_ROLES, example="2027-03", words=formatters.bundle, reads_to="list")
     async def fhir(self, period: Month = "") -> Measures:
         """Give out a month's indicators as FHIR Measure and MeasureReport."""
         return Measures(bundle=indicators.bundle(await self.show(period)))
@@ -103,7 +103,7 @@ class Quality:
 
     def _indicator(self, one: Definition, counts: Counts, sizes: Mapping[str, int]) -> Indicator:
         desk, name = self._node.desk, f"quality.target.{one.name}"
-        target = norm(desk.state(), name) or None
+        target = stock_norm_value(desk.state(), name) or None
         part = f"{one.denominator} minus {one.numerator}" if one.is_loss else one.numerator
         total = indicators.pooled(own_place(desk), list(counts.values()))
         places = indicators.scores(counts, sizes)
@@ -111,7 +111,7 @@ class Quality:
             name=one.name,
             title=one.title,
             of=one.of,
-            version=digest("indicator", f"{part}\n{one.denominator}".encode()).hex()[:8],
+            version=labelled_digest("indicator", f"{part}\n{one.denominator}".encode()).hex()[:8],
             numerator=part,
             denominator=one.denominator,
             better=one.better,

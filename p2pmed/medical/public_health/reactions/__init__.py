@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.functions.function import CLINICS, Function
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 from p2pmed.identity.roles import Role
 
@@ -17,7 +17,7 @@ FUNCTION: Final = Function(
     help="side effects, counted by medicine and lot",
     service="p2pmed.medical.public_health.reactions.service:Reactions",
     attribute="reactions",
-    places=(*CLINICS, Role.COUNTY),
+    places=(*CLINIC_DEVICE_ROLES, Role.COUNTY),
     context="records",
     needs=("charts", "medicines", "reports", "vaccines"),
     tasks=("p2pmed.medical.public_health.reactions.upkeep:keep",),

@@ -7,7 +7,7 @@ from typing import Any
 from aiohttp import web
 
 from p2pmed.functions.answers import plain
-from p2pmed.functions.typed_lookups import calendar_day
+from p2pmed.functions.typed_lookups import parse_clinic_date
 from p2pmed.medical.fhir.secrecy import with_restriction_choices
 from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.site_types import Site
@@ -18,7 +18,7 @@ from p2pmed.medical.pages.storeroom import (
     add_storeroom_page,
     button_result,
 )
-from p2pmed.medical.patient.chart import BarReason
+from p2pmed.medical.patient.chart import ContraindicationReason
 from p2pmed.medical.public_health.reactions import formatters
 from p2pmed.medical.public_health.reactions.records import Seriousness
 from p2pmed.medical.record.typed.documents import AllergyIntolerance
@@ -71,7 +71,7 @@ def _hidden_bars(person: OpenedPatient) -> list[str]:
     is_open = person.opened.unrestricted
     barred = person.chart.must_not_have.items
     known = {each.name.casefold() for each in barred if each.record in is_open}
-    reported = (each.name for each in barred if each.ground is BarReason.REACTION)
+    reported = (each.name for each in barred if each.ground is ContraindicationReason.REACTION)
     return [name for name in dict.fromkeys(reported) if name.casefold() not in known]
 
 
@@ -90,6 +90,6 @@ async def _report(site: Site, typed: StoreroomForm) -> ButtonResult:
         medicine=typed["medicine"],
         lot=typed["lot"],
         serious=_SERIOUS.get(typed["serious"]),
-        day=calendar_day(site.node.desk.days, typed["day"], "day") if typed["day"] else None,
+        day=parse_clinic_date(site.node.desk.days, typed["day"], "day") if typed["day"] else None,
     )
     return button_result(kept, formatters.kept)

@@ -15,15 +15,15 @@ from typing import Any, Final
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
-from p2pmed.medical.fhir.display.codes import codes_in, concept_sentence, concept_text
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_sentence, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
-from p2pmed.medical.fhir.display.record_status import stands_in_summary
+from p2pmed.medical.fhir.display.record_status import belongs_in_summary
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.patient.chart import event_texts, is_harmless, suspected
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference, without_empty
-from p2pmed.medical.supply.medicines import LIST, LOT, given_in
+from p2pmed.medical.supply.medicines import LOT, MEDICINE_LIST_SYSTEM, given_in
 from p2pmed.sentences import first_term
 
 NAME_CHARS_MAX: Final = 80
@@ -129,7 +129,12 @@ def given(members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
         return
     codings = json_objects((members.get("medicationCodeableConcept") or {}).get("coding"))
     name = next(
-        (text_or_empty(e.get("display")) for e in codings if e.get("system") == LIST), found[0]
+        (
+            text_or_empty(e.get("display"))
+            for e in codings
+            if e.get("system") == MEDICINE_LIST_SYSTEM
+        ),
+        found[0],
     )
     lots = [
         text_or_empty(e.get("value")) for e in json_objects(members.get("identifier")) if _is_lot(e)
@@ -175,12 +180,12 @@ def gravity(said: str) -> int:
 
 def _serious(members: Mapping[str, Any]) -> int | None:
     """The ``gravity``; an event that ended in death is serious, whatever else it says."""
-    if "fatal" in codes_in(members.get("outcome")):
+    if "fatal" in concept_codes(members.get("outcome")):
         return gravity("death")
     concept = members.get("seriousness")
-    if is_harmless(concept_text(concept), *codes_in(concept)):
+    if is_harmless(concept_text(concept), *concept_codes(concept)):
         return 0
-    said = " ".join((concept_text(concept), *codes_in(concept))).strip()
+    said = " ".join((concept_text(concept), *concept_codes(concept))).strip()
     return gravity(said) if said and not _UNKNOWN.search(said) else None
 
 
@@ -192,7 +197,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     if record.type != "AdverseEvent":
         return
     members = parse_json(record.raw, "record")
-    if members.get("actuality") == "potential" or not stands_in_summary(members):
+    if members.get("actuality") == "potential" or not belongs_in_summary(members):
         return
     day = _day_of(members, "date", "detected", "recordedDate") or day_text(
         record.written_ms // 86_400_000

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.argument_types import Day, Patient
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, CARE
+from p2pmed.functions.roles import ADMIN_ROLES, CARE
 from p2pmed.functions.typed_lookups import clinic_day_at, day_number_of, day_text, own_place
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.kinds.fields import DAY_MS
@@ -38,8 +38,8 @@ from p2pmed.medical.public_health.reactions.answers import (
     Suspects,
 )
 from p2pmed.medical.public_health.reactions.records import NAME_CHARS_MAX, REACTIONS, Seriousness
-from p2pmed.medical.record.access.manual_restrictions import by_hand
-from p2pmed.medical.record.access.record_category import decide_entry
+from p2pmed.medical.record.access.manual_restrictions import filing_as_chosen
+from p2pmed.medical.record.access.record_category import decide_entry_category
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.names.anonymiser import GONE, Names
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
@@ -78,7 +78,7 @@ class Reactions:
         CARE,
         example="3f2a 'rash on the trunk' --medicine amoxicillin --lot A17 --serious not-serious",
         words=formatters.kept,
-        within=by_hand,
+        within=filing_as_chosen,
         reads_to="show",
     )
     async def report(
@@ -109,7 +109,7 @@ class Reactions:
         is_graver = dose is not None and self._is_graver(known, dose, serious)
         is_recorded = opened.died or serious != Seriousness.DEATH
         is_secret = bool(
-            (await decide_entry(node, patient, what, typed=hinted_restriction)).category
+            (await decide_entry_category(node, patient, what, typed=hinted_restriction)).category
         )
         is_told = len(what) <= SYMPTOMS_MAX and not is_secret
         if dose and is_graver and serious and is_told:
@@ -205,7 +205,7 @@ class Reactions:
         every = (pair for _, members in reversed(known) for pair in records.given(members))
         return Suspects(given=tuple(dict.fromkeys(every)))
 
-    @act(CARE | ADMINISTRATOR, words=formatters.counted, reads_to="list")
+    @act(CARE | ADMIN_ROLES, words=formatters.counted, reads_to="list")
     async def show(self) -> ReactionCounts:
         """Count the side effects of the last twelve months by medicine and lot, vaccines too."""
         node, own, since = self._node, own_place(self._node.desk), self._since()

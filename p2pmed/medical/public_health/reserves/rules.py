@@ -9,7 +9,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED, Concerns
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED, Concerns
 from p2pmed.kinds.declarations import Family, refuse_named_patient
 from p2pmed.kinds.entry_ids import UndoneEntryId
 from p2pmed.kinds.fields import CodeText, Day
@@ -18,7 +18,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import SUPERVISOR_ROLES
 from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.ledger.state import View
-from p2pmed.medical.supply.stockbook import KEEPERS, answers_for
+from p2pmed.medical.supply.stockbook import STOCK_KEEPER_ROLES, answers_for
 from p2pmed.wire.codec import Bytes32, Wire
 
 Amount = Annotated[int, msgspec.Meta(ge=0, le=10**9)]
@@ -75,7 +75,13 @@ CANCELLED: Final = Table("resource_cancel", _CancelRow, b"Qc")
 _transaction: Final = Family(ordered=False, since=6)
 
 
-@_transaction("resource.need", ResourceNeed, refuse_named_patient, roles=KEEPERS, concerns=INVOLVED)
+@_transaction(
+    "resource.need",
+    ResourceNeed,
+    refuse_named_patient,
+    roles=STOCK_KEEPER_ROLES,
+    concerns=CONCERNS_INVOLVED,
+)
 def _need(act: Act[ResourceNeed], view: View) -> None:
     """It names no patient, and speaks of its author's place; the newest counts."""
     row = _NeedRow(hlc=act.entry.envelope.hlc, id=act.entry.id, need=act.body)
@@ -116,7 +122,7 @@ def _check_cancel(act: Act[ResourceCancel], view: View) -> Checked:
     ResourceCancel,
     _check_cancel,
     follows=lambda body, state: (body.transfer,),
-    roles=KEEPERS,
+    roles=STOCK_KEEPER_ROLES,
 )
 def _cancel(act: Act[ResourceCancel], view: View) -> None:
     """Refused `reference_missing` without the transfer, and `not_the_party` unless the author is

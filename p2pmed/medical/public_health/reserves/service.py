@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, PRESCRIBER, STOCK_ROLES
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, PRESCRIBER_ROLES, STOCK_ROLES
 from p2pmed.functions.typed_lookups import find_by_digits, own_place, validated_body
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.roles import CARE_ROLES, SUPERVISOR_ROLES
@@ -34,7 +34,7 @@ from p2pmed.medical.supply.stockbook import (
     read_quantity,
     stock_quantity_text,
 )
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -80,7 +80,9 @@ class Reserves:
         code = stockbook.find_goods(desk, item).code if item else ""
         orders = [e for e in stock_levels.transfers_under(desk, office) if code in ("", e.code)]
         members = [
-            r for _, r in MEMBERS.scan(state) if place_covers(office, r.place) and not r.revoked
+            r
+            for _, r in MEMBER_TABLE.scan(state)
+            if place_covers(office, r.place) and not r.revoked
         ]
         found = [
             (level, line)
@@ -89,7 +91,9 @@ class Reserves:
             if code in ("", line.code)
         ]
         treating = {row.place for row in members if not CARE_ROLES.isdisjoint(row.roles)}
-        short, cover = (stockbook.norm(state, f"resources.{e}-days") for e in ("short", "cover"))
+        short, cover = (
+            stockbook.stock_norm_value(state, f"resources.{e}-days") for e in ("short", "cover")
+        )
         return Situation(
             place=office,
             at_hand=tuple(sorted((line for _, line in found), key=_by_urgency)),
@@ -110,7 +114,7 @@ class Reserves:
         self, found: Sequence[tuple[transfer_plan.Level, AtHand]], short: int, cover: int
     ) -> Iterator[Proposal]:
         for code in sorted({line.code for _, line in found if line.short}):
-            item = stockbook.item_of(self._desk.state(), code)
+            item = stockbook.stock_item_of(self._desk.state(), code)
             if item is None:
                 continue  # packs with serial numbers are shipped one by one
             levels = [level for level, line in found if line.code == code]
@@ -154,7 +158,7 @@ class Reserves:
         body = ResourceNeed(item=name, day=desk.days.this_day(), daily=a_day, reserved=kept)
         return await desk.submit(validated_body(lambda: body))
 
-    @act(PRESCRIBER | ADMINISTRATOR, example="ors 200 shan/north shan/mu", reads_to="decide")
+    @act(PRESCRIBER_ROLES | ADMIN_ROLES, example="ors 200 shan/north shan/mu", reads_to="decide")
     async def sign(
         self,
         item: Item,
@@ -204,7 +208,7 @@ class Reserves:
         goods = in_lot_packs(desk, goods, quantity, store)
         many = _part(quantity, goods.item, rest)
         lot = stockbook.which_lot(desk, goods, store)
-        if why := stockbook.unfit(desk, goods.code, lot):
+        if why := stockbook.why_lot_unfit(desk, goods.code, lot):
             raise Invalid(why)
         there = self._node.medicines.loose.lying(store).get(goods.code, {}).get(lot, (0, 0))[0]
         if many > there:
@@ -261,7 +265,7 @@ class Reserves:
 
     def _place(self, text: str, *, below: bool = False) -> str:
         place = self._desk.facility(text)
-        known = (row.place for _, row in MEMBERS.scan(self._desk.state()) if not row.revoked)
+        known = (row.place for _, row in MEMBER_TABLE.scan(self._desk.state()) if not row.revoked)
         if not any(place_covers(place, each) if below else place == each for each in known):
             raise NotFound(say("no place is called {0}", repr(text[:40])))
         return place

@@ -19,16 +19,16 @@ from p2pmed.medical.supply.drugs import MONTH_DAYS
 from p2pmed.medical.supply.shops import shop_of, shops_at, store_place
 from p2pmed.medical.supply.stockbook import (
     NO_STOCK,
-    SHELF_ENDS,
+    SHELF_END_KINDS,
     MovementEnd,
     MovementEndKind,
-    item_of,
     measures,
-    norm,
     stock_changes,
+    stock_item_of,
+    stock_norm_value,
     stock_quantity_text,
 )
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.sentences import say, say_as
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ def carried(desk: Desk, key: bytes, row: TransferRow) -> tuple[int, dict[str, in
         Counter[str](),
         Counter[str](),
     )
-    for _, entry in stockbook.history(state, order.target, order.day - LISTED_DAYS):
+    for _, entry in stockbook.stock_history(state, order.target, order.day - LISTED_DAYS):
         for move in () if entry.undone else entry.moves:
             if (move.evidence, move.item) == (mark, order.item):
                 sent[move.lot] += move.quantity * (move.target == way)
@@ -68,7 +68,7 @@ def carried(desk: Desk, key: bytes, row: TransferRow) -> tuple[int, dict[str, in
 def transfer_of(desk: Desk, key: bytes, row: TransferRow) -> Transfer:
     """An order with its progress."""
     order, cancelled = row.order, CANCELLED.get(desk.state(), key)
-    item, (sent, lots) = item_of(desk.state(), order.item), carried(desk, key, row)
+    item, (sent, lots) = stock_item_of(desk.state(), order.item), carried(desk, key, row)
     return Transfer(
         id=key,
         day=day_text(order.day),
@@ -100,7 +100,7 @@ def transfers_under(desk: Desk, office: str) -> list[Transfer]:
 def stores_under(desk: Desk, office: str) -> list[str]:
     """The places at or below an office that have a device, and their shops."""
     state = desk.state()
-    members = (row for _, row in MEMBERS.scan(state) if row.place and not row.revoked)
+    members = (row for _, row in MEMBER_TABLE.scan(state) if row.place and not row.revoked)
     places = {row.place for row in members if place_covers(office, row.place)}
     return sorted(places | {shop_of(each) for each in places if shops_at(state, each)})
 
@@ -142,7 +142,7 @@ def levels_at(
             coming=coming[code],
             promised=promised[code],
         )
-        counts = (e.counted for e in shelves if e.item == code and e.end.kind in SHELF_ENDS)
+        counts = (e.counted for e in shelves if e.item == code and e.end.kind in SHELF_END_KINDS)
         yield level, _line(desk, level, code, names.get(code), counts, need.day if need else None)
 
 
@@ -155,11 +155,11 @@ def _line(
     stated: int | None,
 ) -> AtHand:
     state, days = desk.state(), level.days_left
-    item, oldest = item_of(state, code), min((each or 0 for each in counts), default=None)
+    item, oldest = stock_item_of(state, code), min((each or 0 for each in counts), default=None)
     called = item and say(
         "{0} ({1})", say_as("entry", item.name), say_as("unit", item.units[0].one)
     )
-    fresh = desk.days.this_day() - norm(state, "resources.count-days")
+    fresh = desk.days.this_day() - stock_norm_value(state, "resources.count-days")
     return AtHand(
         place=level.place,
         code=code,
@@ -171,7 +171,7 @@ def _line(
         daily_use=round(float(level.daily), 1) if level.daily else None,
         days_left=None if days is None else floor(days * 10) / 10,
         hours_left=None if days is None else round(float(days * 24), 1),
-        short=level.free < level.wanted(norm(state, "resources.short-days"))
+        short=level.free < level.wanted(stock_norm_value(state, "resources.short-days"))
         or 0 < level.reserved >= level.usable,
         counted=day_text(oldest) if oldest else None,
         stated=None if stated is None else day_text(stated),

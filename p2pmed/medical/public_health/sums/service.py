@@ -20,15 +20,15 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, CARE
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.typed_lookups import find_by_digits, own_place, validated_body
-from p2pmed.functions.upkeep import PAUSE_S, Upkeep
+from p2pmed.functions.upkeep import PAUSE_S, JobWaker
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.identity import sealing
 from p2pmed.identity.credentials import place_covers
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.offices import stands_for
+from p2pmed.medical.offices import holds_office
 from p2pmed.medical.oversight.reports import SHEET, ReportDefine, read_lines
 from p2pmed.medical.public_health.shares import COUNTERS
 from p2pmed.medical.public_health.sums import cells, formatters, question_answers, steps
@@ -90,7 +90,7 @@ class Sums:
         self._node = node
         self._writing = WorkLock()
         self._checked: set[bytes] = set()
-        self.upkeep = Upkeep(node, "sum.", SUCCEED)
+        self.upkeep = JobWaker(node, "sum.", SUCCEED)
 
     # --- for everybody ------------------------------------------------------------------------
 
@@ -123,7 +123,7 @@ class Sums:
             return found
         if desk.key not in board.numbers or self._has("sum.give", question):
             is_enough = len(found.gave) >= steps.GIVERS_MIN
-            return replace(found, may_close=stands_for(desk, requested.device) and is_enough)
+            return replace(found, may_close=holds_office(desk, requested.device) and is_enough)
         try:
             self._spend(requested, board)
         except INPUT_ERRORS as error:
@@ -133,7 +133,7 @@ class Sums:
     # --- at the county ------------------------------------------------------------------------
 
     @act(
-        CARE | ADMINISTRATOR,
+        CARE | ADMIN_ROLES,
         example='hiv.csv 2027-03 "planning of tests"',
         words=formatters.question_receipt,
     )
@@ -187,12 +187,12 @@ class Sums:
             receipt = await write_table(desk, QUESTION_SHEET, [body], len(lines))
             return SumAsked(receipt=receipt, clinics=len(roll), left_out=left_out)
 
-    @act(CARE | ADMINISTRATOR, example="3f2a", reads_to="decide")
+    @act(CARE | ADMIN_ROLES, example="3f2a", reads_to="decide")
     async def close(self, question: Question) -> Receipt:
         """Fix the list of contributions; clinics that give later are left out."""
         async with self._writing:
             desk, requested = self._node.desk, self._question_row(question)
-            if not stands_for(desk, requested.device):
+            if not holds_office(desk, requested.device):
                 raise Denied(say("only the device that asked can close a sum"))
             if self._has("sum.close", question) or not question_answers.is_open(
                 requested, desk.days.this_day()
@@ -203,7 +203,7 @@ class Sums:
 
     # --- at a clinic --------------------------------------------------------------------------
 
-    @act(CARE | ADMINISTRATOR, reads_to="decide")
+    @act(CARE | ADMIN_ROLES, reads_to="decide")
     async def join(
         self, *, stop: Annotated[bool, Says(help="take part no longer")] = False
     ) -> Receipt:
@@ -250,7 +250,7 @@ class Sums:
             receipt = await self._write_once(body, codec.encode(spent))
             return SumGiven(receipt=receipt, not_counted=gaps)
 
-    @act(CARE | ADMINISTRATOR, does="Send", turn=TurnMode.NONE)
+    @act(CARE | ADMIN_ROLES, does="Send", turn=TurnMode.NONE)
     async def work(self) -> SumWork:
         """Take the steps that are due; on the network this happens by itself."""
         desk, written = self._node.desk, list[str]()

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.functions.function import GOODS, Function
+from p2pmed.functions.function import GOODS_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 
 FUNCTION: Final = Function(
@@ -17,7 +17,7 @@ FUNCTION: Final = Function(
     help="clinical trials in which no result can be dropped or changed",
     service="p2pmed.medical.public_health.trials.service:Trials",
     attribute="trials",
-    places=GOODS,
+    places=GOODS_DEVICE_ROLES,
     context="records",
     needs=("charts", "forms", "reactions", "visits"),
     kinds=("p2pmed.medical.public_health.trials.rules",),

@@ -31,13 +31,13 @@ from p2pmed.medical.public_health.trials.rules import (
 )
 from p2pmed.medical.public_health.trials.tally import Board
 from p2pmed.medical.record.access.medicine_names import (
-    closed_keys,
     entries_under_names,
     open_category_keys,
+    restricted_category_keys,
 )
 from p2pmed.medical.record.access.refiled_categories import filing_of, opening_key
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
-from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
+from p2pmed.medical.record.named_things import UnlinkableNameUse, next_unlinkable_names
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.typed.fields import patient_reference, without_empty
 from p2pmed.sentences import say, say_as
@@ -45,7 +45,7 @@ from p2pmed.sentences import say, say_as
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
 
-NAMES: Final = partial(next_unlinkable_names, NameUse.TRIAL)
+NAMES: Final = partial(next_unlinkable_names, UnlinkableNameUse.TRIAL)
 
 
 def key_of(under: CategoryKey, commitment: bytes) -> bytes:
@@ -54,7 +54,10 @@ def key_of(under: CategoryKey, commitment: bytes) -> bytes:
 
 
 def _keys(node: Records, patient: bytes) -> list[CategoryKey]:
-    return [*open_category_keys(node, patient, NameUse.TRIAL.category), *closed_keys(node, patient)]
+    return [
+        *open_category_keys(node, patient, UnlinkableNameUse.TRIAL.category),
+        *restricted_category_keys(node, patient),
+    ]
 
 
 def names_of(node: Records, patient: bytes) -> Iterator[tuple[CategoryKey, bytes, list[Entry]]]:
@@ -106,7 +109,7 @@ async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> lis
         ended = Withdrawal(id=step.id, reason="entered-in-error") if step else None
         tried = [(each.category, key_of(each, body.packet.commitment)) for each in keys]
         if opening := opening_key(node, patient, entry):
-            tried = [(NameUse.TRIAL.category, opening)]
+            tried = [(UnlinkableNameUse.TRIAL.category, opening)]
         for category, key in tried:
             item = packets.opened(entry.id, body.packet, [key])
             with suppress(InvalidTransaction, KeyError, TypeError):  # no honest site wrote that

@@ -17,12 +17,12 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import Invalid
 from p2pmed.identity import sealing
 from p2pmed.medical.public_health import shares
-from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of
+from p2pmed.medical.record.decided_entries import DecidedEntry, categorised_contents
 from p2pmed.medical.record.envelope import ReaderEnvelope, Secret
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
 from p2pmed.wire.codec import ERASABLE, Bytes32, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 HOLDERS: Final = 5
 THRESHOLD: Final = 3
@@ -56,7 +56,7 @@ class Item(Redacted):
     @property
     def commitment(self) -> bytes:
         """What the ledger must have for it."""
-        return digest("trial", bytes.fromhex(self.salt) + self.content.encode())
+        return labelled_digest("trial", bytes.fromhex(self.salt) + self.content.encode())
 
 
 class Revealed(Redacted):
@@ -95,7 +95,7 @@ def packed(decided: DecidedEntry[Item], key: bytes, readers: Iterable[bytes]) ->
 
     ``readers`` are X25519 keys.
     """
-    return _sealed(contents_of(decided), key, readers)
+    return _sealed(categorised_contents(decided), key, readers)
 
 
 def packed_protocol(protocol: str, entropy: Entropy, readers: Iterable[bytes]) -> Packet:

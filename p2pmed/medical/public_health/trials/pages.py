@@ -12,7 +12,7 @@ from p2pmed.app.web.pages.uploads import Sent, sent
 from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.roles import CARE
-from p2pmed.functions.typed_lookups import calendar_day, own_place
+from p2pmed.functions.typed_lookups import own_place, parse_clinic_date
 from p2pmed.kinds.roles import CARE_ROLES, OVERSEER_ROLES
 from p2pmed.medical.care.forms import add_time, answers_of, is_news
 from p2pmed.medical.care.forms import shown as answer_shown
@@ -26,7 +26,7 @@ from p2pmed.medical.pages.storeroom import (
 from p2pmed.medical.public_health.trials import formatters
 from p2pmed.medical.public_health.trials.rules import What
 from p2pmed.medical.public_health.trials.site import SafetyGrade, TrialSite
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.node.roles import has_role
 from p2pmed.sentences import say
 
@@ -91,7 +91,7 @@ async def _listed(
         texts = node.trials.protocol(each.trial) if "protocol" in each.may else None
         trials.append((each, formatters.about(plain(each)), people, texts))
     own = own_place(node.desk)
-    members = [(key, row) for key, row in MEMBERS.scan(node.state()) if not row.revoked]
+    members = [(key, row) for key, row in MEMBER_TABLE.scan(node.state()) if not row.revoked]
     others = sorted(((e.place, e.name), key, e) for key, e in members if e.place != own)
     return site.show(
         request,
@@ -137,7 +137,7 @@ async def _pressed(site: Site, form: Sent) -> ButtonResult:
         registered = await trials.register(
             title=typed.get("title", ""),
             **_texts(form),
-            promised=calendar_day(site.node.desk.days, typed.get("promised", ""), "date"),
+            promised=parse_clinic_date(site.node.desk.days, typed.get("promised", ""), "date"),
             days=tuple(map(_number, re.findall(r"[^\s,;，،]+", typed.get("days", "")))),
             sites=sites,
             board=found(typed.get("board", "")),

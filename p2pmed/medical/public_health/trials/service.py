@@ -12,11 +12,11 @@ from p2pmed.functions.argument_types import Day, DeviceKey, NamedFacility, Patie
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, CARE, PRESCRIBER
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, CARE, PRESCRIBER_ROLES
 from p2pmed.functions.typed_lookups import (
     day_text,
     find_by_digits,
-    find_one,
+    find_by_id_prefix,
     own_place,
     validated_body,
 )
@@ -24,7 +24,7 @@ from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.medical.care.forms import Filled, Questionnaire, checked_form
-from p2pmed.medical.offices import holder_of, stands_for
+from p2pmed.medical.offices import holds_office, office_holder
 from p2pmed.medical.public_health.trials import formatters, packets, rules, trial_answers
 from p2pmed.medical.public_health.trials.answers import (
     SafetyReports,
@@ -63,7 +63,7 @@ _trial = find_by_digits(TRIALS, "trial", "see `p2pmed trials list`")
 
 def _report(desk: Desk, text: str) -> bytes:
     known = (e.id for _, e in rules.STEPS.scan(desk.state()) if e.what == rules.What.SAFETY)
-    return find_one(known, text, "report", "see `p2pmed trials reports`")
+    return find_by_id_prefix(known, text, "report", "see `p2pmed trials reports`")
 
 
 TrialId: TypeAlias = Annotated[IdOrHex, Says(help="its reference number", find=_trial)]
@@ -132,7 +132,7 @@ class Trials:
             gaps=tuple(gaps),
         )
 
-    @act(CARE | ADMINISTRATOR, example="3f2a")
+    @act(CARE | ADMIN_ROLES, example="3f2a")
     def protocol(
         self,
         trial: TrialId,
@@ -153,7 +153,7 @@ class Trials:
     # --- at the sponsor -----------------------------------------------------------------------
 
     @act(
-        PRESCRIBER | ADMINISTRATOR,
+        PRESCRIBER_ROLES | ADMIN_ROLES,
         example="'Zinc for wounds' protocol.txt form.json consent.txt 2028-06-30 --day 0 --day 30 "
         "--site shan/mu --board Ethics --holder A --holder B --holder C --holder D --holder E",
         wrote="trial",
@@ -203,7 +203,7 @@ class Trials:
         return await desk.submit(validated_body(lambda: rules.TrialRegister(terms, version)))
 
     @act(
-        PRESCRIBER | ADMINISTRATOR,
+        PRESCRIBER_ROLES | ADMIN_ROLES,
         example="3f2a 'a further site' --site shan/north",
         reads_to="decide",
     )
@@ -226,7 +226,7 @@ class Trials:
         )
         return await self._desk.submit(validated_body(lambda: rules.TrialAmend(trial, version)))
 
-    @act(CARE | ADMINISTRATOR, words=formatters.reports)
+    @act(CARE | ADMIN_ROLES, words=formatters.reports)
     def reports(self) -> SafetyReports:
         """Read the safety reports of the trials whose sponsor or board this device is."""
         rows = (row for _, row in TRIALS.scan(self._desk.state()))
@@ -236,7 +236,7 @@ class Trials:
         found.sort(key=lambda each: (each.forwarded, not each.until, each.until, each.day))
         return SafetyReports(reports=tuple(found))
 
-    @act(PRESCRIBER | ADMINISTRATOR, example="77c0", reads_to="decide")
+    @act(PRESCRIBER_ROLES | ADMIN_ROLES, example="77c0", reads_to="decide")
     async def forward(self, report: ReportId) -> Receipt:
         """Say that a safety report was passed on to the regulator."""
         for each in self.reports().reports:
@@ -246,7 +246,7 @@ class Trials:
             "in this trial, this device cannot do that now"
         )
 
-    @act(PRESCRIBER | ADMINISTRATOR, example="3f2a results.json")
+    @act(PRESCRIBER_ROLES | ADMIN_ROLES, example="3f2a results.json")
     async def reveal(
         self,
         trial: TrialId,
@@ -264,7 +264,7 @@ class Trials:
         board, desk = await self._mine(trial, "reveal"), self._desk
         secrets = (
             list(desk.secrets().values())
-            if stands_for(desk, board.sponsor)
+            if holds_office(desk, board.sponsor)
             else self._escrow(board)
         )
         items, steps = list[Item](), board.committed
@@ -291,7 +291,7 @@ class Trials:
 
     # --- at the board, and at a holder --------------------------------------------------------
 
-    @act(PRESCRIBER | ADMINISTRATOR, example="3f2a 1", reads_to="decide")
+    @act(PRESCRIBER_ROLES | ADMIN_ROLES, example="3f2a 1", reads_to="decide")
     async def approve(
         self, trial: TrialId, version: Annotated[int, Says(help="the version's number, from 1")]
     ) -> Receipt:
@@ -301,13 +301,13 @@ class Trials:
             raise Invalid("this protocol does not open, or is not what was committed")
         return await self._desk.submit(rules.TrialApprove(trial, step.id))
 
-    @act(PRESCRIBER | ADMINISTRATOR, example="3f2a", reads_to="decide")
+    @act(PRESCRIBER_ROLES | ADMIN_ROLES, example="3f2a", reads_to="decide")
     async def hold(self, trial: TrialId) -> Receipt:
         """Check this device's share of the escrow key, and say that it is true."""
         self._share(self._outline(trial))
         return await self._desk.submit(rules.TrialHold(trial))
 
-    @act(PRESCRIBER | ADMINISTRATOR, example="3f2a", reads_to="decide")
+    @act(PRESCRIBER_ROLES | ADMIN_ROLES, example="3f2a", reads_to="decide")
     async def release(self, trial: TrialId, *, to: DeviceKey | None = None) -> Receipt:
         """Give this device's share to the board, from 30 days after the promised day."""
         board, days = self._outline(trial), self._desk.days
@@ -493,7 +493,7 @@ class Trials:
         return board
 
     def _member(self, device: bytes) -> Member:
-        if (known := holder_of(self._desk.state(), device)) is None or known.revoked:
+        if (known := office_holder(self._desk.state(), device)) is None or known.revoked:
             raise NotFound(say("{0}: no member here has this device", device.hex()[:8]))
         return known
 

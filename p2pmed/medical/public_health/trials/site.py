@@ -17,14 +17,14 @@ from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import (
     day_number_of,
     day_text,
-    find_one,
+    find_by_id_prefix,
     own_place,
     validated_body,
 )
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.fhir.json import Number, encode_json
+from p2pmed.medical.fhir.json import JsonNumber, encode_json
 from p2pmed.medical.fhir.secrecy import hinted_restriction
-from p2pmed.medical.offices import holder_of
+from p2pmed.medical.offices import office_holder
 from p2pmed.medical.public_health.trials import formatters, packets
 from p2pmed.medical.public_health.trials.answers import TrialParticipant, TrialVisit, TrialWritten
 from p2pmed.medical.public_health.trials.in_records import (
@@ -44,12 +44,12 @@ from p2pmed.medical.public_health.trials.rules import (
 from p2pmed.medical.public_health.trials.tally import FORM_DAYS, Board, Participant
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.medicine_names import free_name, open_category_keys, sealing_key
-from p2pmed.medical.record.access.record_category import decide_entry
-from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of
+from p2pmed.medical.record.access.record_category import decide_entry_category
+from p2pmed.medical.record.decided_entries import DecidedEntry, categorised_contents
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.category_keys import CategoryKey
 from p2pmed.medical.record.links import LINKS, linked_pseudonyms
-from p2pmed.medical.record.named_things import NameUse
+from p2pmed.medical.record.named_things import UnlinkableNameUse
 from p2pmed.medical.record.names.anonymiser import Names
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.mesh.membership import member
@@ -158,7 +158,7 @@ class TrialSite:
         others = [
             e for e in linked_pseudonyms(state, patient) if e != patient and not is_erased(state, e)
         ]
-        category = hinted_restriction(self._board.terms.title) or NameUse.TRIAL.category
+        category = hinted_restriction(self._board.terms.title) or UnlinkableNameUse.TRIAL.category
         return any(next(open_category_keys(node, each, category), None) is None for each in others)
 
     def _signed(self, number: int, day: int | None) -> Step:
@@ -273,7 +273,7 @@ class TrialSite:
         self._enrolled(patient)
         enrolments, board = {each.name: each for each in self._enrolments(patient)}, self._board
         ours = {e.id: e for e in board.entries if e.name in enrolments and e.place == self._place}
-        step = ours[find_one(ours, digits, "entry", "see `p2pmed patient timeline`")]
+        step = ours[find_by_id_prefix(ours, digits, "entry", "see `p2pmed patient timeline`")]
         if step.id in board.retracted:
             raise Conflict("this entry was taken back already")
         if step.what == What.RETRACTION:
@@ -475,7 +475,7 @@ class TrialSite:
     def _new_enrolment(self, patient: bytes, number: int) -> TrialEnrolment:
         node, secret = self._node, hinted_restriction(self._board.terms.title)
         under = sealing_key(node, patient, secret, needed=secret is not None)
-        under = under or node.opener.ring(patient).current(NameUse.TRIAL.category)
+        under = under or node.opener.ring(patient).current(UnlinkableNameUse.TRIAL.category)
         name = free_name(node, under, patient, NAMES)
         return TrialEnrolment(patient, under, name, f"{self._place} {number}-{name.hex()[:4]}")
 
@@ -506,14 +506,17 @@ class TrialSite:
         readers: Iterable[bytes],
     ) -> packets.Packet:
         """By the patient's current key. What this device cannot close stays out of the record."""
-        item = contents_of(decided)
+        item = categorised_contents(decided)
         category = (
             enrolment.under.category
             if enrolment.under.category in RESTRICTED_CATEGORIES
             else decided.category
         )
         under = sealing_key(
-            self._node, enrolment.patient, category or NameUse.TRIAL.category, needed=False
+            self._node,
+            enrolment.patient,
+            category or UnlinkableNameUse.TRIAL.category,
+            needed=False,
         )
         key = key_of(under, item.commitment) if under else self._node.desk.entropy.token(32)
         escrow = packets.escrow_key(self._board.terms.points)
@@ -541,14 +544,16 @@ class TrialSite:
         day = self._today if day is None else day
         version = version or board.in_force or board.versions[0]
         head = {"what": what.value, "participant": enrolment.label, "day": day_text(day)}
-        head["version"] = Number(board.number_of(version.id))
-        head |= {"visit": Number(number)} if what in (What.FORM, What.MISSING) else {}
+        head["version"] = JsonNumber(board.number_of(version.id))
+        head |= {"visit": JsonNumber(number)} if what in (What.FORM, What.MISSING) else {}
         content = encode_json({**head, **said}).decode()
         item, is_safety = packets.salted(content, desk.entropy), what == What.SAFETY
         is_told = is_safety or (target is not None and target.what == What.SAFETY)
         reported = (board.sponsor, *([board.terms.board] if is_told else ()))
-        readers = [each.box_key for device in reported if (each := holder_of(desk.state(), device))]
-        decided = await decide_entry(
+        readers = [
+            each.box_key for device in reported if (each := office_holder(desk.state(), device))
+        ]
+        decided = await decide_entry_category(
             self._node,
             enrolment.patient,
             item,

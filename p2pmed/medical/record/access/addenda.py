@@ -23,10 +23,15 @@ from p2pmed.medical.record.access.pieces import is_erased
 from p2pmed.medical.record.keys.case_keys import RECORDS_MAX, RecordKey
 from p2pmed.medical.record.keys.category_keys import CategoryKey
 from p2pmed.medical.record.named_things import name_of
-from p2pmed.medical.record.records import all_versions, amendments, first_version, record_row
-from p2pmed.medical.record.timeline import rivals_of
+from p2pmed.medical.record.records import (
+    all_record_versions,
+    amendments,
+    first_record_version,
+    record_row,
+)
+from p2pmed.medical.record.timeline import rival_amendments
 from p2pmed.medical.record.unlinkable_notes import (
-    NOTE,
+    RECORD_NOTE_TYPE,
     RecordNote,
     key_of_note,
     open_note,
@@ -37,7 +42,7 @@ from p2pmed.mesh.departures import is_beyond_point
 from p2pmed.values import Redacted
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.access_context import RecordAccess
@@ -93,13 +98,13 @@ class QuotedEntry(Redacted):
 
     record: bytes
     line: bytes
-    """The ``line_digest`` of its line."""
+    """The ``letter_line_id`` of its line."""
     was_restricted: bool
 
     def as_key(self) -> RecordKey:
         """The form in which a referral holds it."""
         packed = self.record + self.line + bytes([self.was_restricted])
-        return RecordKey(record=digest("quoted entry", self.record), key=packed)
+        return RecordKey(record=labelled_digest("quoted entry", self.record), key=packed)
 
     def secret(self, key: CategoryKey) -> bytes:
         """What ``subject`` is made of; the patient's erasure needs it."""
@@ -123,7 +128,7 @@ class Fate(Redacted, kw_only=True):
     cause: bytes = b""
     """A transaction that stands for the change."""
     line: bytes = b""
-    """Of a quoted entry: the ``line_digest`` of its line in the letter."""
+    """Of a quoted entry: the ``letter_line_id`` of its line in the letter."""
     text: str = ""
     """Of a quoted entry that was corrected: its new line."""
 
@@ -133,9 +138,9 @@ def seen_subject(key: CategoryKey) -> bytes:
     return key.derive(salt=b"", info=b"p2pmed/1 seen")[:16]
 
 
-def line_digest(line: str) -> bytes:
+def letter_line_id(line: str) -> bytes:
     """What identifies a line of a letter."""
-    return digest("quoted line", line.encode())[:23]
+    return labelled_digest("quoted line", line.encode())[:23]
 
 
 def with_fates(text: str, fates: Iterable[Fate]) -> str:
@@ -143,13 +148,15 @@ def with_fates(text: str, fates: Iterable[Fate]) -> str:
     changed = (each for each in fates if each.outcome is not EntryOutcome.UNCHANGED)
     if not (new := {each.line: each.text for each in changed}):
         return text
-    lines = (new.get(line_digest(each), each) for each in text.split("\n"))
+    lines = (new.get(letter_line_id(each), each) for each in text.split("\n"))
     return "\n".join(filter(None, lines))
 
 
 def quotes_in(keys: Mapping[bytes, bytes]) -> list[QuotedEntry]:
     """The quoted entries among a referral's record keys."""
-    packed = (key for name, key in keys.items() if name == digest("quoted entry", key[:32]))
+    packed = (
+        key for name, key in keys.items() if name == labelled_digest("quoted entry", key[:32])
+    )
     return [QuotedEntry(each[:32], each[32:55], bool(each[55])) for each in packed]
 
 
@@ -181,7 +188,7 @@ def case_notes[W: Wire](
 ) -> Iterator[tuple[Entry, W]]:
     """As ``addenda_of``, for the notes of the type ``kind``."""
     with skipping_unreachable():
-        notes = [each for each in node.desk.about(subject) if each.kind == NOTE]
+        notes = [each for each in node.desk.about(subject) if each.kind == RECORD_NOTE_TYPE]
     for entry in sorted(notes, key=lambda each: (each.envelope.hlc, each.id)):
         body, written_at = node.body(entry), node.desk.describe(entry.author).place
         if not isinstance(body, RecordNote) or not is_at_facility(node.state(), written_at, place):
@@ -220,15 +227,17 @@ class SentRecords:
     def versions(self, record: bytes) -> list[bytes]:
         """All versions of a record, the rewritten ones too."""
         state = self._node.state()
-        own = all_versions(state, record)
+        own = all_record_versions(state, record)
         if not self.replaced:
             return own
         sent = next((self.replaced[each] for each in own if each in self.replaced), record)
-        first = first_version(state, sent)
+        first = first_record_version(state, sent)
         rewritten = (
-            new for new, old in self.replaced.items() if first_version(state, old) == first
+            new for new, old in self.replaced.items() if first_record_version(state, old) == first
         )
-        return [*dict.fromkeys(e for one in (sent, *rewritten) for e in all_versions(state, one))]
+        return [
+            *dict.fromkeys(e for one in (sent, *rewritten) for e in all_record_versions(state, one))
+        ]
 
     def fates(self) -> dict[bytes, Fate]:
         """By record that came with the letter, what became of it; without the patient's details."""
@@ -262,7 +271,7 @@ def valid_versions(node: RecordAccess, versions: Iterable[bytes]) -> list[bytes]
     """Those that nobody has corrected or withdrawn. Corrections made apart all stand."""
     state = node.state()
     rows = ((each, record_row(state, each)) for each in versions)
-    return [e for e, row in rows if not (row and row.retracted) and not rivals_of(state, e)]
+    return [e for e, row in rows if not (row and row.retracted) and not rival_amendments(state, e)]
 
 
 def _is_withheld(node: RecordAccess, versions: Sequence[bytes], sent: Container[bytes]) -> bool:
@@ -319,7 +328,9 @@ def fate_of_quote(node: RecordAccess, quote: QuotedEntry, key: CategoryKey, send
     """What became of a quoted entry: by the sender's word, unless the ledger here knows more."""
     cause, update = last_update(node, quote, key, sender)
     outcome, reported = update.outcome, [quote.record, *update.versions]
-    versions = [*dict.fromkeys(e for one in reported for e in all_versions(node.state(), one))]
+    versions = [
+        *dict.fromkeys(e for one in reported for e in all_record_versions(node.state(), one))
+    ]
     unreported = [each for each in valid_versions(node, versions) if each not in reported]
     if outcome is EntryOutcome.WITHHELD:
         return Fate(record=quote.record, outcome=outcome, cause=cause, line=quote.line)

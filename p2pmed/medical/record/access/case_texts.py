@@ -27,7 +27,7 @@ from p2pmed.medical.fhir.resources import Resource, reread_resource
 from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
-from p2pmed.medical.record.access.ended_access import has_said_no, last_no
+from p2pmed.medical.record.access.ended_access import has_said_no, last_access_decline
 from p2pmed.medical.record.access.exposed_keys import exposed_keys
 from p2pmed.medical.record.access.late_answers import is_late_answer
 from p2pmed.medical.record.access.medicine_names import open_category_keys
@@ -35,13 +35,13 @@ from p2pmed.medical.record.access.parties import claimants, devices_at, pharmacy
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.access.record_category import (
     carried_category,
-    decide_entry,
+    decide_entry_category,
     with_category,
 )
 from p2pmed.medical.record.access.role_limit import require_role_for, role_limit
 from p2pmed.medical.record.decided_entries import (
     DecidedEntry,
-    contents_of,
+    categorised_contents,
     sealed_category,
     sealed_type,
 )
@@ -59,7 +59,7 @@ from p2pmed.medical.record.sealed_body import (
     seal_body,
 )
 from p2pmed.mesh.colleagues import is_refused
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.pharmacies import is_only_pharmacy
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -155,7 +155,7 @@ def readers_at(desk: Desk, place: str) -> list[bytes]:
 
 def _hospitals_under(desk: Desk, place: str) -> str:
     """Suggest the hospitals below a place: an invited one has its name after the invitation's."""
-    rows = (row for _, row in MEMBERS.scan(desk.state()) if Role.HOSPITAL in row.roles)
+    rows = (row for _, row in MEMBER_TABLE.scan(desk.state()) if Role.HOSPITAL in row.roles)
     known = {*desk.listed_places(), *(row.place for row in rows if not row.revoked)}
     below = sorted(each for each in known if place_covers(place, each))
     return say("did you mean {0}?", ", ".join(below[:5])) if below else ""
@@ -188,7 +188,7 @@ class Islands:
         desk, patient = self._node.desk, case.envelope.subject
         if self._node.opener.hand(patient) or not has_said_no(desk, patient):
             return False
-        no = last_no(desk, patient)
+        no = last_access_decline(desk, patient)
         return is_of_this_place(desk, case.author) or bool(no and case.envelope.hlc < no.hlc)
 
     def refuse_withdrawn(self, case: Entry) -> None:
@@ -261,7 +261,7 @@ class Islands:
         That depends on its ``phrase``, the patient's restricted diagnoses and its ``records``.
         """
         along = tuple(records)
-        return await decide_entry(
+        return await decide_entry_category(
             self._node,
             patient,
             text,
@@ -302,7 +302,7 @@ class Islands:
         self, decided: DecidedEntry[T], *, kind: str, key: CategoryKey, patient: bytes
     ) -> SealedDraft:
         """Encrypt a clinical letter, such as a referral, together with its privacy category."""
-        text = contents_of(decided)
+        text = categorised_contents(decided)
         raw = text if isinstance(text, bytes) else codec.encode(text)
         return self._seal(raw, kind=sealed_type(kind, decided), key=key, patient=patient)
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.searches import SEARCHES, AuditSearch
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
@@ -53,7 +53,7 @@ class CitedSearches:
         desk = self._node.desk
         if desk.counties or desk.asking.has_county:
             return False
-        return len({each.place for _, each in MEMBERS.scan(desk.state())}) < 2
+        return len({each.place for _, each in MEMBER_TABLE.scan(desk.state())}) < 2
 
     def _is_from_elsewhere(self, patient: bytes) -> bool:
         node, state = self._node, self._node.state()

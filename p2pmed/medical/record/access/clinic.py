@@ -17,19 +17,24 @@ from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.record.facilities import HOLDERS, FacilityKey, FacilityKeyRow, facility_keys
+from p2pmed.medical.record.facilities import (
+    KEY_HOLDER_TABLE,
+    FacilityKey,
+    FacilityKeyRow,
+    facility_keys,
+)
 from p2pmed.mesh.colleagues import (
     are_one_facility,
     began,
     facility_places,
     first_laptop,
-    is_dropped,
+    has_lost_admission,
     is_refused,
     is_refused_by_earlier,
     last_answer,
 )
-from p2pmed.mesh.expulsions import expulsions_of, is_put_out, rivals_of, valid_expulsions
-from p2pmed.mesh.membership import MEMBERS, incarnations, member
+from p2pmed.mesh.expulsions import expulsions_of, is_expelled, rivals_of, valid_expulsions
+from p2pmed.mesh.membership import MEMBER_TABLE, device_incarnations, member
 from p2pmed.mesh.pharmacies import is_only_pharmacy
 from p2pmed.mesh.successors import acts_as_device, is_or_succeeds
 
@@ -223,7 +228,7 @@ class Clinic:
         answer = last_answer(self._state, device, self.place)
         if answer is None or answer.key or expulsions_of(self._state, who):
             return False
-        marks = {row.opened_by for row in incarnations(self._state, device).values()}
+        marks = {row.opened_by for row in device_incarnations(self._state, device).values()}
         entries = filter(None, (self._desk.find(row.entry) for row in self.key_rows()))
         later = (e for e in entries if e.envelope.hlc > answer.hlc and e.author != device)
         is_named = any(not marks.isdisjoint(each.envelope.refs) for each in later)
@@ -239,7 +244,9 @@ class Clinic:
         return self._neighbours[device]
 
     def _at_place(self) -> Iterator[tuple[bytes, Member]]:
-        return ((key, row) for key, row in MEMBERS.scan(self._state) if row.place == self.place)
+        return (
+            (key, row) for key, row in MEMBER_TABLE.scan(self._state) if row.place == self.place
+        )
 
     @cached_property
     def _working(self) -> dict[bytes, Member]:
@@ -270,13 +277,13 @@ class Clinic:
     def has_key(self) -> bool:
         """Whether the device holds the newest key that counts at its place."""
         who, device = self._who, self._device
-        if who is None or is_dropped(self._state, device) or is_put_out(self._state, who):
+        if who is None or has_lost_admission(self._state, device) or is_expelled(self._state, who):
             return False
         return self._is_among(who, self._holders) and not self._stays_refused(device, who)
 
     def _given(self, row: FacilityKeyRow) -> frozenset[bytes]:
         """The key ids of the devices that got a key. The state has none for the earliest keys."""
-        if given := HOLDERS.get(self._state, row.entry):
+        if given := KEY_HOLDER_TABLE.get(self._state, row.entry):
             return frozenset(given.holders)
         entry, maker = self._desk.find(row.entry), member(self._state, row.author)
         body = self._desk.body(entry) if entry else None

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Invalid
-from p2pmed.functions.function import CLINICS
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.consent import Purpose
-from p2pmed.medical.record.patients import GRANTS, REGISTRATION_PURPOSE
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.medical.record.patients import GRANT_TABLE, REGISTRATION_PURPOSE
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 
 if TYPE_CHECKING:
     from p2pmed.medical.access_context import RecordAccess
@@ -27,7 +27,11 @@ LASTING: Final = (REGISTRATION_PURPOSE, Purpose.TREATMENT.value)
 
 def closed_places(state: Readable) -> frozenset[str]:
     """Places that had a clinic or hospital, and whose devices of these roles are all revoked."""
-    rows = [row for _, row in MEMBERS.scan(state) if not set(CLINICS).isdisjoint(row.roles)]
+    rows = [
+        row
+        for _, row in MEMBER_TABLE.scan(state)
+        if not set(CLINIC_DEVICE_ROLES).isdisjoint(row.roles)
+    ]
     return frozenset({row.place for row in rows} - {"", *(r.place for r in rows if not r.revoked)})
 
 
@@ -39,8 +43,10 @@ def is_at(state: Readable, device: bytes, places: Collection[str]) -> bool:
 
 def granted_at(state: Readable, places: Collection[str], prefix: bytes = b"") -> Iterator[bytes]:
     """Patients for whom one of ``places`` wrote a grant, and whose pseudonyms begin so."""
-    devices = {key for key, row in MEMBERS.scan(state) if row.place in places} if places else ()
-    rows = GRANTS.scan(state, prefix) if devices else ()
+    devices = (
+        {key for key, row in MEMBER_TABLE.scan(state) if row.place in places} if places else ()
+    )
+    rows = GRANT_TABLE.scan(state, prefix) if devices else ()
     return iter({(prefix + rest)[:16]: None for rest, row in rows if row.author in devices})
 
 

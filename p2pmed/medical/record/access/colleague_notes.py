@@ -14,7 +14,7 @@ from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.parties import shared_key
 from p2pmed.medical.record.facility_notes import (
-    NOTE,
+    FACILITY_NOTE_TYPE,
     FacilityNote,
     NoteText,
     logs_with_notes,
@@ -27,7 +27,7 @@ from p2pmed.mesh.pharmacies import is_only_pharmacy
 from p2pmed.values import Redacted, replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.functions.receipts import Receipt
@@ -120,7 +120,7 @@ async def submit_noted(
         return rows
 
     beside = sum(map(_may_move_stock, drafts))
-    is_noted = drafts and (beside or rows) and node.desk.knows(NOTE, 1)
+    is_noted = drafts and (beside or rows) and node.desk.knows(FACILITY_NOTE_TYPE, 1)
     shelf = node.hooks.shelf_notes(rows, beside) if is_noted else []
     notes = seal_notes(node.desk, shelf, others)
     every = [*notes, *(_behind(each, len(notes)) for each in drafts)]
@@ -184,13 +184,13 @@ def _notes_of(
     end, closed_ms = span.stop, read.closed_ms
     if read.next_seq >= end and not read.closed:
         return
-    keys = digest("name", b"".join(sorted(desk.secrets())))
+    keys = labelled_digest("name", b"".join(sorted(desk.secrets())))
     first, closed = max(read.next_seq, span.start), read.closed
     if closed and keys != read.keys:
         first, closed, closed_ms = max(closed[0], span.start), (), 0
     for start in range(first, end, ENTRIES_AT_ONCE):
         stop, batch = min(start + ENTRIES_AT_ONCE, end), []
-        for entry in [*desk.logs.of_kinds(log, start, stop, (NOTE,))]:
+        for entry in [*desk.logs.of_kinds(log, start, stop, (FACILITY_NOTE_TYPE,))]:
             if texts := _opened(node, entry):
                 batch += [(entry, each) for each in texts]
                 closed_ms = 0  # its author has new readers, and tells them again what waits

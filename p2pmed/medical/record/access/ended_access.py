@@ -15,7 +15,7 @@ from p2pmed.identity.sealing import public_key_id
 from p2pmed.medical.record.access.clinic import Clinic, clinic_of
 from p2pmed.medical.record.access.open_emergencies import is_loan
 from p2pmed.medical.record.consent import (
-    EPOCH_KEYS,
+    EPOCH_KEY_TABLE,
     EPOCHS,
     Grant,
     Purpose,
@@ -31,7 +31,7 @@ from p2pmed.medical.record.keys.colleague_keys import held_keys
 from p2pmed.medical.record.keys.lost_keys import lost_keys
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.patients import REGISTRATION_PURPOSE, SOURCES, patient_row
-from p2pmed.mesh.colleagues import JOINED, last_answer
+from p2pmed.mesh.colleagues import JOINED_FACILITY_TABLE, last_answer
 from p2pmed.mesh.departures import is_beyond_point, is_next_agreed
 from p2pmed.mesh.membership import member
 from p2pmed.values import Redacted
@@ -51,13 +51,13 @@ class CurrentDecline(Redacted, kw_only=True):
     """The grants in force that she has given the clinic since, each after its registration."""
 
 
-def last_no(desk: Desk, patient: bytes) -> Decline | None:
+def last_access_decline(desk: Desk, patient: bytes) -> Decline | None:
     """A person's latest ``access.decline`` for this clinic, if there is one."""
     return found[1] if (found := _last_no(desk, patient, desk.key)) else None
 
 
 def declined_as(desk: Desk, patient: bytes) -> bytes:
-    """The registration under which ``last_no`` is stored, or nothing."""
+    """The registration under which ``last_access_decline`` is stored, or nothing."""
     return found[0] if (found := _last_no(desk, patient, desk.key)) else b""
 
 
@@ -91,7 +91,11 @@ def _binds(desk: Desk, clinic: Clinic, no: Decline) -> bool:
     entry = desk.find(no.id)
     if entry and no.author not in clinic and is_beyond_point(state, entry):
         return is_next_agreed(state, entry)  # the revocations that came with it
-    joins = [each.hlc for _, each in JOINED.scan(state, no.author) if each.place == clinic.place]
+    joins = [
+        each.hlc
+        for _, each in JOINED_FACILITY_TABLE.scan(state, no.author)
+        if each.place == clinic.place
+    ]
     # A laptop of the same place belongs from its admission on, before its join has come.
     answer = None if joins else last_answer(state, no.author, clinic.place)
     admitted = clinic.admitted_at(no.author) if answer and answer.key else 0
@@ -175,7 +179,7 @@ def is_declined_since(desk: Desk, patient: bytes, place: str, referral: bytes) -
 
 def is_stopped(desk: Desk, patient: bytes, case: bytes) -> bool:
     """Whether an ``access.revoke`` names a patient's referral or consultation as its grant."""
-    rotated = (desk.find(name) for name, _ in EPOCH_KEYS.scan(desk.state(), patient))
+    rotated = (desk.find(name) for name, _ in EPOCH_KEY_TABLE.scan(desk.state(), patient))
     named = (each for each in rotated if each and case in each.envelope.refs)
     return any(getattr(desk.body(each), "grant", b"") == case for each in named)
 
@@ -186,7 +190,9 @@ def under_no(desk: Desk) -> list[bytes]:
     every = dict.fromkeys(
         e for name in declined_patients(state) for e in linked_pseudonyms(state, name)
     )
-    return [each for each in every if last_no(desk, each) and not is_erased(state, each)]
+    return [
+        each for each in every if last_access_decline(desk, each) and not is_erased(state, each)
+    ]
 
 
 def is_for_other_side(desk: Desk, grant: Grant) -> bool:
@@ -208,15 +214,15 @@ def has_said_no(desk: Desk, patient: bytes) -> bool:
     state = desk.state()
     if is_erased(state, patient):
         return False
-    if last_no(desk, patient):
+    if last_access_decline(desk, patient):
         return True
     first = (e.row for e in patient_grants(state, patient) if e.row.purpose == REGISTRATION_PURPOSE)
     revoked = {row.grantee for row in first if row.revoked}
     is_ours = bool(revoked) and not revoked.isdisjoint(clinic_of(desk).key_ids())
-    return is_ours and has_ended(desk, patient)
+    return is_ours and has_access_ended(desk, patient)
 
 
-def has_ended(desk: Desk, patient: bytes) -> bool:
+def has_access_ended(desk: Desk, patient: bytes) -> bool:
     """Whether the patient is erased, or ended a grant of this clinic and left it no other.
 
     It is false for a clinic that never had a grant, and works while the node is locked.
@@ -276,5 +282,5 @@ def revoking(desk: Desk) -> list[bytes]:
     return [
         each
         for each in dict.fromkeys(rotated)
-        if not is_erased(state, each) and has_ended(desk, each)
+        if not is_erased(state, each) and has_access_ended(desk, each)
     ]

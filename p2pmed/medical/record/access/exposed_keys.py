@@ -23,7 +23,7 @@ from p2pmed.medical.record.keys.key_custody import Holding
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.keys.lost_keys import LostKeys, lost_keys
 from p2pmed.medical.record.patients import CLINIC_MADE, PatientKeyRow, patient_keys
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.pharmacies import is_only_pharmacy
 from p2pmed.values import replace
 
@@ -144,14 +144,14 @@ class ExposedKeys:
 
     @cached_property
     def _devices(self) -> dict[bytes, Member]:
-        return {public_key_id(row.box_key): row for _, row in MEMBERS.scan(self._state)}
+        return {public_key_id(row.box_key): row for _, row in MEMBER_TABLE.scan(self._state)}
 
     def _clinic_at(self, place: str) -> Clinic | None:
         """A laptop that has left knows of no leavers there. Others write to both of two rivals."""
         own = clinic_of(self._desk)
         if own.place == place and (own.has_key or own.held_key()):
             return own
-        rows = MEMBERS.scan(self._state)
+        rows = MEMBER_TABLE.scan(self._state)
         working = (e for e, row in rows if row.place == place and _may_be_clinic(row))
         clinics = (clinic_of(self._desk, each) for each in working)
         found = next((each for each in clinics if not each.is_apart), None)

@@ -11,7 +11,7 @@ from p2pmed.functions.as_of import NewsGap
 from p2pmed.functions.receipts import Receipt
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.fhir.common_elements import is_void, status_of
+from p2pmed.medical.fhir.common_elements import is_void, resource_status
 from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, none_of
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import Resource
@@ -165,5 +165,5 @@ def _ended_by(gaps: Iterable[tuple[str, int]], day: str) -> list[tuple[str, int]
 def _is_answer(members: Mapping[str, Any], question: GapQuestion) -> bool:
     """Stopping one medicine, or "no food allergy", does not show that she was asked about all."""
     if question is GapQuestion.MEDICINES:
-        return status_of(members) == "active"
+        return resource_status(members) == "active"
     return not is_void(members) and none_of(members) in ("", ALL, TO_MEDICINES)

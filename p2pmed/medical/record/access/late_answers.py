@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.medical.record.access.clinic import clinic_of
-from p2pmed.medical.record.access.ended_access import has_said_no, last_no
+from p2pmed.medical.record.access.ended_access import has_said_no, last_access_decline
 from p2pmed.medical.record.access.medicine_names import open_category_keys
 from p2pmed.medical.record.keys.keyring import Category
 
@@ -28,7 +28,7 @@ def is_late_answer(node: RecordAccess, entry: Entry) -> bool:
     Only the laptop that recorded the no knows what had not arrived by then.
     """
     field = _CASE_FIELDS.get(entry.kind)
-    if field is None or (no := last_no(node.desk, entry.envelope.subject)) is None:
+    if field is None or (no := last_access_decline(node.desk, entry.envelope.subject)) is None:
         return False
     case, clinic = node.find(getattr(node.body(entry), field, b"")), clinic_of(node.desk)
     requester, answerer = (
@@ -51,7 +51,7 @@ def is_closed_by_no(node: RecordAccess, patient: bytes) -> bool:
 
 def late_answers(node: RecordAccess, patient: bytes) -> list[Entry]:
     """All of one registration's."""
-    if last_no(node.desk, patient) is None:
+    if last_access_decline(node.desk, patient) is None:
         return []
     with skipping_unreachable():
         return [each for each in node.desk.about(patient) if is_late_answer(node, each)]

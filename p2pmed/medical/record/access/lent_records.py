@@ -31,16 +31,21 @@ from p2pmed.medical.record.access.addenda import (
     quotes_in,
     seen_subject,
 )
-from p2pmed.medical.record.access.ended_access import last_no
+from p2pmed.medical.record.access.ended_access import last_access_decline
 from p2pmed.medical.record.access.guests import kept_keys, past_days
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.case_keys import RECORDS_MAX, RecordKey, open_case, record_key
 from p2pmed.medical.record.keys.category_keys import CategoryKey
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.patients import PatientRegister
-from p2pmed.medical.record.records import RecordAdd, RecordAmend, all_versions
-from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, REFERRALS, ReferralRow, ReferralSend
-from p2pmed.medical.record.unlinkable_notes import NOTE
+from p2pmed.medical.record.records import RecordAdd, RecordAmend, all_record_versions
+from p2pmed.medical.record.referrals import (
+    REFERRAL_PURPOSE,
+    REFERRAL_TABLE,
+    ReferralRow,
+    ReferralSend,
+)
+from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.mesh.membership import is_distrusted, member
 
@@ -121,8 +126,10 @@ class LentRecords:
     def was_referred_here(self, patient: bytes) -> bool:
         """Whether a referral came to this place since her last no to it, ended or not."""
         node = self._node
-        no, here = last_no(node.desk, patient), own_place(node.desk)
-        rows = () if is_erased(node.state(), patient) else REFERRALS.scan(node.state(), patient)
+        no, here = last_access_decline(node.desk, patient), own_place(node.desk)
+        rows = (
+            () if is_erased(node.state(), patient) else REFERRAL_TABLE.scan(node.state(), patient)
+        )
         sent = (node.find(name) for name, row in rows if row.place != here == row.to)
         return any(each and (no is None or each.envelope.hlc > no.hlc) for each in sent)
 
@@ -139,9 +146,11 @@ class LentRecords:
     def ends(self, patient: bytes) -> dict[bytes, int]:
         """The same, each with the moment at which it ends, or 0."""
         state = self._node.state()
-        rows = REFERRALS.scan(state, patient)
+        rows = REFERRAL_TABLE.scan(state, patient)
         found = {name: row.until for name, row in rows if self._is_open(row)}
-        if found and (no := last_no(self._node.desk, patient)):  # a later referral is her wish
+        if found and (
+            no := last_access_decline(self._node.desk, patient)
+        ):  # a later referral is her wish
             later = (e for e in map(self._node.find, found) if e and e.envelope.hlc > no.hlc)
             found = {each.id: found[each.id] for each in later}
         return {} if found and is_erased(state, patient) else found
@@ -160,7 +169,7 @@ class LentRecords:
     def sent(self, patient: bytes, referral: bytes) -> SentRecords | None:
         """The keys that a referral has brought so far, if this device is one of its parties."""
         node, held = self._node, self._case(patient, referral)
-        row = REFERRALS.get(node.state(), patient, referral) if held else None
+        row = REFERRAL_TABLE.get(node.state(), patient, referral) if held else None
         if held is None or row is None:
             return None
         if (stamp := (node.desk.logs.grown, node.state())) != self._sent_at:
@@ -183,7 +192,7 @@ class LentRecords:
 
     def quote_secrets(self, patient: bytes) -> Iterator[bytes]:
         """What the names are made of under which a patient's quoted entries were updated."""
-        for referral, _ in REFERRALS.scan(self._node.state(), patient):
+        for referral, _ in REFERRAL_TABLE.scan(self._node.state(), patient):
             if key := self.case_key(patient, referral):
                 quotes = self.quotes(patient, referral)
                 yield from (
@@ -193,7 +202,7 @@ class LentRecords:
     def quote_fates(self, patient: bytes, referral: bytes) -> list[Fate]:
         """What became of each entry that a referral's letter quotes."""
         node, key = self._node, self.case_key(patient, referral)
-        row = REFERRALS.get(node.state(), patient, referral)
+        row = REFERRAL_TABLE.get(node.state(), patient, referral)
         if key is None or row is None:
             return []
         return [fate_of_quote(node, e, key, row.place) for e in self.quotes(patient, referral)]
@@ -209,14 +218,18 @@ class LentRecords:
         """The notes that ``seen`` reads; none unless ``_case_keys`` has a key."""
         node, starts = self._node, range(0, len(items), RECORDS_MAX)
         notes = [Addendum((), None, tuple(items[at : at + RECORDS_MAX])) for at in starts]
-        keys = self._case_keys(patient) if node.desk.knows(NOTE, 1) else []
+        keys = self._case_keys(patient) if node.desk.knows(RECORD_NOTE_TYPE, 1) else []
         return [addendum_draft(node, seen_subject(key), key, e) for key in keys for e in notes]
 
     def _case_keys(self, patient: bytes) -> list[CategoryKey]:
         """Of the open referrals to this place, and after her no of the cases that it began."""
         node, referrals, requested = self._node, self.of_person(patient), list[CategoryKey]()
-        for name in linked_pseudonyms(node.state(), patient) if last_no(node.desk, patient) else ():
-            rows, here = REFERRALS.scan(node.state(), name), own_place(node.desk)
+        for name in (
+            linked_pseudonyms(node.state(), patient)
+            if last_access_decline(node.desk, patient)
+            else ()
+        ):
+            rows, here = REFERRAL_TABLE.scan(node.state(), name), own_place(node.desk)
             referrals += (
                 (name, e) for e, row in rows if is_at_facility(node.state(), here, row.place)
             )
@@ -228,7 +241,7 @@ class LentRecords:
         referrals = self.of_person(entry.envelope.subject) if entry.kind == "record.amend" else []
         if not referrals or self.key(entry):
             return False
-        versions = all_versions(self._node.state(), entry.id)
+        versions = all_record_versions(self._node.state(), entry.id)
         return any(each in self._keys(*referral) for referral in referrals for each in versions)
 
     def case_key(self, patient: bytes, referral: bytes) -> CategoryKey | None:
@@ -252,7 +265,7 @@ class LentRecords:
         node, state = self._node, self._node.state()
         sent = [
             (self._is_open(row), entry.envelope.hlc, name)
-            for name, row in REFERRALS.scan(state, patient)
+            for name, row in REFERRAL_TABLE.scan(state, patient)
             if self.takes_answers(row) and (entry := node.find(name))
         ]
         if not sent or is_erased(state, patient):
@@ -273,7 +286,7 @@ class LentRecords:
 
         It serves for as long as this place's records go back: a claim follows the discharge.
         """
-        rows = REFERRALS.scan(self._node.state(), patient)
+        rows = REFERRAL_TABLE.scan(self._node.state(), patient)
         accepted = [referral for referral, row in rows if row.accepted and self.takes_answers(row)]
         if not accepted or is_erased(self._node.state(), patient):
             return b""

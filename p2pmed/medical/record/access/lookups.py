@@ -13,7 +13,7 @@ from p2pmed.medical.record.access.parties import shared_key
 from p2pmed.medical.record.cards import cards_of
 from p2pmed.medical.record.facilities import facility_keys
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.patients import PATIENTS, patient_row
+from p2pmed.medical.record.patients import PATIENT_TABLE, patient_row
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import succession_refs
@@ -26,7 +26,7 @@ ENTRIES_A_SLICE: Final = 128
 
 def known(node: RecordAccess) -> list[bytes]:
     """The pseudonyms of all registered patients."""
-    return [pseudonym for pseudonym, _ in PATIENTS.scan(node.state())]
+    return [pseudonym for pseudonym, _ in PATIENT_TABLE.scan(node.state())]
 
 
 def about(node: RecordAccess, patient: bytes) -> list[Entry]:

@@ -13,7 +13,7 @@ from p2pmed.sentences import say
 
 
 @contextmanager
-def by_hand(
+def filing_as_chosen(
     *,
     close: Annotated[
         tuple[str, ...],

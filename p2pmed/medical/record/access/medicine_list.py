@@ -22,14 +22,14 @@ from p2pmed.medical.record.access.medicine_names import (
     naming_keys,
     open_category_keys,
 )
-from p2pmed.medical.record.consent import EPOCH_KEYS, AccessRevoke
+from p2pmed.medical.record.consent import EPOCH_KEY_TABLE, AccessRevoke
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
 from p2pmed.medical.record.keys.fresh_secrets import FRESH
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.named_things import next_unlinkable_names
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -70,13 +70,13 @@ def _registrations(node: RecordAccess, patient: bytes) -> Iterator[bytes]:
 def _is_missing_key(node: RecordAccess, patient: bytes) -> bool:
     state, opener = node.state(), node.opener
     held = {key.epoch for key in open_category_keys(node, patient, Category.MEDICATION)}
-    others = (name for name, row in EPOCH_KEYS.scan(state, patient) if row.epoch not in held)
+    others = (name for name, row in EPOCH_KEY_TABLE.scan(state, patient) if row.epoch not in held)
     if not held or any(_has_made_keys(node, each) for each in others):
         return True
     if not all(opener.fresh_keys.open(patient, each) for each in fresh_secrets(node, patient)):
         return True
     # Nothing shows which categories a referral shares, so any receiver may have used its key.
-    referrals = REFERRALS.scan(state, patient)
+    referrals = REFERRAL_TABLE.scan(state, patient)
     return not all(opener.lent_records.case_key(patient, name) for name, _ in referrals)
 
 
@@ -121,11 +121,11 @@ def _has_unanswered_name(node: RecordAccess, patient: bytes) -> bool:
 def _unsent_keys(node: RecordAccess, patient: bytes, keys: list[CategoryKey]) -> Iterator[bytes]:
     """The ids of the keys that were made here since the last news: no other place had them then."""
     state, opener = node.state(), node.opener
-    epochs = list(EPOCH_KEYS.scan(state, patient))
+    epochs = list(EPOCH_KEY_TABLE.scan(state, patient))
     sent = {row.epoch for name, row in epochs if _is_at_county(node, name)}
     unsent = {row.epoch for _, row in epochs} - sent - {0}
     yield from (key.key_id for key in keys if key.epoch in unsent)
-    for name, _ in REFERRALS.scan(state, patient):
+    for name, _ in REFERRAL_TABLE.scan(state, patient):
         if not _is_at_county(node, name) and (case := opener.lent_records.case_key(patient, name)):
             yield from (each.key_id for each in (case, *case.variants))
     yield from _unsent_derived(node, patient, keys)

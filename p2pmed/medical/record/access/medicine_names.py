@@ -14,12 +14,17 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 from p2pmed.errors import Denied, NotFound
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.record.access.ended_access import last_no
+from p2pmed.medical.record.access.ended_access import last_access_decline
 from p2pmed.medical.record.decided_entries import cannot_restrict
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
-from p2pmed.medical.record.named_things import NameUse, name_of, next_unlinkable_names, secrets_for
+from p2pmed.medical.record.named_things import (
+    UnlinkableNameUse,
+    name_of,
+    next_unlinkable_names,
+    secrets_for,
+)
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
@@ -72,14 +77,14 @@ def medicine_keys(node: RecordAccess, patient: bytes) -> Iterator[CategoryKey]:
     if current:
         yield current
     if own or current:
-        others = _keys_since_no if last_no(node.desk, patient) else case_keys
+        others = _keys_since_no if last_access_decline(node.desk, patient) else case_keys
         keys = others(node, patient)
         yield from (key for key in keys if not current or key.key_id != current.key_id)
 
 
 def case_keys(node: RecordAccess, patient: bytes) -> Iterator[CategoryKey]:
     """The keys of the patient's referrals to which this device, or the card here, is a party."""
-    for referral, _ in REFERRALS.scan(node.state(), patient):
+    for referral, _ in REFERRAL_TABLE.scan(node.state(), patient):
         if key := node.opener.lent_records.case_key(patient, referral):
             yield from (key, *key.variants)
 
@@ -87,7 +92,7 @@ def case_keys(node: RecordAccess, patient: bytes) -> Iterator[CategoryKey]:
 def _keys_since_no(node: RecordAccess, patient: bytes) -> Iterator[CategoryKey]:
     """As ``case_keys``: of a later referral to this place, or if her later grants cover one."""
     lent = node.opener.lent_records
-    for referral, _ in REFERRALS.scan(node.state(), patient):
+    for referral, _ in REFERRAL_TABLE.scan(node.state(), patient):
         if key := lent.case_key(patient, referral):
             needed = (Category.MEDICATION, node.hooks.referral_restriction(patient, referral))
             is_granted = all(
@@ -97,7 +102,7 @@ def _keys_since_no(node: RecordAccess, patient: bytes) -> Iterator[CategoryKey]:
                 yield from (key, *key.variants)
 
 
-def closed_keys(node: RecordAccess, patient: bytes) -> Iterator[CategoryKey]:
+def restricted_category_keys(node: RecordAccess, patient: bytes) -> Iterator[CategoryKey]:
     """As ``open_category_keys``, for all categories of secrets."""
     for category in sorted(RESTRICTED_CATEGORIES):
         yield from open_category_keys(node, patient, category)
@@ -134,11 +139,15 @@ def entries_under_names(
             return
 
 
-def naming_keys(node: RecordAccess, patient: bytes) -> Iterator[tuple[NameUse, CategoryKey]]:
+def naming_keys(
+    node: RecordAccess, patient: bytes
+) -> Iterator[tuple[UnlinkableNameUse, CategoryKey]]:
     """Each use of names, with each of the patient's open keys that gives them."""
-    for use in NameUse:
+    for use in UnlinkableNameUse:
         cases = case_keys(node, patient) if use.category is Category.MEDICATION else ()
-        closed = closed_keys(node, patient) if use is NameUse.TRIAL else ()  # its title is public
+        closed = (
+            restricted_category_keys(node, patient) if use is UnlinkableNameUse.TRIAL else ()
+        )  # its title is public
         yield from (
             (use, key)
             for key in (*open_category_keys(node, patient, use.category), *cases, *closed)
@@ -153,7 +162,7 @@ def secrets_used(node: RecordAccess, patient: bytes) -> Iterator[bytes]:
         ):
             if entries:
                 yield secrets_for(use, key, patient, number)[0]
-            if entries and use is NameUse.PRESCRIPTION:
+            if entries and use is UnlinkableNameUse.PRESCRIPTION:
                 secrets = (secret_aside(each, name) for each in medicine_keys(node, patient))
                 yield from (each for each in secrets if any(node.desk.about(name_of(each))))
     yield from node.opener.lent_records.quote_secrets(patient)

@@ -21,7 +21,7 @@ from p2pmed.medical.record.emergency import EMERGENCIES, EmergencyRow, emergency
 from p2pmed.medical.record.emergency_requests import EMERGENCY_REQUESTS
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.medical.record.vault.face import KeptTogether, Vault
-from p2pmed.mesh.expulsions import is_put_out
+from p2pmed.mesh.expulsions import is_expelled
 from p2pmed.mesh.membership import member
 
 _Broken = tuple[bytes, dict[bytes, KeptTogether], tuple[bytes, ...]]
@@ -116,7 +116,7 @@ class Glass:
     def _is_put_out(self) -> bool:
         """Whether this laptop was put out. New entries still go to its clinic's emergency key."""
         me = member(self._desk.state(), self._desk.key)
-        return me is not None and is_put_out(self._desk.state(), me)
+        return me is not None and is_expelled(self._desk.state(), me)
 
     def allows(self, patient: bytes, grant: Grant) -> bool:
         """Whether one of this device's grants may be used: a loan only within its emergency."""

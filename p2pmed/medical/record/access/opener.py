@@ -52,7 +52,7 @@ from p2pmed.medical.record.access.read_notices import Opening
 from p2pmed.medical.record.access.request import Request, amend, request, requesting
 from p2pmed.medical.record.access.role_limit import require_role_for, role_limit
 from p2pmed.medical.record.access.shared_wraps import SharedWraps
-from p2pmed.medical.record.consent import EPOCH_KEYS, Grant, Purpose, active_grants
+from p2pmed.medical.record.consent import EPOCH_KEY_TABLE, Grant, Purpose, active_grants
 from p2pmed.medical.record.consent import patient_grants as all_grants
 from p2pmed.medical.record.drafts import wraps_in
 from p2pmed.medical.record.erasure_rules import is_erased
@@ -76,13 +76,13 @@ from p2pmed.medical.record.records import (
     RecordReseal,
     SealBinding,
     SealedContent,
-    later_versions,
+    later_record_versions,
     record_row,
     reseals,
 )
 from p2pmed.medical.record.sealed_body import body_key, open_bodies, open_body_with
 from p2pmed.medical.record.vault.face import KeptBox, KeptTogether
-from p2pmed.mesh.colleagues import facility_places, is_dropped
+from p2pmed.mesh.colleagues import facility_places, has_lost_admission
 from p2pmed.mesh.membership import is_distrusted, member
 from p2pmed.values import Redacted, replace
 
@@ -371,7 +371,7 @@ class Opener:
         self, state: Readable, me: Member | None
     ) -> list[tuple[str, FacilityKeyRow]]:
         """The keys of this device's facility and of the places that moved into it, by place."""
-        if me is None or not me.place or me.revoked or is_dropped(state, self._node.key):
+        if me is None or not me.place or me.revoked or has_lost_admission(state, self._node.key):
             return []
         return [
             (at, row) for at in facility_places(state, me.place) for row in facility_keys(state, at)
@@ -434,7 +434,7 @@ class Opener:
         if self.is_beyond_card(patient):
             raise Denied("this card belongs to another registration")
         grants, limits = self.grants(patient), self.limits(patient)
-        epochs = [name for name, _ in EPOCH_KEYS.scan(state, patient)]
+        epochs = [name for name, _ in EPOCH_KEY_TABLE.scan(state, patient)]
         fresh = secret_entries(state, patient)
         lent = self.hand(patient), [category for category, _ in self._passphrases(patient)]
         if request().lasting and patient not in self._held:
@@ -519,7 +519,7 @@ class Opener:
     def ring_of(self, patient: bytes, grants: Sequence[Grant]) -> KeyRing:
         """The keys that ``grants`` gave, in force or not; the caller decides what they may open."""
         state = self._node.state()
-        epochs = [name for name, _ in EPOCH_KEYS.scan(state, patient)]
+        epochs = [name for name, _ in EPOCH_KEY_TABLE.scan(state, patient)]
         return self._unwrapped(state, patient, grants, epochs, {})
 
     def _keep(self, patient: bytes, held: _Held) -> None:
@@ -702,7 +702,7 @@ class Opener:
         if (row := record_row(state, entry.id)) is None or not row.superseded_by:
             return False
         is_clinical = self._filed_in(entry, ring) not in (None, Category.DEMOGRAPHICS)
-        for later in filter(None, map(self._node.find, later_versions(state, entry.id)[1:])):
+        for later in filter(None, map(self._node.find, later_record_versions(state, entry.id)[1:])):
             if self._filed_in(later, ring) is not None:
                 continue
             body = self.bodies.of(later)

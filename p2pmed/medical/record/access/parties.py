@@ -18,9 +18,9 @@ from p2pmed.medical.record.access.clinic import Clinic, clinic_of
 from p2pmed.medical.record.consent import patient_grants
 from p2pmed.medical.record.emergency import emergency_keys, emergency_of
 from p2pmed.medical.record.facilities import facility_keys, facility_of_key
-from p2pmed.mesh.colleagues import is_at_facility, is_dropped, rightful
-from p2pmed.mesh.expulsions import is_put_out
-from p2pmed.mesh.membership import MEMBERS, is_distrusted, member, revocation_of
+from p2pmed.mesh.colleagues import has_lost_admission, is_at_facility, rightful
+from p2pmed.mesh.expulsions import is_expelled
+from p2pmed.mesh.membership import MEMBER_TABLE, is_distrusted, member, revocation_of
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic, pharmacies_beside_clinic
 from p2pmed.sentences import say
 
@@ -63,14 +63,14 @@ def claimants(desk: Desk, place: str, *, besides: bytes = b"") -> dict[bytes, Me
     """
     found = {
         device: row
-        for device, row in MEMBERS.scan(desk.state())
+        for device, row in MEMBER_TABLE.scan(desk.state())
         if row.place == place and not row.revoked and not CARE_ROLES.isdisjoint(row.roles)
     }
     found = _without_pharmacies(desk, found)
     found = {
         key: row
         for key, row in found.items()
-        if key != besides and not is_dropped(desk.state(), key)
+        if key != besides and not has_lost_admission(desk.state(), key)
     }
     if len(found) < 2:
         return found
@@ -125,7 +125,7 @@ def is_emergency_key_old(desk: Desk) -> bool:
 def _last_theft(desk: Desk, clinic: Clinic) -> int:
     """When a laptop of a clinic was last revoked as untrusted, by the hybrid clock; else 0."""
     state = desk.state()
-    there = (each for each, row in MEMBERS.scan(state) if row.place == clinic.place)
+    there = (each for each, row in MEMBER_TABLE.scan(state) if row.place == clinic.place)
     stolen = (each for each in there if is_distrusted(state, each) and clinic.had(each))
     revocations = filter(None, (desk.find(revocation_of(state, each)) for each in stolen))
     return max((each.envelope.hlc for each in revocations), default=0)
@@ -163,7 +163,7 @@ def refuse_leaver(desk: Desk, patient: bytes = b"") -> None:
     It is for what an administrator could not make good later: the clinic would lack its keys.
     """
     state = desk.state()
-    if (me := member(state, desk.key)) is None or not is_put_out(state, me):
+    if (me := member(state, desk.key)) is None or not is_expelled(state, me):
         return
     rows = patient_grants(state, patient) if patient else ()
     if not patient or any(facility_of_key(state, each.row.grantee) == me.place for each in rows):

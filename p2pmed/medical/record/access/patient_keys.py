@@ -97,7 +97,7 @@ def speaking_for(
 
 
 @contextlib.contextmanager
-def at_hand(
+def opened_by_card(
     node: RecordAccess, patient: bytes, card: UnlockedKeys | None
 ) -> Iterator[UnlockedKeys | None]:
     """While the block runs, the patient's record opens to the card that is here, if one is.

@@ -24,7 +24,7 @@ from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.patients import PATIENT_KEYS, patient_row
 from p2pmed.medical.record.person import Version, put_together, versions_of
-from p2pmed.medical.record.records import first_version, later_versions
+from p2pmed.medical.record.records import first_record_version, later_record_versions
 from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
@@ -86,7 +86,7 @@ class People:
         if not locked:
             return False
         shown = {each.id for each, _ in self.versions(patient) if not each.retracted}
-        return any(shown.isdisjoint(later_versions(state, each.id)) for each in locked)
+        return any(shown.isdisjoint(later_record_versions(state, each.id)) for each in locked)
 
     def category(self, patient: bytes) -> Category:
         """The privacy category in which a patient's details are encrypted: that of the
@@ -122,7 +122,7 @@ class People:
             return entry is not None and entry.kind == "patient.register"
         state = self._node.state()
         row = patient_row(state, entry.envelope.subject)
-        return row is not None and first_version(state, entry.id) == row.entry
+        return row is not None and first_record_version(state, entry.id) == row.entry
 
     # --- what it says -------------------------------------------------------------------------
 
@@ -182,7 +182,7 @@ class People:
     async def listed(self, patients: Iterable[bytes]) -> dict[bytes, bytes | None]:
         """As ``details``, for the lines of a list: the audit entry names none of them."""
         histories = self.lives(patients)
-        async with self._node.reader.reading(entries_in(histories)):
+        async with self._node.reader.reading(entries_of_histories(histories)):
             return {patient: await self.brief(history) for patient, history in histories.items()}
 
     async def must_live(self, patient: bytes) -> None:
@@ -216,7 +216,7 @@ class People:
             [histories] if unnamed else ({one: history} for one, history in histories.items())
         ):
             with reads_to("list" if unnamed else "show"):
-                async with node.reader.reading(entries_in(some)):
+                async with node.reader.reading(entries_of_histories(some)):
                     for one, history in some.items():
                         reported[one] = describe_person(await self.brief(history) or b"{}")["died"]
         found = ((each, max((reported[e] for e in some), key=len)) for each, some in linked.items())
@@ -299,7 +299,7 @@ def _briefly(versions: Opened) -> bytes | None:
     return raw and without_files(raw)
 
 
-def entries_in(histories: Mapping[bytes, Life]) -> list[Entry]:
+def entries_of_histories(histories: Mapping[bytes, Life]) -> list[Entry]:
     """All that is opened to read ``histories``: for ``node.reader.reading``."""
     return [entry for history in histories.values() for _, entry in history]
 

@@ -21,8 +21,8 @@ from p2pmed.medical.record.access.addenda import (
 )
 from p2pmed.medical.record.keys.category_keys import CategoryKey
 from p2pmed.medical.record.links import linked_pseudonyms, links_of
-from p2pmed.medical.record.records import all_versions
-from p2pmed.medical.record.unlinkable_notes import NOTE
+from p2pmed.medical.record.records import all_record_versions
+from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
@@ -60,7 +60,7 @@ def copy_drafts(
 ) -> list[Draft]:
     """The notes with ``copies``, under a pseudonym or a quote's name."""
     batches, space = list[list[EntryCopy]](), 0
-    for copy in filter(fits_a_note, copies if node.desk.knows(NOTE, 1) else ()):
+    for copy in filter(fits_a_note, copies if node.desk.knows(RECORD_NOTE_TYPE, 1) else ()):
         if (size := len(codec.encode(copy))) > space:
             batches.append([])
             space = NOTE_BYTES_MAX
@@ -108,7 +108,7 @@ def current_copies(
         if outcome is EntryOutcome.CORRECTED:  # a sender's older laptop writes no new copy
             later = copies_under(node, quote.subject(key), key, sender)
             now = [later[each] for each in versions if each in later] or now
-        same = (e for one in versions or [record] for e in all_versions(node.state(), one))
+        same = (e for one in versions or [record] for e in all_record_versions(node.state(), one))
         is_gone = outcome in (EntryOutcome.WITHDRAWN, EntryOutcome.WITHHELD)
         is_gone |= update.outcome is EntryOutcome.AWAITED  # its new value will never come
         is_gone |= _is_unlinked(node, patient, first.registration)

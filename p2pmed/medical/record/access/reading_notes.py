@@ -17,9 +17,9 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.medical.record.consent import patient_grants
-from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.patients import PATIENT_TABLE
 from p2pmed.medical.record.searches import NOTE_STEP, AuditSearch, Note, TagKey, day_key, note_for
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.wire import cbor
 
 if TYPE_CHECKING:
@@ -83,7 +83,7 @@ class ReadingNotes:
         found = []
         for at in range(NOTE_STEP, len(note), 2 * NOTE_STEP):
             start = note[at : at + _PSEUDONYM_BYTES]
-            known = [start + rest for rest, _ in PATIENTS.scan(state, start)]
+            known = [start + rest for rest, _ in PATIENT_TABLE.scan(state, start)]
             count = int.from_bytes(note[at + _PSEUDONYM_BYTES : at + 2 * NOTE_STEP])
             found.append((known[0] if len(known) == 1 else b"", count))
         return found or [(b"", int.from_bytes(note))]
@@ -110,7 +110,7 @@ class ReadingNotes:
             me = member(state := node.state(), node.key)
             found = [
                 each
-                for _, each in MEMBERS.scan(state)
+                for _, each in MEMBER_TABLE.scan(state)
                 if me and not each.revoked and not OVERSEER_ROLES.isdisjoint(each.roles)
                 if place_covers(each.place, me.place)
             ]

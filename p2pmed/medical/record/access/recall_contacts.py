@@ -18,7 +18,11 @@ from p2pmed.functions.hooks import Erased
 from p2pmed.functions.local import LocalTable
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.record.access.ended_access import declined_as, has_ended, last_no
+from p2pmed.medical.record.access.ended_access import (
+    declined_as,
+    has_access_ended,
+    last_access_decline,
+)
 from p2pmed.medical.record.declines import AccessDecline, declined_patients
 from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.names.name_spelling import may_be_one_birth, name_words
@@ -104,11 +108,15 @@ def closed_sheets(node: RecordAccess, patient: bytes) -> tuple[bytes, ...]:
 def kept_bills(node: RecordAccess, patient: bytes) -> tuple[KeptBill, ...]:
     """The bills that were open at a patient's latest decline, unless she has granted again."""
     kept = _kept(node, patient)
-    return kept.bills if kept and kept.bills and has_ended(node.desk, patient) else ()
+    return kept.bills if kept and kept.bills and has_access_ended(node.desk, patient) else ()
 
 
 def _kept(node: RecordAccess, patient: bytes) -> KeptAfterDecline | None:
-    no = last_no(node.desk, patient) if declined_as(node.desk, patient) == patient else None
+    no = (
+        last_access_decline(node.desk, patient)
+        if declined_as(node.desk, patient) == patient
+        else None
+    )
     entry = node.find(no.id) if no else None
     if entry is None or entry.is_blank or not isinstance(body := node.body(entry), AccessDecline):
         return None
@@ -164,7 +172,7 @@ def _with_copies(node: RecordAccess) -> Iterable[bytes]:
 
 def _opened(node: RecordAccess, patient: bytes) -> Contact | None:
     sealed, kept = CONTACTS.get(node.desk.disk, patient), _kept(node, patient)
-    if not (sealed or kept) or not has_ended(node.desk, patient):
+    if not (sealed or kept) or not has_access_ended(node.desk, patient):
         return None
     if kept and not (sealed and kept.wants_calls):
         return next(iter(kept.contact), None)

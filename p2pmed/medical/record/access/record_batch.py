@@ -25,7 +25,12 @@ from p2pmed.medical.record.access.colleague_notes import PlainNote, submit_noted
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.gap_cautions import note_answers
 from p2pmed.medical.record.access.medicine_names import open_category_keys
-from p2pmed.medical.record.access.record_category import as_chosen, by_words, decide, record_sealer
+from p2pmed.medical.record.access.record_category import (
+    by_words,
+    decide_categories,
+    record_sealer,
+    with_chosen_category,
+)
 from p2pmed.medical.record.access.refiled_categories import as_refiled, current_category
 from p2pmed.medical.record.access.returned_records import correction, result_drafts, returned_entry
 from p2pmed.medical.record.consent import EPOCHS
@@ -142,7 +147,7 @@ class RecordBatch:
         self.resources.append(raw)
         self.filed.append(resource)
         # Sealed now, so that a missing key is known at once; ``write`` decides the category.
-        step = _Sealing(as_chosen(resource, resource.category), instead, reason)
+        step = _Sealing(with_chosen_category(resource, resource.category), instead, reason)
         self._drafts += self._sealed(step)
         self._steps.append(step)
         self._ends.append(len(self._drafts) - 1)
@@ -196,7 +201,9 @@ class RecordBatch:
         """Give each resource its final category, and seal again if that or the keys changed."""
         sealed = [each.resource for each in self._steps if isinstance(each, _Sealing)]
         given = [Resource(**asdict(each)) for each in sealed]
-        self.filed = await decide(self._node, self._patient, given, goes_back=self._way_back())
+        self.filed = await decide_categories(
+            self._node, self._patient, given, goes_back=self._way_back()
+        )
         self.on_decided()
         if self.filed == sealed and self._keys_now() == self._keys:
             return

@@ -3,8 +3,8 @@
 A resource by itself says only part of it (``fhir/categories.py``). It is also restricted if it
 repeats a diagnosis that somebody restricted by hand, derives from a restricted order, result or
 panel (``fhir/derived_findings.py``), or has a restricted origin (``patient/chart/inheritance.py``).
-``decide`` adds all three, and every sealer refuses a resource that has not passed it.
- ``decide_entry`` does the same for entries with a key of their own. Readers go by the
+``decide_categories`` adds all three, and every sealer refuses a resource that has not passed it.
+ ``decide_entry_category`` does the same for entries with a key of their own. Readers go by the
 sealed category. Implements ``spec/clinical.md``, "Restricting by hand".
 """
 
@@ -22,22 +22,26 @@ from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.labels import (
     LEFT_OPEN,
     is_left_open,
-    kept_as,
     labelled_category,
     labels_in,
+    with_category_label,
     with_label,
 )
 from p2pmed.medical.fhir.resources import Resource
-from p2pmed.medical.fhir.secrecy import RestrictedWords, secret_in, with_restriction_choices
+from p2pmed.medical.fhir.secrecy import (
+    RestrictedWords,
+    restricted_category_in,
+    with_restriction_choices,
+)
 from p2pmed.medical.practice import as_registered
 from p2pmed.medical.record.access.colleague_notes import DISPENSING_BYTES_MIN
 from p2pmed.medical.record.access.medicine_names import sealing_key
 from p2pmed.medical.record.access.refiled_categories import current_category
 from p2pmed.medical.record.decided_entries import DecidedEntry
-from p2pmed.medical.record.origins import origin_in, with_origin
+from p2pmed.medical.record.origins import resource_origin, with_origin
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import RecordDraft, record_row, seal_record
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.request import running_call
 from p2pmed.values import asdict, replace
 
@@ -55,7 +59,7 @@ class DecidedResource(Resource):
     """A FHIR resource with its final privacy category, ready for encryption."""
 
 
-def as_chosen(resource: Resource, category: Category) -> DecidedResource:
+def with_chosen_category(resource: Resource, category: Category) -> DecidedResource:
     """Give a FHIR resource the privacy category that its author chose, whatever its content."""
     return DecidedResource(**{**asdict(resource), "category": category})
 
@@ -65,11 +69,11 @@ def by_words(resource: Resource, words: RestrictedWords) -> Resource:
     if not words.words or resource.category in RESTRICTED_CATEGORIES or _is_exempt(resource):
         return resource
     with words.in_force():
-        found = secret_in(parse_json(resource.raw, "record"))
+        found = restricted_category_in(parse_json(resource.raw, "record"))
     return replace(resource, category=found) if found else resource
 
 
-async def decide(
+async def decide_categories(
     node: RecordAccess, patient: bytes, resources: Sequence[Resource], *, goes_back: bytes = b""
 ) -> list[Resource]:
     """Assign the final access category to resources that are written together for one patient.
@@ -129,7 +133,7 @@ def _may_inherit(node: RecordAccess, patient: bytes, resources: Sequence[Resourc
         return False
     if any(each.category in RESTRICTED_CATEGORIES or b'"order"' in each.raw for each in resources):
         return True
-    return any(REFERRALS.scan(node.state(), patient)) or node.restricted.has_any(patient)
+    return any(REFERRAL_TABLE.scan(node.state(), patient)) or node.restricted.has_any(patient)
 
 
 def answers_restricted(node: RecordAccess, patient: bytes) -> bool:
@@ -149,9 +153,11 @@ def _can_seal(node: RecordAccess, patient: bytes, category: Category) -> bool:
 def _as_heir(resource: Resource, category: Category, referral: bytes) -> DecidedResource:
     """A diagnosis names the referral that restricts it, or it would pass for somebody's choice."""
     if resource.type == "Condition" and referral:
-        origin = replace(origin_in(parse_json(resource.raw, "record")), event="", referral=referral)
+        origin = replace(
+            resource_origin(parse_json(resource.raw, "record")), event="", referral=referral
+        )
         resource = replace(resource, raw=with_origin(resource.raw, origin))
-    return as_chosen(resource, category)
+    return with_chosen_category(resource, category)
 
 
 async def _by_content(
@@ -200,7 +206,7 @@ def _judged(
         with RestrictedWords.joined(words.values()).in_force():
             found = as_closed_as_sources(found, find)
     return [
-        given if isinstance(given, DecidedResource) else as_chosen(given, now.category)
+        given if isinstance(given, DecidedResource) else with_chosen_category(given, now.category)
         for (_, given), now in zip(written, found, strict=True)
     ]
 
@@ -210,10 +216,10 @@ async def _with_origins(
 ) -> list[tuple[bytes, Resource]]:
     """Let each new diagnosis of a referred patient name the one that it continues, if any.
 
-    That is done here, since every way of writing a resource passes ``decide``.
+    That is done here, since every way of writing a resource passes ``decide_categories``.
     """
     found = list[tuple[bytes, Resource]]()
-    is_referred = cache(lambda who: any(True for _ in REFERRALS.scan(node.state(), who)))
+    is_referred = cache(lambda who: any(True for _ in REFERRAL_TABLE.scan(node.state(), who)))
     for who, each in written:
         is_new = each.type == "Condition" and not isinstance(each, DecidedResource)
         if is_new and is_referred(who):
@@ -224,7 +230,7 @@ async def _with_origins(
     return found
 
 
-async def decide_entry[ContentsT](
+async def decide_entry_category[ContentsT](
     node: RecordAccess,
     patient: bytes,
     contents: ContentsT,
@@ -252,7 +258,7 @@ async def decide_entry[ContentsT](
 
 def _as_it_is(resource: Resource) -> Resource:
     is_decided = isinstance(resource, DecidedResource)
-    return resource if is_decided else as_chosen(resource, resource.category)
+    return resource if is_decided else with_chosen_category(resource, resource.category)
 
 
 async def _stored_sources(
@@ -276,11 +282,13 @@ def _is_exempt(resource: Resource) -> bool:
 def must_be_decided(resource: Resource, *, always: bool = False) -> None:
     """Raise ``TypeError`` if a resource's access category has not been decided yet.
 
-    ``decide`` and ``as_chosen`` decide it.
+    ``decide_categories`` and ``with_chosen_category`` decide it.
     A Patient and the types that are not FHIR's need no decision, unless ``always``.
     """
     if not isinstance(resource, DecidedResource) and (always or not _is_exempt(resource)):
-        raise TypeError(f"a {resource.type} is sealed only after `decide` has given its category")
+        raise TypeError(
+            f"a {resource.type} is sealed only after `decide_categories` has given its category"
+        )
 
 
 def record_sealer(
@@ -328,7 +336,9 @@ def carrying(raw: bytes, category: Category | None) -> bytes:
     carried = _carried(members)
     if carried is decided or labelled_category(labels_in(members)):
         return raw
-    return encode_json(kept_as(members, decided) if decided else with_label(members, LEFT_OPEN))
+    return encode_json(
+        with_category_label(members, decided) if decided else with_label(members, LEFT_OPEN)
+    )
 
 
 def carried_category(raw: bytes) -> Category | None:
@@ -343,4 +353,4 @@ def _carried(members: Mapping[str, Any]) -> Category | None:
     if (labelled := labelled_category(labels_in(members))) or is_left_open(members):
         return labelled
     with with_restriction_choices():  # no reader's choice changes it
-        return secret_in(members)
+        return restricted_category_in(members)

@@ -14,12 +14,12 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
-from p2pmed.medical.record.access.ended_access import last_no
+from p2pmed.medical.record.access.ended_access import last_access_decline
 from p2pmed.medical.record.access.medicine_names import (
-    closed_keys,
     entries_under_names,
     medicine_keys,
     open_category_keys,
+    restricted_category_keys,
 )
 from p2pmed.medical.record.access.opener import REFILED
 from p2pmed.medical.record.category_changes import (
@@ -33,17 +33,17 @@ from p2pmed.medical.record.category_changes import (
     seal_filing,
 )
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
-from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
+from p2pmed.medical.record.named_things import UnlinkableNameUse, next_unlinkable_names
 from p2pmed.medical.record.origins import FINISHED
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import (
     RecordAmend,
-    all_versions,
+    all_record_versions,
     amendments,
-    first_version,
-    later_versions,
+    first_record_version,
+    later_record_versions,
 )
-from p2pmed.medical.record.unlinkable_notes import NOTE
+from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.mesh.membership import member
 
 if TYPE_CHECKING:
@@ -54,7 +54,7 @@ if TYPE_CHECKING:
 
 def refilings(node: RecordAccess, records: Iterable[bytes]) -> list[Entry]:
     """The versions by which these records were closed or opened by hand, the oldest first."""
-    later = (each for one in records for each in later_versions(node.state(), one)[1:])
+    later = (each for one in records for each in later_record_versions(node.state(), one)[1:])
     found = (each for each in map(node.find, later) if each and _is_refiling(node, each))
     return sorted(found, key=lambda each: (each.envelope.hlc, each.id))
 
@@ -81,7 +81,7 @@ def current_category(node: RecordAccess, record: bytes) -> Category | None:
     one. A record that was closed with a key that this device lacks counts as closed.
     """
     state = node.state()
-    versions = list(filter(None, map(node.find, all_versions(state, record))))
+    versions = list(filter(None, map(node.find, all_record_versions(state, record))))
     for entry in versions:
         if not amendments(state, entry.id):
             newest = lookups.category_of(node, entry)
@@ -94,7 +94,7 @@ def current_category(node: RecordAccess, record: bytes) -> Category | None:
 
 def writers(node: RecordAccess, record: bytes) -> set[bytes]:
     """The people who wrote a record's versions; closing or opening it does not count."""
-    versions = filter(None, map(node.find, all_versions(node.state(), record)))
+    versions = filter(None, map(node.find, all_record_versions(node.state(), record)))
     return {each.envelope.actor for each in versions if not _is_refiling(node, each)}
 
 
@@ -139,20 +139,24 @@ def closed_since(node: RecordAccess, patient: bytes, copy: Entry, since_ms: int)
     state, made, found = node.state(), copy.envelope.hlc, []
     for entry in node.desk.about(patient):
         if entry.envelope.hlc > made and _is_refiling(node, entry):
-            first = node.find(first_version(state, entry.id))
+            first = node.find(first_record_version(state, entry.id))
             is_source = first and since_ms << 16 <= first.envelope.hlc < made
             if first and is_source and _same_place(node, first, copy):
-                category = lookups.category_of(node, node.find(later_versions(state, entry.id)[-1]))
+                category = lookups.category_of(
+                    node, node.find(later_record_versions(state, entry.id)[-1])
+                )
                 found += (
                     [category is not None] if category in (None, *RESTRICTED_CATEGORIES) else []
                 )
     return found
 
 
-def _naming_keys(node: RecordAccess, patient: bytes) -> Iterator[tuple[NameUse, CategoryKey]]:
+def _naming_keys(
+    node: RecordAccess, patient: bytes
+) -> Iterator[tuple[UnlinkableNameUse, CategoryKey]]:
     for key in medicine_keys(node, patient):
-        yield from ((NameUse.PRESCRIPTION, key), (NameUse.PACK, key))
-    for use in (NameUse.APPOINTMENT, NameUse.TRIAL, NameUse.REACTION):
+        yield from ((UnlinkableNameUse.PRESCRIPTION, key), (UnlinkableNameUse.PACK, key))
+    for use in (UnlinkableNameUse.APPOINTMENT, UnlinkableNameUse.TRIAL, UnlinkableNameUse.REACTION):
         yield from ((use, key) for key in open_category_keys(node, patient, use.category))
 
 
@@ -228,14 +232,14 @@ async def file_for_this_place(
     keys = (
         open_category_keys(node, patient, to)
         if to in RESTRICTED_CATEGORIES
-        else closed_keys(node, patient)
+        else restricted_category_keys(node, patient)
     )
     if (key := next(keys, None)) is None:
         raise Denied(
             "this computer has no access to that part of the patient's record",
             hint="ask the patient for access",
         )
-    filing = OwnFiling(to, first_version(node.state(), record))
+    filing = OwnFiling(to, first_record_version(node.state(), record))
     body = seal_filing(filing, key, OWN_VIEW + patient, node.desk.entropy)
     draft = Draft(body=body, subject=patient, refs=lookups.refs(node, patient))
     return (await node.submit_drafts([draft]))[0]
@@ -246,7 +250,7 @@ def own_filings(
 ) -> Iterator[OwnFiling]:
     """What this facility's refilings among ``records`` say of others' entries, the oldest first."""
     entries = sorted(filter(None, map(node.find, records)), key=lambda e: (e.envelope.hlc, e.id))
-    keys = list(closed_keys(node, patient)) if entries else []
+    keys = list(restricted_category_keys(node, patient)) if entries else []
     for entry in filter(clinic_of(node.desk).wrote, entries):
         if not isinstance(body := node.body(entry), RecordRefile):
             continue
@@ -257,14 +261,20 @@ def own_filings(
 
 def is_shut(node: RecordAccess, patient: bytes, entry: Entry) -> bool:
     """Whether it was closed to this device; the place that wrote it reads it until her no."""
-    if entry.kind == NOTE:  # how a prescription was stopped repeats its medicine
-        about = (each for each in map(node.find, entry.envelope.refs) if each and each.kind != NOTE)
+    if entry.kind == RECORD_NOTE_TYPE:  # how a prescription was stopped repeats its medicine
+        about = (
+            each
+            for each in map(node.find, entry.envelope.refs)
+            if each and each.kind != RECORD_NOTE_TYPE
+        )
         if any(is_shut(node, patient, each) for each in about):
             return True
     filing = filing_of(node, patient, entry)
     if filing is None or filing.category not in RESTRICTED_CATEGORIES:
         return False
-    is_ours = clinic_of(node.desk).wrote(first_of(node, entry)) and not last_no(node.desk, patient)
+    is_ours = clinic_of(node.desk).wrote(first_of(node, entry)) and not last_access_decline(
+        node.desk, patient
+    )
     return not is_ours and not any(open_category_keys(node, patient, filing.category))
 
 
@@ -272,7 +282,7 @@ def is_closed_now(node: RecordAccess, entry: Entry, patients: Collection[bytes])
     """Whether an entry of one of these patients, which this device could read, is closed to it."""
     if entry.envelope.subject not in patients:
         return any(is_shut(node, patient, entry) for patient in patients)
-    later = later_versions(node.state(), entry.id)[1:]
+    later = later_record_versions(node.state(), entry.id)[1:]
     return bool(later) and lookups.category_of(node, node.find(later[-1])) is None
 
 

@@ -27,7 +27,7 @@ from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.secrecy import (
     RestrictedWords,
     codes_in,
-    secret_in,
+    restricted_category_in,
     with_restriction_choices,
 )
 from p2pmed.medical.record.access.clinic import clinic_of
@@ -35,10 +35,10 @@ from p2pmed.medical.record.access.refiled_categories import own_filings, refilin
 from p2pmed.medical.record.category_changes import REFILE
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.origins import origin_in
+from p2pmed.medical.record.origins import resource_origin
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
-from p2pmed.medical.record.records import first_version, record_row
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.records import first_record_version, record_row
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.request import running_call
 from p2pmed.values import MutableStruct, field, replace
 
@@ -107,7 +107,7 @@ class RestrictedDiagnoses:
     async def with_others(self, patient: bytes) -> RestrictedWords:
         """As ``words``, with the restricted diagnoses that other facilities made."""
         words = await self.words(patient)
-        if not (self.own_view(patient) or any(REFERRALS.scan(self._node.state(), patient))):
+        if not (self.own_view(patient) or any(REFERRAL_TABLE.scan(self._node.state(), patient))):
             return words  # as for most patients
         elsewhere = await self._node.hooks.diagnosed_elsewhere(patient)
         if search := self._searches.get(patient):
@@ -277,7 +277,9 @@ class RestrictedDiagnoses:
                         search.words[entry.id] = _NONE
                         continue
                     others = (search.words.get(each.id, _NONE) for each in restricted)
-                    is_refiled = bool(refilings(node, [first_version(node.state(), entry.id)]))
+                    is_refiled = bool(
+                        refilings(node, [first_record_version(node.state(), entry.id)])
+                    )
                     given = opened.resource, RestrictedWords.joined(others), is_refiled
                     search.words[entry.id] = await node.desk.by_size(
                         len(opened.resource), _chosen_words, *given
@@ -301,11 +303,11 @@ def _chosen_words(condition: bytes, earlier: RestrictedWords, is_refiled: bool) 
     """
     members = parse_json(condition, "record")
     with with_restriction_choices():  # by its words alone, whatever a writer is choosing
-        if secret_in(members):
+        if restricted_category_in(members):
             return _NONE
         if not is_refiled:
             with earlier.in_force():
-                if secret_in(members) or origin_in(members).referral:
+                if restricted_category_in(members) or resource_origin(members).referral:
                     return _NONE
             if labelled_category(labels_in(members)) and not _is_of_own_visit(members):
                 return _NONE

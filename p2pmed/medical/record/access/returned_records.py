@@ -21,7 +21,7 @@ from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.case_texts import Islands, is_of_this_place, sealed_drafts
-from p2pmed.medical.record.access.record_category import as_chosen
+from p2pmed.medical.record.access.record_category import with_chosen_category
 from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, ResultReturn
 from p2pmed.medical.record.sealed_body import SealedDraft
 from p2pmed.medical.record.typed.fields import HL7_CODE_SYSTEMS, fhir_json
@@ -32,7 +32,7 @@ from p2pmed.values import replace
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
 
-SENT_BACK: Final = "result.return"
+RESULT_RETURN_TYPE: Final = "result.return"
 WITHDRAWAL: Final = "p2pmed/withdrawal"
 """Its type in a timeline, where the slash keeps it among the notes."""
 RESULT: Final = "urn:p2pmed:result"
@@ -45,10 +45,10 @@ NULLIFY: Final = {"system": HL7_CODE_SYSTEMS + "v3-DataOperation", "code": "NULL
 def returned_entry(node: Records, record: bytes) -> Entry | None:
     """The transaction ``record``, if it went back with a referral."""
     entry = node.find(record) if record else None
-    return entry if entry is not None and entry.kind == SENT_BACK else None
+    return entry if entry is not None and entry.kind == RESULT_RETURN_TYPE else None
 
 
-def going_back(node: Records, patient: bytes, category: Category) -> bytes:
+def referral_for_return(node: Records, patient: bytes, category: Category) -> bytes:
     """The referral whose key seals a record because this device lacks its category's, or empty."""
     if referral := node.opener.lent_records.way_back(patient):
         try:
@@ -115,7 +115,7 @@ def withdrawal(node: Records, result: Entry, reason: str) -> Draft:
         agent=[{"who": {"display": node.desk.clinic_name() or "?"}}],
     )
     referral = _own_referral(node, result)
-    note = as_chosen(read_resource(raw), Category.GENERAL)  # its reason is public anyway
+    note = with_chosen_category(read_resource(raw), Category.GENERAL)  # its reason is public anyway
     [draft] = result_drafts(node, result.envelope.subject, referral, note, before=0)
     return draft
 

@@ -15,7 +15,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.local import LocalTable, put_rows
 from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
 from p2pmed.medical.record.access.parties import shared_key
-from p2pmed.medical.record.facility_notes import NOTE
+from p2pmed.medical.record.facility_notes import FACILITY_NOTE_TYPE
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
@@ -40,7 +40,7 @@ class _NotedRows(Wire):
 
 def shares_rows(desk: Desk) -> bool:
     """Whether this computer has colleagues, and rules under which it can write to them."""
-    return desk.knows(NOTE, 1) and bool(shared_key(desk, desk.key))
+    return desk.knows(FACILITY_NOTE_TYPE, 1) and bool(shared_key(desk, desk.key))
 
 
 def share_row(desk: Desk, key: bytes, value: bytes) -> None:

@@ -11,22 +11,22 @@ from p2pmed.functions.hooks import Result
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.fhir.labels import kept_as
+from p2pmed.medical.fhir.labels import with_category_label
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.record.access.medicine_names import (
-    closed_keys,
     medicine_keys,
     open_category_keys,
+    restricted_category_keys,
     secret_aside,
 )
-from p2pmed.medical.record.access.record_category import decide
+from p2pmed.medical.record.access.record_category import decide_categories
 from p2pmed.medical.record.access.refiled_categories import opening_key
 from p2pmed.medical.record.keys.category_keys import CategoryKey
 from p2pmed.medical.record.named_things import name_of
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.sealed_body import OpenedBody
 from p2pmed.medical.record.unlinkable_notes import (
-    NOTE,
+    RECORD_NOTE_TYPE,
     RecordNote,
     key_of_note,
     open_note,
@@ -68,14 +68,14 @@ async def _drafts(
     refs: tuple[bytes, ...],
     resources: Sequence[Resource],
 ) -> list[Draft]:
-    if not node.desk.knows(NOTE, 1):
+    if not node.desk.knows(RECORD_NOTE_TYPE, 1):
         return []
     drafts = []
-    for each in await decide(node, patient, resources):
+    for each in await decide_categories(node, patient, resources):
         keys, raw = medicine_keys(node, patient), each.raw
         if each.category in RESTRICTED_CATEGORIES:
             keys = open_category_keys(node, patient, each.category)
-            raw = encode_json(kept_as(parse_json(raw, "record"), each.category))
+            raw = encode_json(with_category_label(parse_json(raw, "record"), each.category))
         if (key := next(keys, None)) is None:
             return []
         body = seal_note(replace(each, raw=raw), key, node.opener.place(name), node.desk.entropy)
@@ -87,7 +87,9 @@ def notes_aside(node: Records, patient: bytes, prescription: bytes) -> list[Resu
     """The notes that were written aside of a prescription, as far as they open here."""
     about = node.find(prescription)
     names = _names_aside(node, patient, about.envelope.subject) if about else ()
-    notes = (each for name in names for each in node.desk.about(name) if each.kind == NOTE)
+    notes = (
+        each for name in names for each in node.desk.about(name) if each.kind == RECORD_NOTE_TYPE
+    )
     return [*filter(None, (read_note(node, patient, each) for each in notes))]
 
 
@@ -101,7 +103,7 @@ def read_note(node: Records, patient: bytes, entry: Entry) -> Result | None:
     """What a note says; ``None`` if it is closed here, or was refused."""
     if node.receipt(entry.id).verdict.is_refused:
         return None
-    keys = (*medicine_keys(node, patient), *closed_keys(node, patient))
+    keys = (*medicine_keys(node, patient), *restricted_category_keys(node, patient))
     own = (opening_key(node, patient, entry), *(_derived(node, entry, each) for each in keys))
     if (found := _opened(node, entry, own)) is None:
         return None

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 from p2pmed.aio.write_locks import requesting_once
 from p2pmed.errors import REQUEST_ERRORS, NotFound
 from p2pmed.functions.argument_types import UncheckedCard
-from p2pmed.functions.as_of import NOT_CHECKED, OLD_MS, OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, NOT_CHECKED, OLD_MS, AsOf
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says
 from p2pmed.functions.local import LocalTable
@@ -280,7 +280,9 @@ def _as_of_others(node: RecordAccess, patient: bytes) -> AsOf:
     county_queries = node.desk.asking
     if not county_queries.has_county:
         is_county = node.ledger in node.desk.counties
-        return county_queries.as_of(patient_thing(node.desk, patient)) if is_county else OWN
+        return (
+            county_queries.as_of(patient_thing(node.desk, patient)) if is_county else AS_OF_OWN_VIEW
+        )
     if AWAITED.get(node.desk.disk, patient):
         return NOT_CHECKED
     found = county_queries.as_of_own()

@@ -26,7 +26,7 @@ from p2pmed.medical.record.access.medicine_names import (
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.named_things import (
     NAMES_AT_ONCE,
-    NameUse,
+    UnlinkableNameUse,
     name_of,
     next_unlinkable_names,
 )
@@ -57,7 +57,7 @@ log = logging.getLogger("p2pmed.node")
 
 def _by_key(
     node: RecordAccess, patient: bytes
-) -> Iterator[tuple[NameUse, list[tuple[bytes, list[Entry]]]]]:
+) -> Iterator[tuple[UnlinkableNameUse, list[tuple[bytes, list[Entry]]]]]:
     for use, key in naming_keys(node, patient):
         names = list(entries_under_names(node, key, patient, partial(next_unlinkable_names, use)))
         # Where whole rounds of names are used, many more may be: each look costs a drive's round.
@@ -86,7 +86,9 @@ def names_to_want(node: RecordAccess, patient: bytes) -> set[bytes]:
     found = {*node.hooks.insurance_topics(patient)[0]}
     for use, names in _by_key(node, patient):
         found.update(name for name, _ in names)
-        prescribed = [name for name, entries in names if entries and use is NameUse.PRESCRIPTION]
+        prescribed = [
+            name for name, entries in names if entries and use is UnlinkableNameUse.PRESCRIPTION
+        ]
         for key in medicine_keys(node, patient) if prescribed else ():
             found.update(name_of(secret_aside(key, name)) for name in prescribed)
     lent = node.opener.lent_records

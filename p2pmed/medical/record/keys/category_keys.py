@@ -77,7 +77,7 @@ class Keeper(Protocol):
         """``rows`` as one ciphertext for the holder of the X25519 ``key``."""
 
     def derive(self, handle: bytes, uses: Sequence[tuple[bytes, bytes]]) -> list[bytes]:
-        """``sealing.derive`` from the key, for each salt and info."""
+        """``sealing.derive_hkdf`` from the key, for each salt and info."""
 
     def mac_all(self, handle: bytes, messages: Sequence[bytes]) -> list[bytes]:
         """HMAC-SHA256 of each message under the key."""
@@ -124,7 +124,7 @@ class CategoryKey(Redacted, kw_only=True):
         return next((each for each in self.variants if each.key_id == key_id), self)
 
     def derive(self, *, salt: bytes, info: bytes) -> bytes:
-        """64 bytes by ``sealing.derive`` from this key."""
+        """64 bytes by ``sealing.derive_hkdf`` from this key."""
         return self.derive_all([(salt, info)])[0]
 
     def derive_all(self, uses: Sequence[tuple[bytes, bytes]]) -> list[bytes]:

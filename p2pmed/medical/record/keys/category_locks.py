@@ -16,7 +16,7 @@ from typing import Final
 from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError, Denied
 from p2pmed.identity import sealing
-from p2pmed.identity.key_stretching import USUAL, Cost, stretch
+from p2pmed.identity.key_stretching import USUAL_STRETCH_COST, Cost, stretch
 from p2pmed.values import Redacted
 from p2pmed.wire import codec
 
@@ -38,7 +38,7 @@ class Lock(Redacted, kw_only=True):
     """X25519 public key (32 bytes)."""
 
     @classmethod
-    def new(cls, passphrase: str, entropy: Entropy, *, cost: Cost = USUAL) -> Lock:
+    def new(cls, passphrase: str, entropy: Entropy, *, cost: Cost = USUAL_STRETCH_COST) -> Lock:
         """A lock that ``passphrase`` opens; takes 0.1 s. Raises ``ConfigError``."""
         salt = entropy.token(SALT_BYTES)
         secret = stretch(passphrase, salt=salt, cost=cost)

@@ -21,7 +21,7 @@ from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keys.keyring import WrappedKeys
-from p2pmed.medical.record.patients import WRAPS_MAX, check_about_patient, wraps_fault
+from p2pmed.medical.record.patients import WRAPS_MAX, check_about_patient, duplicate_reader_fault
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire.codec import Bytes16, NonNegativeInt, Wire
 
@@ -68,7 +68,7 @@ def patients_with_secrets(view: Readable) -> list[bytes]:
 
 
 def _check(act: Act[AccessSecret], view: View) -> Checked:
-    return check_about_patient(act, view) or wraps_fault(act.body.wraps)
+    return check_about_patient(act, view) or duplicate_reader_fault(act.body.wraps)
 
 
 @transaction(

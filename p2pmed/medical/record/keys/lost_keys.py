@@ -15,8 +15,8 @@ from p2pmed.errors import Denied
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.record.facilities import HOLDERS, facility_keys
-from p2pmed.medical.record.patients import GRANTS
+from p2pmed.medical.record.facilities import KEY_HOLDER_TABLE, facility_keys
+from p2pmed.medical.record.patients import GRANT_TABLE
 from p2pmed.mesh.colleagues import dropped_devices
 from p2pmed.mesh.membership import all_revocations, is_distrusted, member
 from p2pmed.mesh.successors import successors
@@ -89,7 +89,7 @@ def _fate(view: Readable, device: bytes, row: Member) -> tuple[bool, bytes]:
 
 def granted_to(view: Readable, keys: Container[bytes]) -> list[bytes]:
     """List the patients who ever granted record access to the holder of one of these keys."""
-    return list({name[:16]: None for name, row in GRANTS.scan(view) if row.grantee in keys})
+    return list({name[:16]: None for name, row in GRANT_TABLE.scan(view) if row.grantee in keys})
 
 
 def refuse_dead(view: Readable, readers: Iterable[bytes]) -> None:
@@ -112,7 +112,7 @@ def _add_facility(
     """
     exposed, later, maker = set[bytes](), set[bytes](), b""
     for row in reversed(facility_keys(view, place)):
-        given, key = HOLDERS.get(view, row.entry), public_key_id(row.public)
+        given, key = KEY_HOLDER_TABLE.get(view, row.entry), public_key_id(row.public)
         holders = {*given.holders} if given else set()
         later = holders | later if not given or maker in holders else holders
         if given and later <= lost.keys():

@@ -11,7 +11,7 @@ from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidArgument
 from p2pmed.medical.fhir.display.parts import json_objects
-from p2pmed.medical.fhir.display.record_status import is_over
+from p2pmed.medical.fhir.display.record_status import is_no_longer_current
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.reference_ranges import flags_after_correction
 from p2pmed.medical.record.typed import documents, resources
@@ -181,7 +181,7 @@ def _substance(members: Members, given: Members) -> None:
 
 def _clinical_status(members: Members, given: Members) -> None:
     _copy(members, given, "clinicalStatus")
-    if not is_over(given):
+    if not is_no_longer_current(given):
         _copy(members, given, "abatement*")
 
 

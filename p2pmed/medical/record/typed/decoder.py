@@ -15,7 +15,7 @@ from msgspec import Struct
 from msgspec.structs import asdict
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.fhir.json import Number, canonical_json, decimal_of, parse_json
+from p2pmed.medical.fhir.json import JsonNumber, canonical_json, decimal_of, parse_json
 from p2pmed.medical.fhir.observations import IMPOSSIBLE
 from p2pmed.medical.record.typed import documents, facts, resources
 from p2pmed.medical.record.typed.fields import (
@@ -147,7 +147,7 @@ def _codes(paths: str, usual: str = "", start: int = 0) -> Read:
 
 def _quantity(measured: Any) -> Quantity | None:
     text = _text("value")(measured)
-    if (number := decimal_of(Number(text)) if text else None) is None:
+    if (number := decimal_of(JsonNumber(text)) if text else None) is None:
         return None
     is_counted = _text("system")(measured) == DOSE_UNITS  # it keeps its word, such as "tablets"
     return stored(
@@ -162,7 +162,7 @@ def _value(members: Any) -> Quantity | Coding | str:
     """``value[x]``. What is neither number nor code is text; empty if there is none."""
     named = members.items() if isinstance(members, dict) else ()
     name, value = next((each for each in named if each[0].startswith("value")), ("", ""))
-    if isinstance(value, Number):
+    if isinstance(value, JsonNumber):
         return _quantity({"value": value, "code": "1"}) or str(value)
     if isinstance(value, bool | str):
         return str(value).lower() if isinstance(value, bool) else value

@@ -45,7 +45,7 @@ from p2pmed.medical.record.keys.wraps import (
 from p2pmed.medical.record.vault import messages as m
 from p2pmed.sentences import packed
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 KEYS_MAX: Final = 262_144
 """Keys open in one session; beyond it, rings of which no key was used for longest are dropped."""
@@ -188,7 +188,7 @@ class VaultCore:
     # --- patients' keys -----------------------------------------------------------------------
 
     def _keep(self, key: bytes) -> bytes:
-        handle = digest("vault key", self._blind + key)[:HANDLE_BYTES]
+        handle = labelled_digest("vault key", self._blind + key)[:HANDLE_BYTES]
         self._keys[handle] = key
         self._keys.move_to_end(handle)
         while len(self._keys) > KEYS_MAX:
@@ -281,7 +281,7 @@ class VaultCore:
     def _seal_key(self, request: m.SealKey) -> m.Answer:
         """The nonce is derived from both keys, so that a view is the same when it is rebuilt."""
         under, key = self._sealing_key(request.box), self._key(request.handle)
-        nonce = digest("sealed key nonce", under + key)[: sealing.NONCE_BYTES]
+        nonce = labelled_digest("sealed key nonce", under + key)[: sealing.NONCE_BYTES]
         return m.Data(nonce + sealing.seal(under, nonce, key, b""))
 
     def _mac_sealed(self, request: m.MacSealed) -> m.Answer:
@@ -290,7 +290,7 @@ class VaultCore:
         return m.Data(sealing.macs(key, [request.message])[0])
 
     def _sealing_key(self, box: bytes) -> bytes:
-        return digest("sealed key", self._box(box))
+        return labelled_digest("sealed key", self._box(box))
 
     # --- emergencies --------------------------------------------------------------------------
 

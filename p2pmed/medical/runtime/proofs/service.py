@@ -32,7 +32,7 @@ from p2pmed.medical.oversight.cases.proof import (
     check_proof,
 )
 from p2pmed.medical.record.records import record_row
-from p2pmed.medical.record.timeline import TimelineMark, rivals_of
+from p2pmed.medical.record.timeline import TimelineMark, rival_amendments
 from p2pmed.medical.runtime.proofs.evidence_page import as_named, read_evidence
 from p2pmed.medical.runtime.proofs.evidence_page.shapes import stated_in
 from p2pmed.mesh.discrepancies import decided_discrepancies, open_discrepancies
@@ -169,7 +169,7 @@ class Proofs:
         hooks = (load(each.undone) for each in all_functions(medicine=True) if each.undone)
         if (row and row.retracted) or any(undone(node, entry) for undone in hooks):
             since = TimelineMark.RETRACTED.value
-        elif rivals_of(node.state(), entry.id):
+        elif rival_amendments(node.state(), entry.id):
             since = TimelineMark.SUPERSEDED.value
         doubts = tuple(_doubts(node, checked))
         return ProofFile(

@@ -12,7 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.medical.record.access.medicine_names import entries_under_names, naming_keys
-from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
+from p2pmed.medical.record.named_things import UnlinkableNameUse, next_unlinkable_names
 
 if TYPE_CHECKING:
     from p2pmed.medical.access_context import Viewed
@@ -30,7 +30,7 @@ SCHEMA: Final = (
 """``holding``: the days for which a patient's rows were made, from ``since`` up to ``until``."""
 FREE_NAMES: Final = 3
 """Beyond the last one that was used: the entries of two laptops may come in any order."""
-_IN_NO_TIMELINE: Final = (NameUse.CLAIM, NameUse.DISPUTE)
+_IN_NO_TIMELINE: Final = (UnlinkableNameUse.CLAIM, UnlinkableNameUse.DISPUTE)
 
 
 class ChartSources:

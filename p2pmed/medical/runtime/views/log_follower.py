@@ -46,14 +46,14 @@ from p2pmed.medical.record.access.closed_places import closed_places, granted_at
 from p2pmed.medical.record.access.grant_times import grant_times
 from p2pmed.medical.record.access.guests import past_days
 from p2pmed.medical.record.category_changes import REFILE
-from p2pmed.medical.record.consent import EPOCH_KEYS, READER_LEFT
+from p2pmed.medical.record.consent import EPOCH_KEY_TABLE, READER_LEFT
 from p2pmed.medical.record.keys.fresh_secrets import secret_entries
 from p2pmed.medical.record.keys.lost_keys import granted_to, lost_keys
 from p2pmed.medical.record.links import linked_pseudonyms, links_of
-from p2pmed.medical.record.patients import PATIENTS, patient_row
-from p2pmed.medical.record.records import all_versions, first_version, record_row
+from p2pmed.medical.record.patients import PATIENT_TABLE, patient_row
+from p2pmed.medical.record.records import all_record_versions, first_record_version, record_row
 from p2pmed.medical.record.traits import InViews
-from p2pmed.medical.record.unlinkable_notes import NOTE
+from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.medical.runtime.views import chart_sources
 from p2pmed.medical.runtime.views.store import Store
 from p2pmed.mesh.colleagues import facility_places, is_at_facility
@@ -302,8 +302,8 @@ class Follower:
             return False
         (name, at), rows = found, list[tuple[str, bytes]]()
         while at < LISTED and len(rows) < STEP:
-            known = self._node.state().scan(PATIENTS.key(bytes([at])))
-            rows += [(name, key[len(PATIENTS.prefix) :]) for key, _ in known]
+            known = self._node.state().scan(PATIENT_TABLE.key(bytes([at])))
+            rows += [(name, key[len(PATIENT_TABLE.prefix) :]) for key, _ in known]
             at += 1
         self.store.sql.executemany(QUEUE_ALL, rows)
         self.store.sql.execute("UPDATE view SET listed = ? WHERE name = ?", (at, name))
@@ -382,7 +382,7 @@ class Follower:
             self._relink(patient)
         if entry.kind.startswith((*LINKS, "access.")):
             self._check_linked(patient)
-        if entry.kind in (REFILE, NOTE):
+        if entry.kind in (REFILE, RECORD_NOTE_TYPE):
             is_named = patient_row(self._node.state(), patient) is not None
             self.reset([patient] if is_named else self._holding(entry))
             return
@@ -495,10 +495,10 @@ class Follower:
         if not is_new:
             named = getattr(node.body(entry), "record", entry.id)
             row = patient_row(node.state(), patient)
-            if entry.is_blank or (row and first_version(node.state(), named) == row.entry):
+            if entry.is_blank or (row and first_record_version(node.state(), named) == row.entry):
                 self.reset([patient])
                 return
-            records = all_versions(node.state(), named)
+            records = all_record_versions(node.state(), named)
         self._touch(patient)
         for name, shape in self.store.shapes.items():
             if shape.categories == ():
@@ -585,7 +585,9 @@ def permission(node: Viewed, patient: bytes, *, without: bytes = b"") -> tuple[b
     referrals = opener.lent_records.ends(patient)
     names = [grant.id for grant in opener.grants(patient)]
     names += (
-        [name for name, _ in EPOCH_KEYS.scan(state, patient) if name != without] if names else ()
+        [name for name, _ in EPOCH_KEY_TABLE.scan(state, patient) if name != without]
+        if names
+        else ()
     )
     names += [each.id for each in past_days(node, patient)]
     names += sorted({e.encode() for named in opener.limits(patient).values() for e in named})

@@ -37,8 +37,8 @@ from p2pmed.medical.record.erasure_rules import is_erased as is_wholly_erased
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.person import put_together, versions_of
-from p2pmed.medical.record.records import first_version, record_row
-from p2pmed.medical.record.timeline import rivals_of
+from p2pmed.medical.record.records import first_record_version, record_row
+from p2pmed.medical.record.timeline import rival_amendments
 from p2pmed.medical.runtime.views.log_follower import Follower, is_ours, permission
 from p2pmed.mesh.departures import is_beyond_point
 
@@ -241,7 +241,11 @@ class Batch:
     def _stands(self, entry: Entry) -> bool:
         state = self._node.state()
         row = record_row(state, entry.id)
-        if row is None or row.retracted or (row.superseded_by and rivals_of(state, entry.id)):
+        if (
+            row is None
+            or row.retracted
+            or (row.superseded_by and rival_amendments(state, entry.id))
+        ):
             return False
         return not self._node.people.is_about(entry) and not is_erased(self._node.desk, entry)
 
@@ -364,7 +368,7 @@ class Batch:
         is_amendment = entry.kind == "record.amend"
         history = plan.life if entry is plan.registration else ()
         original = original_of(self._node, entry) if is_amendment else entry
-        first = first_version(self._node.state(), entry.id) if is_amendment else entry.id
+        first = first_record_version(self._node.state(), entry.id) if is_amendment else entry.id
         begun = (is_amendment and self._node.find(first)) or original
         return OpenedRecord(
             id=entry.id,
@@ -450,7 +454,7 @@ class Batch:
     def _first_written_ms(self, entry: Entry) -> int:
         """A correction does not move a record to the month in which it is made."""
         if entry.kind == "record.amend":
-            entry = self._node.find(first_version(self._node.state(), entry.id)) or entry
+            entry = self._node.find(first_record_version(self._node.state(), entry.id)) or entry
         return entry.envelope.hlc >> 16
 
     def _note_missing(self, plan: _Plan, view: View) -> None:

@@ -32,8 +32,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import GOODS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import GOODS_DEVICE_ROLES, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.coldchain.answers import ReadOut
@@ -86,7 +86,7 @@ __all__ = [
     "who",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 KEEPERS: Final = ("drugs", "stockbook")
 """Functions that keep things cold, by their folders."""
@@ -98,7 +98,7 @@ FUNCTION: Final = Function(
     attribute="coldchain",
     aliases=("cold",),
     public=True,
-    places=GOODS,
+    places=GOODS_DEVICE_ROLES,
     kinds=(
         "p2pmed.medical.supply.coldchain.rules",
         "p2pmed.medical.supply.coldchain.outreach_goods",

@@ -13,8 +13,8 @@ from unicodedata import normalize
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.importing.choices import ImportChoices, SkippedLine
-from p2pmed.functions.importing.column_mapping import NO_VALUE, MappedSheet, Row, table_in
-from p2pmed.functions.importing.fields import Fields
+from p2pmed.functions.importing.column_mapping import NO_VALUE, MappedSheet, SheetRow, table_in
+from p2pmed.functions.importing.fields import ImportFields
 from p2pmed.functions.importing.grids import NO_HOUR
 from p2pmed.functions.importing.unread import Fault, ask_about_unread, read_lines
 from p2pmed.functions.saved_tables import split_sheets
@@ -27,7 +27,7 @@ from p2pmed.sentences import say
 from p2pmed.values import Value
 
 FILE_CHARS_MAX: Final = 4_000_000
-LOGGER: Final = Fields.beside(__name__, "logger.toml")
+LOGGER: Final = ImportFields.beside(__name__, "logger.toml")
 LIKE_FAHRENHEIT: Final = 2_500
 """Half of the readings above this, and no unit named: it may be a refrigerator in °F."""
 POSSIBLE: Final = range(-27_315, 20_000)
@@ -134,7 +134,7 @@ def _of_table(
     ask_about_unread(table, worded, is_named_later=True)
     table.drop(lambda row: all(_is_blank(row, at) for at in columns), NO_VALUE)
 
-    def reading(row: Row) -> Reading:
+    def reading(row: SheetRow) -> Reading:
         degrees = [_degrees(row, *each) for each in units.items() if not _is_blank(row, each[0])]
         if (second := row.stamp.second) == NO_HOUR:
             raise Invalid(say("it has no date and time"), code="not-a-date")
@@ -215,13 +215,13 @@ def _celsius(cell: str, fahrenheit: bool) -> int | None:
     return value if value in POSSIBLE else None
 
 
-def _is_blank(row: Row, at: int) -> bool:
+def _is_blank(row: SheetRow, at: int) -> bool:
     """A cell without a digit, or a spreadsheet's ``#DIV/0!``."""
     cell = row.cells[at]
     return not re.search(r"\d", cell) or cell[0] == "#"
 
 
-def _degrees(row: Row, at: int, unit: Unit) -> int:
+def _degrees(row: SheetRow, at: int, unit: Unit) -> int:
     if (value := _celsius(row.cells[at], unit is Unit.FAHRENHEIT)) is None:
         raise Invalid(say("{0} is not a temperature", repr(row.cells[at][:20])))
     return value

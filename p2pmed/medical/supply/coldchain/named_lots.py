@@ -14,7 +14,7 @@ from p2pmed.errors import DecodeError
 from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import CodeText
 from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
-from p2pmed.medical.record.facility_notes import NOTE
+from p2pmed.medical.record.facility_notes import FACILITY_NOTE_TYPE
 from p2pmed.medical.supply.coldchain.local_rows import NAMED_LOTS, POSITIONS
 from p2pmed.wire import codec
 from p2pmed.wire.codec import TimeMs, Wire
@@ -36,7 +36,7 @@ async def name_lots(node: Records, sensor: str, read_ms: int, lots: Sequence[str
     """Store the lots of a sensor's newest reading, and tell colleagues."""
     desk, ticked = node.desk, _TickedLots(sensor, read_ms, tuple(lots))
     _store(desk, ticked)
-    texts = [codec.encode(ticked)] if lots and desk.knows(NOTE, 1) else []
+    texts = [codec.encode(ticked)] if lots and desk.knows(FACILITY_NOTE_TYPE, 1) else []
     if drafts := note_drafts(desk, TOPIC, texts, NOTE_BYTES):
         await node.submit_drafts(drafts)
 

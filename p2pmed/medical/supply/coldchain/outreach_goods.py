@@ -10,7 +10,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.fields import duplicate_fault
 from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -73,7 +73,7 @@ def _check(act: Act[ColdOutside], view: View) -> Checked:
     roles=CARE_ROLES | OVERSEER_ROLES,
     refusals=OutsideRefusal,
     since=5,
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _outside(act: Act[ColdOutside], view: View) -> None:
     """Refused `outside_twice` if that team of the author's place had the lot outside."""

@@ -20,7 +20,7 @@ from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.functions.typed_dates import DateOrder
-from p2pmed.functions.typed_lookups import moment_ms, own_place, validated_body
+from p2pmed.functions.typed_lookups import own_place, parse_clinic_time, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.medical.record.typed.fields import Quantity
 from p2pmed.medical.supply.coldchain import formatters
@@ -132,7 +132,7 @@ class ColdChain:
 
     def moment(self, text: str) -> int | None:
         """Parse a time that a person typed; ``None`` means now. Raises ``ConfigError``."""
-        return moment_ms(self._desk.days, text, "at") if text.strip() else None
+        return parse_clinic_time(self._desk.days, text, "at") if text.strip() else None
 
     def sensor(self, text: str) -> str:
         """A thermometer's name as a code: "Fridge 1" is ``fridge-1``. Raises ``Invalid``."""

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from p2pmed.errors import Invalid, NotFound
-from p2pmed.functions.typed_lookups import find_one
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.coldchain.answers import HeldItem
 from p2pmed.medical.supply.coldchain.rows import ColdItem, Hold, all_holds
@@ -45,7 +45,9 @@ def _line(view: Readable, holds: Sequence[Hold]) -> HeldItem:
 
 def find_hold(view: Readable, text: str) -> bytes:
     """The cause whose first digits somebody typed. Raises ``Invalid`` or ``NotFound``."""
-    return find_one(dict.fromkeys(hold.cause for hold in all_holds(view)), text, "hold", SEE_LIST)
+    return find_by_id_prefix(
+        dict.fromkeys(hold.cause for hold in all_holds(view)), text, "hold", SEE_LIST
+    )
 
 
 def chosen(view: Readable, cause: bytes, lots: Iterable[str]) -> tuple[str, tuple[ColdItem, ...]]:

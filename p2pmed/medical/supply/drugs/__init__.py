@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import GOODS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import GOODS_DEVICE_ROLES, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.drugs.alerts import REACHED
@@ -28,7 +28,7 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.drugs.contents import CONTENTS, PackContents, contents_of
     from p2pmed.medical.supply.drugs.county_lookups import look_up_pack
     from p2pmed.medical.supply.drugs.custody import (
-        UNITS_MAX,
+        PACKS_PER_ENTRY_MAX,
         PartialReceive,
         Receive,
         Ship,
@@ -68,7 +68,7 @@ if TYPE_CHECKING:  # what other functions may import
         has_packs,
         pack_lines,
     )
-    from p2pmed.medical.supply.drugs.pack_trace import lot_standing, lots_on, patient_of
+    from p2pmed.medical.supply.drugs.pack_trace import lot_standing, lots_on, pack_recipient
     from p2pmed.medical.supply.drugs.packs import (
         DISPENSE_SCOPE,
         Commission,
@@ -78,10 +78,10 @@ if TYPE_CHECKING:  # what other functions may import
     )
     from p2pmed.medical.supply.drugs.queries import (
         UnitStatus,
+        devices_sharing_shelf,
         holders_of_lot,
         left_in,
         pedigree,
-        shelf_of,
         stock,
         unit_status,
     )
@@ -90,16 +90,16 @@ if TYPE_CHECKING:  # what other functions may import
         ask_which_pack,
         pack_shown,
         pack_thing,
-        read_code,
+        parse_scanned_pack,
     )
     from p2pmed.medical.supply.drugs.rows import (
+        LOT_TABLE,
         LOT_UNITS,
-        LOTS,
-        OPENED,
-        PARTS,
-        PEDIGREE,
-        SHIPMENTS,
-        UNITS,
+        OPENED_PACK_TABLE,
+        PACK_HISTORY_TABLE,
+        PACK_PART_TABLE,
+        PACK_TABLE,
+        SHIPMENT_TABLE,
         Pack,
         PackState,
         lot_key,
@@ -128,17 +128,17 @@ __all__ = [
     "GTIN_SYSTEM",
     "HANDED",
     "KIND",
-    "LOTS",
+    "LOT_TABLE",
     "LOT_UNITS",
     "MONTH_DAYS",
-    "OPENED",
+    "OPENED_PACK_TABLE",
+    "PACKS_PER_ENTRY_MAX",
+    "PACK_HISTORY_TABLE",
+    "PACK_PART_TABLE",
     "PACK_SYSTEM",
-    "PARTS",
-    "PEDIGREE",
+    "PACK_TABLE",
     "REACHED",
-    "SHIPMENTS",
-    "UNITS",
-    "UNITS_MAX",
+    "SHIPMENT_TABLE",
     "WATCHED_DAYS",
     "Commission",
     "DestroyPacks",
@@ -173,6 +173,7 @@ __all__ = [
     "contents_of",
     "copy_pack",
     "devices_among",
+    "devices_sharing_shelf",
     "drop_pack",
     "expiry_day",
     "full_months",
@@ -200,20 +201,19 @@ __all__ = [
     "pack_key",
     "pack_lines",
     "pack_readings",
+    "pack_recipient",
     "pack_sale",
     "pack_shown",
     "pack_stays",
     "pack_thing",
     "packs_at",
     "packs_numbered",
+    "parse_scanned_pack",
     "passing",
-    "patient_of",
     "pedigree",
-    "read_code",
     "recalled_lots",
     "sales_undone",
     "shares_shelf",
-    "shelf_of",
     "shipped_again",
     "stock",
     "take_from_shelf",
@@ -224,7 +224,7 @@ __all__ = [
     "unit_status",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="drugs",
@@ -232,7 +232,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.drugs.service:Drugs",
     attribute="drugs",
     public=True,
-    places=GOODS,
+    places=GOODS_DEVICE_ROLES,
     context="records",
     needs=("medicines",),
     kinds=(

@@ -13,7 +13,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED, Concerns, EntryReach
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.fields import CodeText, Gtin, Serial, check_gtin
@@ -27,18 +27,18 @@ from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.medical.supply.drugs.custody import STOCKISTS, one_shelf, shares_shelf
 from p2pmed.medical.supply.drugs.rows import (
-    LOTS,
-    PEDIGREE,
-    UNITS,
+    LOT_TABLE,
+    PACK_HISTORY_TABLE,
+    PACK_TABLE,
     Pack,
     PackRow,
     PackState,
-    last_moves,
+    last_pack_moves,
     lot_key,
     pack_key,
 )
-from p2pmed.mesh.discrepancies import Ruling, decide, discrepancy_id, is_decided
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.discrepancies import Ruling, decide, discrepancy_id, is_discrepancy_decided
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.values import Value, replace
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
 
@@ -160,10 +160,10 @@ def impossible(view: Readable, moves: Callable[[bytes], Move | None]) -> Iterato
     """
     for entry_id, seen in SEEN.scan(view):
         key = pack_key(seen.pack, seen.serial)
-        row = UNITS.get(view, key)
+        row = PACK_TABLE.get(view, key)
         if row is None or seen.settled:
             continue
-        steps = [moves(step.id) for _, step in PEDIGREE.scan(view, key, b"\x00")]
+        steps = [moves(step.id) for _, step in PACK_HISTORY_TABLE.scan(view, key, b"\x00")]
         later = [step for step in steps if step is not None and step.at > seen.at]
         if not _is_explained(view, row, seen.place, later):
             yield Seen(
@@ -188,13 +188,15 @@ def _is_explained(view: Readable, row: PackRow, place: str, later: Sequence[Move
 
 
 def _before_seen(body: SeenPack, state: Readable) -> Iterator[bytes]:
-    yield from last_moves(state, (Pack(gtin=body.gtin, serial=body.serial),))
+    yield from last_pack_moves(state, (Pack(gtin=body.gtin, serial=body.serial),))
 
 
 def _seen_and_held(state: Readable, since_ms: int) -> Iterator[tuple[str, str]]:
     """Where a pack was seen, and where the ledger has it: both places are to be alerted."""
     for _, seen in SEEN.scan(state):
-        row = UNITS.get(state, pack_key(seen.pack, seen.serial)) if seen.at >= since_ms else None
+        row = (
+            PACK_TABLE.get(state, pack_key(seen.pack, seen.serial)) if seen.at >= since_ms else None
+        )
         if holder := row and member(state, row.holder):
             yield seen.place, holder.place
 
@@ -240,7 +242,7 @@ def _check_settle(act: Act[SettleSeen], view: View) -> Checked:
     follows=_before_settle,
     roles=STOCKISTS,
     title="decision on a scanned pack",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
     traits=(EffectOnReads.ADDS,),
 )
 def _settle(act: Act[SettleSeen], view: View) -> None:
@@ -258,7 +260,7 @@ def _before_called(body: CalledPatient, state: Readable) -> Iterator[bytes]:
 
 
 def _check_called(act: Act[CalledPatient], view: View) -> Checked:
-    row = UNITS.get(view, pack_key(act.body.gtin, act.body.serial))
+    row = PACK_TABLE.get(view, pack_key(act.body.gtin, act.body.serial))
     if row is None:
         return Rejection.UNIT_UNKNOWN
     return None if shares_shelf(act, view, row.holder) else Rejection.UNIT_NOT_HELD
@@ -267,11 +269,11 @@ def _check_called(act: Act[CalledPatient], view: View) -> Checked:
 def _check_called_for_closed(act: Act[CalledPatient], view: View) -> Checked:
     """Others may call for a place that has closed."""
     fault = _check_called(act, view)
-    row = UNITS.get(view, pack_key(act.body.gtin, act.body.serial))
+    row = PACK_TABLE.get(view, pack_key(act.body.gtin, act.body.serial))
     holder = member(view, row.holder) if fault and row else None
     if holder is None or not holder.revoked:
         return fault
-    stays = any(one_shelf(each, holder) and not each.revoked for _, each in MEMBERS.scan(view))
+    stays = any(one_shelf(each, holder) and not each.revoked for _, each in MEMBER_TABLE.scan(view))
     return fault if stays else None
 
 
@@ -281,7 +283,7 @@ def _check_called_for_closed(act: Act[CalledPatient], view: View) -> Checked:
     _check_called,
     follows=_before_called,
     roles=CARE_ROLES,
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
     traits=(SealedFor.ADMITTED,),
 )
 def base_called(act: Act[CalledPatient], view: View) -> None:
@@ -291,13 +293,13 @@ def base_called(act: Act[CalledPatient], view: View) -> None:
 
     That a patient has a recalled pack is settled once the patient was reached.
     """
-    body, unit = act.body, UNITS.get(view, pack_key(act.body.gtin, act.body.serial))
+    body, unit = act.body, PACK_TABLE.get(view, pack_key(act.body.gtin, act.body.serial))
     assert unit is not None  # the check has read it
     CALLS.put(view, CalledRow(body.reached, act.entry.id), body.handed)
-    lot = LOTS.get(view, lot_key(body.gtin, unit.lot))
+    lot = LOT_TABLE.get(view, lot_key(body.gtin, unit.lot))
     if body.reached and lot is not None and lot.recall:
         name = discrepancy_id(lot.recall, body.handed)
-        if not is_decided(view, name):
+        if not is_discrepancy_decided(view, name):
             decide(view, name, act.entry.id, Ruling.BOTH_STAND)
 
 

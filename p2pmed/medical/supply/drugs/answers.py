@@ -6,7 +6,7 @@ from enum import StrEnum
 from typing import ClassVar, TypeAlias
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.supply.drugs.queries import UnitStatus, VerifyReason
@@ -218,7 +218,7 @@ class LotTrace(NotedAnswer, kw_only=True):
     like: tuple[LikeLot, ...]
     record_incomplete: bool = False
     """The county has not answered this village, or its news is old."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""
 
 
@@ -276,7 +276,7 @@ class PackTrace(NotedAnswer, kw_only=True):
     steps: tuple[AnyStep, ...]
     record_incomplete: bool = False
     """The county has not answered this village, or its news is old."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""
 
 
@@ -385,7 +385,7 @@ class CheckedPack(NotedAnswer, kw_only=True):
     """For the person whose pack it is."""
     record_incomplete: bool = False
     """The county has not answered this village, or its news is old."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""
 
 

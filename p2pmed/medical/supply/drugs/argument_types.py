@@ -11,8 +11,8 @@ from p2pmed.functions.typed_lookups import find_row
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore, TextOrDate
 from p2pmed.medical.supply.drugs.box_service import box_or_pack
 from p2pmed.medical.supply.drugs.boxes import packs_in
-from p2pmed.medical.supply.drugs.custody import UNITS_MAX
-from p2pmed.medical.supply.drugs.rows import SHIPMENTS, Pack
+from p2pmed.medical.supply.drugs.custody import PACKS_PER_ENTRY_MAX
+from p2pmed.medical.supply.drugs.rows import SHIPMENT_TABLE, Pack
 from p2pmed.medical.supply.drugs.views import under_way
 
 SEE_STOCK: Final = "see `p2pmed drugs stock`"
@@ -31,14 +31,15 @@ Expiry: TypeAlias = Annotated[
 LotNumber: TypeAlias = Annotated[str, Says(help="the lot number on the pack")]
 SerialNumber: TypeAlias = Annotated[str, Says(help="the serial number on the pack")]
 Serials: TypeAlias = Annotated[
-    OneOrMore[str], Says(help="the packs' serial numbers", metavar="serial", items=UNITS_MAX)
+    OneOrMore[str],
+    Says(help="the packs' serial numbers", metavar="serial", items=PACKS_PER_ENTRY_MAX),
 ]
 Missing: TypeAlias = Annotated[
     OneOrMore[str],
     Says(
         help="packs that have not come yet",
         metavar="SERIAL",
-        items=UNITS_MAX,
+        items=PACKS_PER_ENTRY_MAX,
         together=True,
     ),
 ]
@@ -53,7 +54,7 @@ def find_shipment(desk: Desk, text: str) -> bytes:
             if not inside.isdisjoint(row.units):
                 return key
         raise NotFound("that is not part of any shipment on its way", hint=SEE_STOCK)
-    return find_row(state, SHIPMENTS, text, "shipment", SEE_STOCK)
+    return find_row(state, SHIPMENT_TABLE, text, "shipment", SEE_STOCK)
 
 
 def find_taker(desk: Desk, text: str) -> bytes:

@@ -17,7 +17,7 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.coldchain import ColdItem, holds_of, is_discarded
 from p2pmed.medical.supply.drugs.lot_production import unread
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
-from p2pmed.medical.supply.drugs.rows import LOTS, PackRow, lot_key
+from p2pmed.medical.supply.drugs.rows import LOT_TABLE, PackRow, lot_key
 from p2pmed.mesh.membership import member
 from p2pmed.values import Value
 
@@ -34,7 +34,7 @@ class Bar(Value):
 
 def bars(view: Readable, gtin: str, serial: str, row: PackRow, time_ms: int) -> Iterator[Bar]:
     """All that speaks against giving a pack at ``time_ms``, the gravest first."""
-    lot = LOTS.get(view, lot_key(gtin, row.lot))
+    lot = LOT_TABLE.get(view, lot_key(gtin, row.lot))
     if time_ms >= (row.expiry + 1) * DAY_MS:
         yield Bar(Rejection.LOT_EXPIRED)
     if lot is not None and lot.recalled:

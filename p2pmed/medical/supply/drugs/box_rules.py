@@ -8,7 +8,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.fields import duplicate_fault
 from p2pmed.kinds.reasons import Rejection
@@ -24,9 +24,9 @@ from p2pmed.medical.supply.drugs.boxes import (
     put_in,
     take_out,
 )
-from p2pmed.medical.supply.drugs.custody import STOCKISTS, UNITS_MAX, shares_shelf
+from p2pmed.medical.supply.drugs.custody import PACKS_PER_ENTRY_MAX, STOCKISTS, shares_shelf
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, PackState, last_moves, pack_key
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, Pack, PackState, last_pack_moves, pack_key
 from p2pmed.wire.codec import Wire
 
 _transaction: Final = Family(
@@ -39,7 +39,7 @@ _transaction: Final = Family(
     traits=(EffectOnReads.ADDS,),
 )
 
-Packs = Annotated[tuple[Pack, ...], msgspec.Meta(max_length=UNITS_MAX)]
+Packs = Annotated[tuple[Pack, ...], msgspec.Meta(max_length=PACKS_PER_ENTRY_MAX)]
 
 
 class PackBox(Wire):
@@ -47,7 +47,7 @@ class PackBox(Wire):
 
     box: BoxName
     units: Packs
-    boxes: Annotated[tuple[BoxName, ...], msgspec.Meta(max_length=UNITS_MAX)]
+    boxes: Annotated[tuple[BoxName, ...], msgspec.Meta(max_length=PACKS_PER_ENTRY_MAX)]
 
     @property
     def fault(self) -> str:
@@ -69,12 +69,14 @@ class UnpackBox(Wire):
 def _every_pack(view: Readable, body: PackBox) -> list[Pack]:
     """At most one more than a box can hold."""
     several = [body.units, *(packs_in(view, box) for box in (*body.boxes, body.box))]
-    found = dict.fromkeys(islice((pack for each in several for pack in each), UNITS_MAX * 3))
-    return list(found)[: UNITS_MAX + 1]
+    found = dict.fromkeys(
+        islice((pack for each in several for pack in each), PACKS_PER_ENTRY_MAX * 3)
+    )
+    return list(found)[: PACKS_PER_ENTRY_MAX + 1]
 
 
 def _before_pack(body: PackBox, state: Readable) -> Iterator[bytes]:
-    yield from last_moves(state, _every_pack(state, body))
+    yield from last_pack_moves(state, _every_pack(state, body))
     for box in body.boxes:
         row = next((row for _, row in CONTENTS.scan(state, f"{box}\0".encode("ascii"))), None)
         if row is not None:
@@ -83,7 +85,7 @@ def _before_pack(body: PackBox, state: Readable) -> Iterator[bytes]:
 
 def _on_shelf(act: Act[Any], view: View, packs: Iterable[Pack]) -> Checked:
     for pack in packs:
-        row = UNITS.get(view, pack_key(pack.gtin, pack.serial))
+        row = PACK_TABLE.get(view, pack_key(pack.gtin, pack.serial))
         if row is None:
             return Rejection.UNIT_UNKNOWN
         if row.state is PackState.IN_TRANSIT:
@@ -105,7 +107,7 @@ def _check_pack(act: Act[PackBox], view: View) -> Checked:
     if any(box in outer for box in body.boxes):
         return Rejection.REFERENCE_MISMATCH
     packs = _every_pack(view, body)
-    if len(packs) > UNITS_MAX:
+    if len(packs) > PACKS_PER_ENTRY_MAX:
         return DrugRefusal.BOX_FULL
     inside = list(packs_in(view, body.box))
     if inside and _on_shelf(act, view, inside[:1]) is not None:
@@ -120,7 +122,7 @@ def _check_pack(act: Act[PackBox], view: View) -> Checked:
     follows=_before_pack,
     changes=lambda body, state: len(_every_pack(state, body)),
     title="packing of a box",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _pack(act: Act[PackBox], view: View) -> None:
     """Refused `unit_unknown`, `unit_in_transit`, `pack_gone`, `unit_not_held` unless all is on the
@@ -151,9 +153,9 @@ def _check_unpack(act: Act[UnpackBox], view: View) -> Checked:
     UnpackBox,
     _check_unpack,
     follows=_before_unpack,
-    changes=lambda body, state: len(list(islice(packs_in(state, body.box), UNITS_MAX))),
+    changes=lambda body, state: len(list(islice(packs_in(state, body.box), PACKS_PER_ENTRY_MAX))),
     title="unpacking of a box",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _unpack(act: Act[UnpackBox], view: View) -> None:
     """Refused `box_unknown`, `box_elsewhere`, and `reference_mismatch` for a pack that is not in

@@ -7,7 +7,7 @@ from typing import Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import Invalid, NotFound, P2pmedError
 from p2pmed.functions.answers import Written
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.columns import column_lines, device_text, verdict_lines
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
@@ -18,9 +18,9 @@ from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.supply.drugs.box_rules import PackBox, UnpackBox
 from p2pmed.medical.supply.drugs.boxes import around, box_name, packs_in
 from p2pmed.medical.supply.drugs.codes import PackCode, pack_readings
-from p2pmed.medical.supply.drugs.custody import UNITS_MAX
-from p2pmed.medical.supply.drugs.questions import ask_which_pack, read_code
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, pack_key
+from p2pmed.medical.supply.drugs.custody import PACKS_PER_ENTRY_MAX
+from p2pmed.medical.supply.drugs.questions import ask_which_pack, parse_scanned_pack
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, Pack, pack_key
 from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import join_sentences, say, say_count
@@ -60,7 +60,7 @@ class BoxContents(Value, kw_only=True):
     holder: Device | None
     lots: tuple[InBox, ...]
     record_incomplete: bool = False
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""
 
 
@@ -116,7 +116,9 @@ def _box_shown(desk: Desk, box: str) -> Thing:
 def _box_thing(desk: Desk, name: str) -> Thing:
     with desk.asking.reading(None):
         state = desk.state()
-    rows = (UNITS.get(state, pack_key(each.gtin, each.serial)) for each in packs_in(state, name))
+    rows = (
+        PACK_TABLE.get(state, pack_key(each.gtin, each.serial)) for each in packs_in(state, name)
+    )
     place = next((desk.describe(row.holder).place for row in rows if row), "")
     return Thing(topic="box", arguments=(name.encode(),), kept_at=place or "")
 
@@ -124,7 +126,9 @@ def _box_thing(desk: Desk, name: str) -> Thing:
 Box: TypeAlias = Annotated[str, Says(help="the box's number (SSCC), typed or scanned", find=_box)]
 Scans: TypeAlias = Annotated[
     OneOrMore[str],
-    Says(help="the full scanned code of each pack or box", metavar="code", items=UNITS_MAX),
+    Says(
+        help="the full scanned code of each pack or box", metavar="code", items=PACKS_PER_ENTRY_MAX
+    ),
 ]
 
 
@@ -139,9 +143,9 @@ def scanned_packs(desk: Desk, scans: Iterable[str]) -> tuple[tuple[Pack, ...], t
         if sscc:
             boxes[sscc] = True
             continue
-        code = read_code(desk, scan, needed=("serial",))
+        code = parse_scanned_pack(desk, scan, needed=("serial",))
         pack = Pack(gtin=code.gtin, serial=code.serial)
-        if UNITS.get(state, pack_key(pack.gtin, pack.serial)) is not None:
+        if PACK_TABLE.get(state, pack_key(pack.gtin, pack.serial)) is not None:
             packs[pack] = True
         elif next(packs_in(state, f"01{pack.gtin}21{pack.serial}"), None) is not None:
             boxes[f"01{pack.gtin}21{pack.serial}"] = True
@@ -211,7 +215,7 @@ class Boxes:
         lots: dict[tuple[str, str], list[str]] = {}
         holder = b""
         for pack in packs_in(state, box):
-            row = UNITS.get(state, pack_key(pack.gtin, pack.serial))
+            row = PACK_TABLE.get(state, pack_key(pack.gtin, pack.serial))
             assert row is not None  # what is in a box is known
             holder = row.holder
             lots.setdefault((pack.gtin, row.lot), []).append(pack.serial)

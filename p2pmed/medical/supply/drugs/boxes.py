@@ -20,7 +20,7 @@ from p2pmed.errors import Invalid
 from p2pmed.kinds.fields import gtin_check_digit
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, pack_key
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, Pack, pack_key
 from p2pmed.wire.codec import Bytes32, Wire
 
 DEPTH_MAX: Final = 6
@@ -81,7 +81,7 @@ def packs_in(view: Readable, box: str, depth: int = DEPTH_MAX) -> Iterator[Pack]
     """All packs in a box, and in the boxes inside it."""
     for child in _children(view, box):
         pack = _pack(child)
-        if pack is not None and UNITS.get(view, pack_key(pack.gtin, pack.serial)) is not None:
+        if pack is not None and PACK_TABLE.get(view, pack_key(pack.gtin, pack.serial)) is not None:
             yield pack
         elif depth:
             yield from packs_in(view, child, depth - 1)

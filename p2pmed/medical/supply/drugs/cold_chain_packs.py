@@ -9,7 +9,7 @@ from typing import Final
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.coldchain import ColdItem, Stay
 from p2pmed.medical.supply.drugs.custody import Ship
-from p2pmed.medical.supply.drugs.queries import pedigree, shelf_of
+from p2pmed.medical.supply.drugs.queries import devices_sharing_shelf, pedigree
 from p2pmed.medical.supply.drugs.rows import PackState
 from p2pmed.medical.supply.drugs.views import LEAVING, packs_passing
 from p2pmed.values import Value
@@ -32,7 +32,7 @@ def kept_cold(desk: Desk, since_ms: int, until_ms: int, *, shipped: bool = False
     """When packs were on this shelf between two moments, also those that have left; with
     ``shipped``, when they were on their way here.
     """
-    state, shelf = desk.state(), frozenset(shelf_of(desk.state(), desk.key))
+    state, shelf = desk.state(), frozenset(devices_sharing_shelf(desk.state(), desk.key))
     steps: dict[bytes, Step] = {}
 
     def step(entry_id: bytes) -> Step:

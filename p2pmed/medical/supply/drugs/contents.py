@@ -23,13 +23,13 @@ from p2pmed.medical.supply.drugs.notes_on_packs import contents_topic
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
 from p2pmed.medical.supply.drugs.rows import (
     GONE,
-    OPENED,
-    UNITS,
+    OPENED_PACK_TABLE,
+    PACK_TABLE,
     OpenedRow,
     Pack,
     PackState,
     Units,
-    last_moves,
+    last_pack_moves,
     pack_key,
 )
 from p2pmed.wire.codec import Wire
@@ -51,18 +51,18 @@ def contents_of(state: Readable, packs: Iterable[Pack]) -> Iterator[PackContents
     """What to write before these packs are shipped: one for each that is open and on a shelf."""
     for pack in packs:
         key = pack_key(pack.gtin, pack.serial)
-        opened, row = OPENED.get(state, key), UNITS.get(state, key)
+        opened, row = OPENED_PACK_TABLE.get(state, key), PACK_TABLE.get(state, key)
         if opened is not None and row is not None and row.state is PackState.HELD:
             yield PackContents(unit=pack, size=opened.size, left=opened.left, reason="shipped")
 
 
 def _before(body: PackContents, state: Readable) -> Iterator[bytes]:
-    yield from last_moves(state, (body.unit,))
+    yield from last_pack_moves(state, (body.unit,))
 
 
 def _check(act: Act[PackContents], view: View) -> Checked:
     body, key = act.body, pack_key(act.body.unit.gtin, act.body.unit.serial)
-    row, opened = UNITS.get(view, key), OPENED.get(view, key)
+    row, opened = PACK_TABLE.get(view, key), OPENED_PACK_TABLE.get(view, key)
     if row is None:
         return Rejection.UNIT_UNKNOWN
     if row.state is PackState.DISPENSED:
@@ -97,11 +97,11 @@ def _contents(act: Act[PackContents], view: View) -> None:
     left in it. What another ledger gave of it counts as missing.
     """
     body, key = act.body, pack_key(act.body.unit.gtin, act.body.unit.serial)
-    opened = OPENED.get(view, key)
+    opened = OPENED_PACK_TABLE.get(view, key)
     if opened is not None or body.left < body.size:
         given = opened.given if opened is not None else 0
         missing = body.size - given - body.left
-        OPENED.put(view, OpenedRow(size=body.size, given=given, missing=missing), key)
+        OPENED_PACK_TABLE.put(view, OpenedRow(size=body.size, given=given, missing=missing), key)
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_contents,)

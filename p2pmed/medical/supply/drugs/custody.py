@@ -33,23 +33,23 @@ from p2pmed.medical.supply.drugs.notes_on_packs import notes_on
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
 from p2pmed.medical.supply.drugs.rows import (
     GONE,
-    PEDIGREE,
-    SHIPMENTS,
-    STOCK,
-    UNITS,
+    PACK_HISTORY_TABLE,
+    PACK_STOCK_TABLE,
+    PACK_TABLE,
+    SHIPMENT_TABLE,
     LotMark,
     Pack,
     PackRow,
     PackState,
     PedigreeRow,
     ShipmentRow,
-    last_moves,
+    last_pack_moves,
     pack_key,
 )
-from p2pmed.mesh.membership import incarnations, may_withdraw, member
+from p2pmed.mesh.membership import device_incarnations, may_withdraw, member
 from p2pmed.wire.codec import Bytes32, Wire
 
-UNITS_MAX: Final = 500
+PACKS_PER_ENTRY_MAX: Final = 500
 """Packs named by one transaction: 500 longest ones are a fifth of an entry's size."""
 STOCKISTS: Final = CARE_ROLES | role_texts(Role.MANUFACTURER, Role.COUNTY)
 
@@ -60,7 +60,7 @@ Keeps = Callable[[Act[Any], View, bytes], bool]
 class Ship(Wire):
     """``drug.ship``: sends packs to another member; its id identifies the shipment."""
 
-    units: Annotated[tuple[Pack, ...], msgspec.Meta(min_length=1, max_length=UNITS_MAX)]
+    units: Annotated[tuple[Pack, ...], msgspec.Meta(min_length=1, max_length=PACKS_PER_ENTRY_MAX)]
     to: Bytes32
     """The addressee's device key."""
 
@@ -80,7 +80,7 @@ class PartialReceive(Wire):
     """``drug.receive``, version 2: confirms that some packs of a shipment have arrived."""
 
     shipment: EntryId
-    units: Annotated[tuple[Pack, ...], msgspec.Meta(min_length=1, max_length=UNITS_MAX)]
+    units: Annotated[tuple[Pack, ...], msgspec.Meta(min_length=1, max_length=PACKS_PER_ENTRY_MAX)]
 
     def __post_init__(self) -> None:
         _check_once(self.units)
@@ -112,7 +112,7 @@ def rows_of(view: View, units: Iterable[Pack]) -> Iterator[tuple[bytes, PackRow]
     """Keys and rows of packs that a check has seen."""
     for unit in units:
         key = pack_key(unit.gtin, unit.serial)
-        row = UNITS.get(view, key)
+        row = PACK_TABLE.get(view, key)
         assert row is not None
         yield key, row
 
@@ -120,15 +120,17 @@ def rows_of(view: View, units: Iterable[Pack]) -> Iterator[tuple[bytes, PackRow]
 def move(view: View, key: bytes, row: PackRow, entry_id: bytes, **changes: Any) -> None:
     """Write the next step of a pack's life."""
     new = msgspec.structs.replace(row, last=entry_id, events=row.events + 1, **changes)
-    UNITS.put(view, new, key)
-    PEDIGREE.put(view, PedigreeRow(id=entry_id), key, b"\x00", row.events.to_bytes(4, "big"))
+    PACK_TABLE.put(view, new, key)
+    PACK_HISTORY_TABLE.put(
+        view, PedigreeRow(id=entry_id), key, b"\x00", row.events.to_bytes(4, "big")
+    )
 
 
 def hand_to(holder: bytes, view: View, units: tuple[Pack, ...], entry_id: bytes) -> None:
     """Put packs on the shelf of another device."""
     for key, row in rows_of(view, units):
-        STOCK.delete(view, row.holder, key)
-        STOCK.put(view, LotMark(lot=row.lot), holder, key)
+        PACK_STOCK_TABLE.delete(view, row.holder, key)
+        PACK_STOCK_TABLE.put(view, LotMark(lot=row.lot), holder, key)
         move(view, key, row, entry_id, state=PackState.HELD, holder=holder)
     take_out(view, units)
 
@@ -138,8 +140,8 @@ def hand_to(holder: bytes, view: View, units: tuple[Pack, ...], entry_id: bytes)
 
 def _before_ship(body: Ship, state: Readable) -> Iterator[bytes]:
     """The packs are here, and the addressee is known, before they leave."""
-    yield from last_moves(state, body.units)
-    logs = incarnations(state, body.to).items()  # not every village holds a side log
+    yield from last_pack_moves(state, body.units)
+    logs = device_incarnations(state, body.to).items()  # not every village holds a side log
     yield from (log.opened_by for name, log in logs if not is_side_log(LogKey(body.to, name)))
 
 
@@ -158,7 +160,7 @@ def _check_ship(act: Act[Ship], view: View) -> Checked:
 
 def check_leaving(act: Act[Any], view: View, keeps: Keeps) -> Checked:
     """Whether the author may send these packs away."""
-    rows = [UNITS.get(view, pack_key(unit.gtin, unit.serial)) for unit in act.body.units]
+    rows = [PACK_TABLE.get(view, pack_key(unit.gtin, unit.serial)) for unit in act.body.units]
     known = [row for row in rows if row is not None]
     if len(known) < len(rows):
         return Rejection.UNIT_UNKNOWN
@@ -214,14 +216,14 @@ def _ship(act: Act[Ship], view: View) -> None:
         move(view, key, row, act.entry.id, state=PackState.IN_TRANSIT)
     take_out(view, body.units)
     shipment = ShipmentRow(sender=sender, to=body.to, units=body.units, received=b"")
-    SHIPMENTS.put(view, shipment, act.entry.id)
+    SHIPMENT_TABLE.put(view, shipment, act.entry.id)
 
 
 # --- receive -------------------------------------------------------------------------------
 
 
 def _check_receive(act: Act[Any], view: View) -> Checked:
-    shipment = SHIPMENTS.get(view, act.body.shipment)
+    shipment = SHIPMENT_TABLE.get(view, act.body.shipment)
     if shipment is None:
         return Rejection.SHIPMENT_UNKNOWN
     if not shares_shelf(act, view, shipment.sender):
@@ -236,14 +238,14 @@ def _check_part(act: Act[PartialReceive], view: View) -> Checked:
     fault = _check_receive(act, view)
     if fault is not None:
         return fault
-    shipment = SHIPMENTS.get(view, act.body.shipment)
+    shipment = SHIPMENT_TABLE.get(view, act.body.shipment)
     assert shipment is not None  # the check has read it
     strange = set(act.body.units) - set(shipment.units)
     return Rejection.REFERENCE_MISMATCH if strange else None
 
 
 def _packs_shipped(body: Receive, state: Readable) -> int:
-    shipment = SHIPMENTS.get(state, body.shipment)
+    shipment = SHIPMENT_TABLE.get(state, body.shipment)
     return len(shipment.units) if shipment else 0
 
 
@@ -254,7 +256,7 @@ def _shipment(body: Any, state: Readable) -> tuple[bytes, ...]:
 
 def _apply_receive(act: Act[Any], view: View) -> None:
     body = act.body
-    shipment = SHIPMENTS.get(view, body.shipment)
+    shipment = SHIPMENT_TABLE.get(view, body.shipment)
     assert shipment is not None  # the check has read it
     holder = act.entry.author
     come = body.units if isinstance(body, PartialReceive) else shipment.units
@@ -266,7 +268,7 @@ def _apply_receive(act: Act[Any], view: View) -> None:
     else:  # taken back, it says so: whoever claims to have received it contradicts the sender
         to = holder if shares_shelf(act, view, shipment.to) else shipment.sender
         shipment = msgspec.structs.replace(shipment, to=to, received=act.entry.id)
-    SHIPMENTS.put(view, shipment, body.shipment)
+    SHIPMENT_TABLE.put(view, shipment, body.shipment)
 
 
 _TRACED: Final = Concerns(reach=EntryReach.INVOLVED, is_traced=True)

@@ -18,11 +18,11 @@ from p2pmed.medical.record.implants import DEVICE_TYPES, Implant, implant_record
 from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.medical.supply.drugs import dispensed_packs
 from p2pmed.medical.supply.drugs.codes import PackCode
-from p2pmed.medical.supply.drugs.queries import shelf_of
-from p2pmed.medical.supply.drugs.rows import UNITS, PackState, pack_key
+from p2pmed.medical.supply.drugs.queries import devices_sharing_shelf
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, PackState, pack_key
 from p2pmed.medical.supply.medicines import bill_json, bill_name
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
-from p2pmed.medical.supply.products import product_of, singular
+from p2pmed.medical.supply.products import product_of, singular_unit
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -36,13 +36,13 @@ DEVICE_UNIT: Final = "device"
 def is_device(state: Readable, gtin: str) -> bool:
     """Whether the product with this GTIN is registered as a medical device rather than a drug."""
     product = product_of(state, gtin)
-    return product is not None and singular(product.unit) == DEVICE_UNIT
+    return product is not None and singular_unit(product.unit) == DEVICE_UNIT
 
 
 def implant_of(state: Readable, code: PackCode, name: str = "") -> Implant:
     """Build an ``Implant`` from a scanned label, with product name and lot from the ledger."""
     product = product_of(state, code.gtin)
-    row = UNITS.get(state, pack_key(code.gtin, code.serial)) if code.serial else None
+    row = PACK_TABLE.get(state, pack_key(code.gtin, code.serial)) if code.serial else None
     return Implant(
         name=name or (product.name if product else ""),
         gtin=code.gtin,
@@ -74,8 +74,10 @@ def as_device(
 def take_from_shelf(node: Records, records: RecordBatch, patient: bytes, code: PackCode) -> None:
     """Deduct an implant from local stock, if it is stocked, when its patient records are saved."""
     state, desk = node.state(), node.desk
-    row = UNITS.get(state, pack_key(code.gtin, code.serial)) if code.serial else None
-    is_here = row and row.state is PackState.HELD and row.holder in shelf_of(state, desk.key)
+    row = PACK_TABLE.get(state, pack_key(code.gtin, code.serial)) if code.serial else None
+    is_here = (
+        row and row.state is PackState.HELD and row.holder in devices_sharing_shelf(state, desk.key)
+    )
     if row and is_here and desk.knows(dispensed_packs.DISPENSED, 2):
         pack = replace(code, lot=row.lot)
         dispensing = dispensed_packs.written(node, patient, pack, compared=True, happened=True)
@@ -84,7 +86,7 @@ def take_from_shelf(node: Records, records: RecordBatch, patient: bytes, code: P
 
 def is_pack_of(state: Readable, shelf: Container[bytes], gtin: str, serial: str) -> bool:
     """Whether an implant has a serial number that the ledger has, or had last, on a shelf."""
-    row = UNITS.get(state, pack_key(gtin, serial)) if f"{gtin}{serial}".isascii() else None
+    row = PACK_TABLE.get(state, pack_key(gtin, serial)) if f"{gtin}{serial}".isascii() else None
     return row is not None and row.holder in shelf
 
 

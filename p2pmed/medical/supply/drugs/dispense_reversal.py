@@ -18,9 +18,9 @@ from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.supply.drugs import dispensed_packs
 from p2pmed.medical.supply.drugs.codes import PackCode
 from p2pmed.medical.supply.drugs.pack_disposal import ReturnPack
-from p2pmed.medical.supply.drugs.pack_trace import patient_of
+from p2pmed.medical.supply.drugs.pack_trace import pack_recipient
 from p2pmed.medical.supply.drugs.queries import pedigree
-from p2pmed.medical.supply.drugs.rows import SHIPMENTS, UNITS, PackState, pack_key
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, SHIPMENT_TABLE, PackState, pack_key
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver
 from p2pmed.sentences import say
 
@@ -84,10 +84,10 @@ class PackUndoing:
         def is_theirs(entry: Entry | None) -> bool:
             body = desk.body(entry) if entry else None
             is_pack = isinstance(body, HandOver) and (body.gtin, body.serial) == pack
-            return entry is not None and is_pack and patient_of(desk, entry) == patient
+            return entry is not None and is_pack and pack_recipient(desk, entry) == patient
 
         pack = code.gtin, code.serial
-        row = UNITS.get(desk.state(), pack_key(*pack))
+        row = PACK_TABLE.get(desk.state(), pack_key(*pack))
         if waiting := list(filter(is_theirs, held.entries())):
             yield from map(held.dropped, waiting)
         elif row and row.state is PackState.DISPENSED and is_theirs(desk.find(row.last)):
@@ -122,7 +122,7 @@ def is_undone(node: Records, dispensed: Entry, gtin: str, serial: str) -> bool:
 def is_taken_back(node: Records, entry: Entry) -> bool:
     """Whether a pack or part that was booked never left the counter, or a shipment its sender."""
     state, body = node.state(), node.body(entry)
-    if (shipment := SHIPMENTS.get(state, entry.id)) is not None:
+    if (shipment := SHIPMENT_TABLE.get(state, entry.id)) is not None:
         return shipment.to == shipment.sender != getattr(body, "to", None)
     return (
         entry.kind in dispensed_packs.HANDED

@@ -24,11 +24,11 @@ from p2pmed.medical.supply.drugs.custody import move, shares_shelf
 from p2pmed.medical.supply.drugs.packs import DISPENSE, apply_dispense, check_pack
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
 from p2pmed.medical.supply.drugs.rows import (
-    LOTS,
-    OPENED,
-    PARTS,
-    PEDIGREE,
-    UNITS,
+    LOT_TABLE,
+    OPENED_PACK_TABLE,
+    PACK_HISTORY_TABLE,
+    PACK_PART_TABLE,
+    PACK_TABLE,
     OpenedRow,
     Pack,
     PartRow,
@@ -45,12 +45,12 @@ def _check_hand_over(act: Act[HandOver | PartOver], view: View) -> Checked:
     if fault is not None:
         return fault
     body, now = act.body, act.context.time_ms
-    row = UNITS.get(view, pack_key(body.gtin, body.serial))
+    row = PACK_TABLE.get(view, pack_key(body.gtin, body.serial))
     assert row is not None  # the check has read it
     found = None if body.happened else refusing(act, bars(view, body.gtin, body.serial, row, now))
     if found is not None:
         return found.reason
-    opened = OPENED.get(view, pack_key(body.gtin, body.serial))
+    opened = OPENED_PACK_TABLE.get(view, pack_key(body.gtin, body.serial))
     if isinstance(body, HandOver):
         return DrugRefusal.PACK_OPENED if opened is not None else None
     if opened is not None and opened.size != body.size:
@@ -62,7 +62,7 @@ def _check_hand_over(act: Act[HandOver | PartOver], view: View) -> Checked:
 def _apply_hand_over(act: Act[HandOver | PartOver], view: View, *, dated: bool = False) -> None:
     body, now = act.body, act.context.time_ms
     key = pack_key(body.gtin, body.serial)
-    row = UNITS.get(view, key)
+    row = PACK_TABLE.get(view, key)
     assert row is not None  # the check has read it
     if dated:
         _note(act, view, row.lot, row.holder, refused=False)
@@ -73,10 +73,10 @@ def _apply_hand_over(act: Act[HandOver | PartOver], view: View, *, dated: bool =
     if isinstance(body, HandOver):
         apply_dispense(act, view)
         return
-    before = OPENED.get(view, key) or OpenedRow(size=body.size, given=0, missing=0)
+    before = OPENED_PACK_TABLE.get(view, key) or OpenedRow(size=body.size, given=0, missing=0)
     opened = msgspec.structs.replace(before, given=before.given + body.quantity)
-    OPENED.put(view, opened, key)
-    PARTS.put(view, PartRow(quantity=body.quantity), key, b"\x00", act.entry.id)
+    OPENED_PACK_TABLE.put(view, opened, key)
+    PACK_PART_TABLE.put(view, PartRow(quantity=body.quantity), key, b"\x00", act.entry.id)
     if opened.left:
         take_out(view, (Pack(gtin=body.gtin, serial=body.serial),), alone=True)
         move(view, key, row, act.entry.id)
@@ -90,7 +90,7 @@ def _check_rival(act: Act[HandOver | PartOver], view: View) -> Checked:
     if not isinstance(fault, Refusal) or fault.other in refs or not rivals.is_foreign(act, view):
         return fault
     key = pack_key(body.gtin, body.serial)
-    row = UNITS.get(view, key)
+    row = PACK_TABLE.get(view, key)
     assert row is not None  # the check has read it
     for name, copy in list(rivals.COPIES.scan(view, key, b"\x00")):
         if copy.left != 0 and shares_shelf(act, view, copy.holder):
@@ -102,7 +102,7 @@ def _check_rival(act: Act[HandOver | PartOver], view: View) -> Checked:
     if shares_shelf(act, view, row.holder):
         _note(act, view, row.lot, row.holder, refused=True)
         return fault
-    seen = [step.id for _, step in PEDIGREE.scan(view, key, b"\x00") if step.id in refs]
+    seen = [step.id for _, step in PACK_HISTORY_TABLE.scan(view, key, b"\x00") if step.id in refs]
     return Refusal(reason=Rejection.UNIT_NOT_HELD, other=seen[-1]) if seen else fault
 
 
@@ -118,7 +118,7 @@ def _note(act: Act[Any], view: View, lot: str, holder: bytes, *, refused: bool) 
     for other in others:
         record_discrepancy(view, Rejection.UNIT_DISPENSED.value, other, name, act.context.time_ms)
     rivals.DISPENSED_PACKS.put(view, row, key, name)
-    if (known := LOTS.get(view, named)) and known.recalled:
+    if (known := LOT_TABLE.get(view, named)) and known.recalled:
         at = 2**62 if known.recall in act.entry.envelope.refs else row.written
         rivals.compare_with_recall(act, view, known.recall, name, at)
     return others

@@ -34,7 +34,7 @@ from p2pmed.medical.supply.drugs.pack_disposal import ReturnPack
 from p2pmed.medical.supply.drugs.packs import Dispense
 from p2pmed.medical.supply.drugs.queries import pedigree
 from p2pmed.medical.supply.drugs.questions import ask_which_lot, ask_which_pack
-from p2pmed.medical.supply.drugs.rows import UNITS, pack_key
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, pack_key
 from p2pmed.medical.supply.drugs.unlinkable_dispense import (
     HandOver,
     PartOver,
@@ -326,7 +326,7 @@ def _resource(
     is_held: bool = False,
 ) -> bytes:
     """A FHIR MedicationDispense: what was handed over, with the lot that a recall names."""
-    row = UNITS.get(node.state(), pack_key(body.gtin, body.serial))
+    row = PACK_TABLE.get(node.state(), pack_key(body.gtin, body.serial))
     product = product_of(node.state(), body.gtin)
     name = drug or (product.name if product else say("GTIN {0}", body.gtin))
     name = name if first_term(name, "product") else pack_text(name)

@@ -19,13 +19,13 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.supply.drugs.custody import STOCKISTS, UNITS_MAX
+from p2pmed.medical.supply.drugs.custody import PACKS_PER_ENTRY_MAX, STOCKISTS
 from p2pmed.medical.supply.drugs.notes_on_packs import date_topic
 from p2pmed.medical.supply.drugs.rows import (
+    LOT_TABLE,
     LOT_UNITS,
-    LOTS,
-    PEDIGREE,
-    UNITS,
+    PACK_HISTORY_TABLE,
+    PACK_TABLE,
     Pack,
     PackState,
     lot_key,
@@ -55,13 +55,15 @@ def packs_of_lot(state: Readable, gtin: str, lot: str) -> Iterator[Pack]:
 
 def _packs(state: Readable, body: Redate) -> list[Pack]:
     """The packs of the lot, and at most one more than can be redated."""
-    return list(islice(packs_of_lot(state, body.gtin, body.lot), UNITS_MAX + 1))
+    return list(islice(packs_of_lot(state, body.gtin, body.lot), PACKS_PER_ENTRY_MAX + 1))
 
 
 def _registrations(body: Redate, state: Readable) -> Iterator[bytes]:
     """The entries that registered the lot's packs: one that came later would keep the old date."""
     for pack in _packs(state, body):
-        if first := PEDIGREE.get(state, pack_key(pack.gtin, pack.serial), b"\x00", bytes(4)):
+        if first := PACK_HISTORY_TABLE.get(
+            state, pack_key(pack.gtin, pack.serial), b"\x00", bytes(4)
+        ):
             yield first.id
 
 
@@ -69,10 +71,10 @@ def _check(act: Act[Redate], view: View) -> Checked:
     packs = _packs(view, act.body)
     if not packs:
         return Rejection.UNIT_UNKNOWN
-    if len(packs) > UNITS_MAX:
+    if len(packs) > PACKS_PER_ENTRY_MAX:
         return Rejection.REFERENCE_MISMATCH
     for pack in packs:
-        row = UNITS.get(view, pack_key(pack.gtin, pack.serial))
+        row = PACK_TABLE.get(view, pack_key(pack.gtin, pack.serial))
         assert row is not None  # written with its place in the lot
         if row.state is PackState.DISPENSED:
             return Rejection.UNIT_DISPENSED
@@ -103,14 +105,14 @@ def _redate(act: Act[Redate], view: View) -> None:
     packs in and none has moved.
     """
     body, named = act.body, lot_key(act.body.gtin, act.body.lot)
-    lot = LOTS.get(view, named)
+    lot = LOT_TABLE.get(view, named)
     assert lot is not None  # it has packs
-    LOTS.put(view, msgspec.structs.replace(lot, expiry=body.expiry), named)
+    LOT_TABLE.put(view, msgspec.structs.replace(lot, expiry=body.expiry), named)
     for pack in list(packs_of_lot(view, body.gtin, body.lot)):
         key = pack_key(pack.gtin, pack.serial)
-        row = UNITS.get(view, key)
+        row = PACK_TABLE.get(view, key)
         assert row is not None  # the check has read it
-        UNITS.put(view, msgspec.structs.replace(row, expiry=body.expiry), key)
+        PACK_TABLE.put(view, msgspec.structs.replace(row, expiry=body.expiry), key)
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_redate,)

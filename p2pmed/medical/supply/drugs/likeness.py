@@ -18,7 +18,7 @@ from itertools import islice
 from typing import Final
 
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.supply.drugs.rows import LOTS, UNITS
+from p2pmed.medical.supply.drugs.rows import LOT_TABLE, PACK_TABLE
 from p2pmed.wire.keyboards import ascii_form, mistyped, retyped
 
 LIKE_MAX: Final = 8
@@ -35,19 +35,19 @@ def alike(one: str, other: str) -> bool:
 
 def lots_like(view: Readable, gtin: str, lot: str) -> tuple[str, ...]:
     """Other lots of the product that ``lot`` could mean."""
-    known = (key.decode("ascii") for key, _ in LOTS.scan(view, gtin.encode("ascii")))
+    known = (key.decode("ascii") for key, _ in LOT_TABLE.scan(view, gtin.encode("ascii")))
     return tuple(_like(lot, known))
 
 
 def recalled_like(view: Readable, gtin: str, lot: str) -> tuple[str, ...]:
     """Other lots of the product that were recalled, and that ``lot`` could mean."""
-    rows = LOTS.scan(view, gtin.encode("ascii"))
+    rows = LOT_TABLE.scan(view, gtin.encode("ascii"))
     return tuple(_like(lot, [key.decode("ascii") for key, row in rows if row.recalled]))
 
 
 def units_like(view: Readable, gtin: str, serial: str) -> tuple[str, ...]:
     """Serials of known packs of the product that ``serial`` could mean; at most ``LIKE_MAX``."""
-    start = UNITS.key(gtin.encode("ascii"))
+    start = PACK_TABLE.key(gtin.encode("ascii"))
     known = (key[len(start) :].decode("ascii") for key, _ in view.scan(start))
     return tuple(islice(_like(serial, known), LIKE_MAX))
 

@@ -16,7 +16,7 @@ from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.medical.supply.drugs.argument_types import LotNumber, Scanned
 from p2pmed.medical.supply.drugs.lot_production import LotRecord, LotRelease, records_of
-from p2pmed.medical.supply.drugs.questions import read_code
+from p2pmed.medical.supply.drugs.questions import parse_scanned_pack
 from p2pmed.sentences import say, say_check, say_count
 from p2pmed.values import Moment, Value
 
@@ -117,7 +117,7 @@ class Makers:
         Nobody can change it, leave it out or date it back afterwards without being found out. A lot
         that was released is stopped by a further record until it is released again.
         """
-        code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
+        code = parse_scanned_pack(self._desk, gtin, lot=lot, needed=("lot",))
         digest = sha256(await self._desk.file(file, FILE_BYTES_MAX)).digest()
         known = records_of(self._desk.state(), code.gtin, code.lot)
         if any(row.digest == digest for _, row in known):
@@ -135,7 +135,7 @@ class Makers:
     @act(STOCK_ROLES, example=f"{PACK} L1", words=_recorded)
     async def release(self, gtin: Scanned, lot: LotNumber) -> RecordedStep:
         """Release a lot for use, confirming that you have read all of its records."""
-        code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
+        code = parse_scanned_pack(self._desk, gtin, lot=lot, needed=("lot",))
         known = tuple(each for each, _ in records_of(self._desk.state(), code.gtin, code.lot))
         if not known:
             raise NotFound(
@@ -157,7 +157,7 @@ class Makers:
         ] = None,
     ) -> LotRecords:
         """List a lot's production and test records, and check that one is unchanged."""
-        code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
+        code = parse_scanned_pack(self._desk, gtin, lot=lot, needed=("lot",))
         known = records_of(self._desk.state(), code.gtin, code.lot)
         same = ""
         if file is not None:

@@ -13,10 +13,10 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.medical.supply.drugs.answers import KnownLot, PackAtFault
-from p2pmed.medical.supply.drugs.queries import shelf_of
+from p2pmed.medical.supply.drugs.queries import devices_sharing_shelf
 from p2pmed.medical.supply.drugs.rows import (
-    LOTS,
-    UNITS,
+    LOT_TABLE,
+    PACK_TABLE,
     Pack,
     PackRow,
     PackState,
@@ -37,10 +37,10 @@ ABOUT: Final[Mapping[str, Callable[[PackRow, Sequence[bytes]], bool]]] = {
 
 def packs_at_fault(desk: Desk, verdict: str, packs: Sequence[Pack]) -> tuple[PackAtFault, ...]:
     """Those of ``packs`` on whose account the ledger said no."""
-    state, shelf = desk.state(), shelf_of(desk.state(), desk.key)
+    state, shelf = desk.state(), devices_sharing_shelf(desk.state(), desk.key)
     found = []
     for pack in packs:
-        row = UNITS.get(state, pack_key(pack.gtin, pack.serial))
+        row = PACK_TABLE.get(state, pack_key(pack.gtin, pack.serial))
         if row is None and verdict == Rejection.UNIT_UNKNOWN:
             found.append(PackAtFault(serial=pack.serial))
         elif row is not None and verdict in ABOUT and ABOUT[verdict](row, shelf):
@@ -57,7 +57,7 @@ def packs_at_fault(desk: Desk, verdict: str, packs: Sequence[Pack]) -> tuple[Pac
 
 def known_lot(desk: Desk, gtin: str, lot: str) -> KnownLot | None:
     """What whoever took in the first pack of a lot said of it."""
-    row = LOTS.get(desk.state(), lot_key(gtin, lot))
+    row = LOT_TABLE.get(desk.state(), lot_key(gtin, lot))
     if row is None or not row.maker:
         return None
     return KnownLot(expiry=day_text(row.expiry), maker=desk.describe(row.maker))

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from p2pmed.kinds.concerns import topic_of
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.drugs.boxes import INSIDE, around, child_name
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, lot_key, pack_key
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, Pack, lot_key, pack_key
 
 
 def date_topic(gtin: str, lot: str) -> bytes:
@@ -28,7 +28,7 @@ def notes_on(state: Readable, packs: Iterable[Pack]) -> Iterator[bytes]:
     """The topics and entries that describe these packs, some of them repeatedly."""
     for pack in packs:
         key, name = pack_key(pack.gtin, pack.serial), child_name(pack)
-        if row := UNITS.get(state, key):
+        if row := PACK_TABLE.get(state, key):
             yield date_topic(pack.gtin, row.lot)
         yield contents_topic(pack)  # the county may not know yet that a village has opened it
         for each in (name, *around(state, name)):

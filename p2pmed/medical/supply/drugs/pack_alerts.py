@@ -11,7 +11,7 @@ from p2pmed.functions.columns import column_lines, device_text, local_iso_time
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
-from p2pmed.functions.typed_lookups import find_one
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.medical.supply.drugs.alerts import Move, Seen, SettleSeen, impossible
 from p2pmed.medical.supply.products import product_of
@@ -92,7 +92,7 @@ def _impossible(desk: Desk) -> Iterator[Seen]:
 
 def _alert(desk: Desk, text: str) -> bytes:
     known = (each.id for each in _impossible(desk))
-    return find_one(known, text, "alert", "see `p2pmed drugs alerts`")
+    return find_by_id_prefix(known, text, "alert", "see `p2pmed drugs alerts`")
 
 
 class Alerts:

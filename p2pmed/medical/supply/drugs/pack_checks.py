@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.functions.argument_types import Card, Patient
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ALL_STAFF
 from p2pmed.functions.typed_lookups import day_text, own_place
@@ -27,10 +27,27 @@ from p2pmed.medical.supply.drugs.county_lookups import REFUSED_HANDOVER
 from p2pmed.medical.supply.drugs.devices import is_device
 from p2pmed.medical.supply.drugs.dispense_reversal import is_undone
 from p2pmed.medical.supply.drugs.likeness import alike
-from p2pmed.medical.supply.drugs.pack_trace import patient_of, shown_patient
-from p2pmed.medical.supply.drugs.queries import UnitStatus, VerifyReason, shelf_of, verify_unit
-from p2pmed.medical.supply.drugs.questions import GTIN_DIGITS, pack_shown, pack_thing, read_code
-from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, PackRow, PackState, lot_key, pack_key
+from p2pmed.medical.supply.drugs.pack_trace import pack_recipient, shown_patient
+from p2pmed.medical.supply.drugs.queries import (
+    UnitStatus,
+    VerifyReason,
+    devices_sharing_shelf,
+    verify_unit,
+)
+from p2pmed.medical.supply.drugs.questions import (
+    GTIN_DIGITS,
+    pack_shown,
+    pack_thing,
+    parse_scanned_pack,
+)
+from p2pmed.medical.supply.drugs.rows import (
+    LOT_TABLE,
+    PACK_TABLE,
+    PackRow,
+    PackState,
+    lot_key,
+    pack_key,
+)
 from p2pmed.medical.supply.drugs.unbooked_packs import dispensed_by_lost_device, dispensed_elsewhere
 from p2pmed.medical.supply.medicines import pack_name
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
@@ -92,7 +109,9 @@ class PackChecks:
         await self.ask_county(gtin, serial, patient, card)
         found = self.verify(gtin, serial, lot, expiry, patient=patient, card=card)
         is_scan = len(gtin.strip()) > GTIN_DIGITS  # what is typed may be asked from afar
-        if not is_scan or not await self._alert(read_code(self._desk, gtin, serial=serial)):
+        if not is_scan or not await self._alert(
+            parse_scanned_pack(self._desk, gtin, serial=serial)
+        ):
             return found
         return replace(found, alerted=True)
 
@@ -112,7 +131,10 @@ class PackChecks:
         """
         with self._desk.asking.reading(pack_thing(self._desk, code)):
             state = self._desk.state()
-        row, me = UNITS.get(state, pack_key(code.gtin, code.serial)), member(state, self._desk.key)
+        row, me = (
+            PACK_TABLE.get(state, pack_key(code.gtin, code.serial)),
+            member(state, self._desk.key),
+        )
         if me is None or (row is not None and not is_elsewhere(state, row, me.place)):
             return False
         reported = any(
@@ -135,7 +157,7 @@ class PackChecks:
         card: Card | None = None,
     ) -> CheckedPack:
         """Check whether a pack is genuine, as ``scan`` does, without raising an alert."""
-        code = read_code(
+        code = parse_scanned_pack(
             self._desk, gtin, serial=serial, lot=lot, expiry=expiry, needed=("serial",)
         )
         own = Recalls(self._desk).marked()
@@ -148,7 +170,7 @@ class PackChecks:
     ) -> CheckedPack:
         now = self._desk.days.this_day() * DAY_MS
         state, doubt = self._with_unapplied(state, code, as_of, patient, card)
-        row = UNITS.get(state, pack_key(code.gtin, code.serial))
+        row = PACK_TABLE.get(state, pack_key(code.gtin, code.serial))
         unseen = tuple(name for name in ("lot", "expiry") if row and not getattr(code, name))
         if row:
             seen = {name: getattr(row, name) for name in unseen}
@@ -163,7 +185,7 @@ class PackChecks:
                     row, card.patient if card is not None else patient or b""
                 )
         its_lot = row.lot if row else code.lot  # a recall may come from where the pack's news is
-        known = LOTS.get(state, lot_key(code.gtin, its_lot)) if its_lot else None
+        known = LOT_TABLE.get(state, lot_key(code.gtin, its_lot)) if its_lot else None
         recalled = known is not None and known.recalled
         expired = row is not None and now >= (row.expiry + 1) * DAY_MS
         barred = tuple(bars(state, code.gtin, code.serial, row, now)) if row else ()
@@ -214,16 +236,16 @@ class PackChecks:
         The pack is the patient's if that entry is hers. For anybody else it is a doubt.
         """
         desk, key = self._desk, pack_key(code.gtin, code.serial)
-        row = UNITS.get(state, key)
+        row = PACK_TABLE.get(state, key)
         if row is None:
             return state, ()
         thing = pack_thing(desk, code)
         doubts: dict[bytes, str] = {}
-        if row.holder in shelf_of(state, desk.key):
+        if row.holder in devices_sharing_shelf(state, desk.key):
             doubts = dispensed_by_lost_device(desk, code.gtin, code.serial)
         elif desk.counties and (refused := desk.asking.result(thing, REFUSED_HANDOVER)):
             doubts[refused] = PERHAPS_DISPENSED
-        elif as_of.source == OWN.source:
+        elif as_of.source == AS_OF_OWN_VIEW.source:
             carried = dispensed_elsewhere(desk, code.gtin, code.serial, row)
             doubts = {
                 e.id: DECIDED_ELSEWHERE for e in carried if e.kind == dispensed_packs.DISPENSED
@@ -236,7 +258,7 @@ class PackChecks:
         if not (dispensed := next((each.id for each in own if each.id in doubts), b"")):
             return state, tuple(dict.fromkeys(doubts.values()))
         layer = Layer(state)
-        UNITS.put(layer, replace(row, state=PackState.DISPENSED, last=dispensed), key)
+        PACK_TABLE.put(layer, replace(row, state=PackState.DISPENSED, last=dispensed), key)
         return layer, ()
 
     def recalled_from(self, patient: bytes, *, devices: Iterable[Implant] = ()) -> tuple[str, ...]:
@@ -252,8 +274,8 @@ class PackChecks:
             gtin, serial = getattr(body, "gtin", ""), getattr(body, "serial", "")
             if (gtin, serial) in implanted or is_device(state, gtin):
                 continue
-            row = UNITS.get(state, pack_key(gtin, serial))
-            lot = LOTS.get(state, lot_key(gtin, row.lot)) if row else None
+            row = PACK_TABLE.get(state, pack_key(gtin, serial))
+            lot = LOT_TABLE.get(state, lot_key(gtin, row.lot)) if row else None
             if row is not None and lot is not None and lot.recalled and now <= row.expiry:
                 if is_undone(self._node, entry, gtin, serial):
                     continue
@@ -265,8 +287,8 @@ class PackChecks:
         entry = self._desk.find(row.last) or self._desk.held_back.find(row.last)
         if entry is None:
             return None
-        here = row.holder in shelf_of(self._desk.state(), self._desk.key)
-        reported = patient_of(self._desk, entry) if here else None
+        here = row.holder in devices_sharing_shelf(self._desk.state(), self._desk.key)
+        reported = pack_recipient(self._desk, entry) if here else None
         own = dispensed_packs.entries_of(self._node, who) if who else []
         yours = bool(who) and (reported == who or any(each.id == entry.id for each in own))
         wall = entry.envelope.wall
@@ -294,11 +316,11 @@ def _advice(found: CheckedPack) -> Advice:
 
 def _with_recall(answered: Readable, own: Readable, code: PackCode) -> Readable:
     """A recall that this node holds may be newer than the county's answer, and counts."""
-    row = UNITS.get(answered, pack_key(code.gtin, code.serial))
+    row = PACK_TABLE.get(answered, pack_key(code.gtin, code.serial))
     name = row.lot if row else code.lot
-    lot = LOTS.get(own, lot_key(code.gtin, name)) if name else None
+    lot = LOT_TABLE.get(own, lot_key(code.gtin, name)) if name else None
     if lot is None or not lot.recalled:
         return answered
     layer = Layer(answered)
-    LOTS.put(layer, lot, lot_key(code.gtin, name))
+    LOT_TABLE.put(layer, lot, lot_key(code.gtin, name))
     return layer

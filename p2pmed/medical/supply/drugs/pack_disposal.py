@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import OptionalUndoneEntryId
 from p2pmed.kinds.fields import (
@@ -31,8 +31,8 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.traits import MedicalTrait
 from p2pmed.medical.supply.drugs.boxes import take_out
 from p2pmed.medical.supply.drugs.custody import (
+    PACKS_PER_ENTRY_MAX,
     STOCKISTS,
-    UNITS_MAX,
     move,
     packs_named,
     rows_of,
@@ -40,15 +40,15 @@ from p2pmed.medical.supply.drugs.custody import (
 )
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
 from p2pmed.medical.supply.drugs.rows import (
-    OPENED,
-    PARTS,
-    STOCK,
-    UNITS,
+    OPENED_PACK_TABLE,
+    PACK_PART_TABLE,
+    PACK_STOCK_TABLE,
+    PACK_TABLE,
     LotMark,
     Pack,
     PackRow,
     PackState,
-    last_moves,
+    last_pack_moves,
     pack_key,
 )
 from p2pmed.wire.codec import TimeMs, Wire
@@ -62,7 +62,7 @@ _transaction: Final = Family(
     traits=(EffectOnReads.ADDS,),
 )
 
-Some = Annotated[tuple[Pack, ...], msgspec.Meta(max_length=UNITS_MAX)]
+Some = Annotated[tuple[Pack, ...], msgspec.Meta(max_length=PACKS_PER_ENTRY_MAX)]
 
 
 class ReturnPack(Wire):
@@ -84,7 +84,7 @@ class ReturnPack(Wire):
 class DestroyPacks(Wire):
     """``drug.destroy``: these packs no longer exist."""
 
-    units: Annotated[tuple[Pack, ...], msgspec.Meta(min_length=1, max_length=UNITS_MAX)]
+    units: Annotated[tuple[Pack, ...], msgspec.Meta(min_length=1, max_length=PACKS_PER_ENTRY_MAX)]
     reason: CodeText
 
     @property
@@ -110,7 +110,7 @@ class CountShelf(Wire):
     missing: Some
     found: Some
     """Packs that had been missing."""
-    loose: Annotated[tuple[LooseCount, ...], msgspec.Meta(max_length=UNITS_MAX)]
+    loose: Annotated[tuple[LooseCount, ...], msgspec.Meta(max_length=PACKS_PER_ENTRY_MAX)]
     reason: CodeText
     """What explains it."""
 
@@ -123,14 +123,14 @@ class CountShelf(Wire):
 
 
 def _row(view: Readable, pack: Pack) -> PackRow | None:
-    return UNITS.get(view, pack_key(pack.gtin, pack.serial))
+    return PACK_TABLE.get(view, pack_key(pack.gtin, pack.serial))
 
 
 # --- back from a patient -------------------------------------------------------------------
 
 
 def _before_return(body: ReturnPack, state: Readable) -> Iterator[bytes]:
-    yield from last_moves(state, (Pack(gtin=body.gtin, serial=body.serial),))
+    yield from last_pack_moves(state, (Pack(gtin=body.gtin, serial=body.serial),))
 
 
 def _check_return(act: Act[ReturnPack], view: View) -> Checked:
@@ -138,7 +138,7 @@ def _check_return(act: Act[ReturnPack], view: View) -> Checked:
     if row is None:
         return Rejection.UNIT_UNKNOWN
     key, part = pack_key(act.body.gtin, act.body.serial), act.body.part
-    given = PARTS.get(view, key, b"\x00", part) if part else None
+    given = PACK_PART_TABLE.get(view, key, b"\x00", part) if part else None
     if (given is None) if part else row.state is not PackState.DISPENSED:
         return DrugRefusal.UNIT_NOT_DISPENSED
     own = shares_shelf(act, view, row.holder)
@@ -153,7 +153,7 @@ def _check_return(act: Act[ReturnPack], view: View) -> Checked:
     follows=_before_return,
     roles=CARE_ROLES,
     title="return of a pack",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
     traits=(MedicalTrait.CHANGES_LETTERS,),
 )
 def _return(act: Act[ReturnPack], view: View) -> None:
@@ -166,25 +166,25 @@ def _return(act: Act[ReturnPack], view: View) -> None:
             _put_back(act, view, key, row)
             continue
         if act.body.on_counter:
-            STOCK.put(view, LotMark(lot=row.lot), holder, key)
+            PACK_STOCK_TABLE.put(view, LotMark(lot=row.lot), holder, key)
         state = PackState.HELD if act.body.on_counter else PackState.RETURNED
         move(view, key, row, act.entry.id, state=state, holder=holder)
 
 
 def _put_back(act: Act[ReturnPack], view: View, key: bytes, row: PackRow) -> None:
     """A part that never left the counter is in its pack again; else it is gone, and explained."""
-    part = PARTS.get(view, key, b"\x00", act.body.part)
-    opened = OPENED.get(view, key)
+    part = PACK_PART_TABLE.get(view, key, b"\x00", act.body.part)
+    opened = OPENED_PACK_TABLE.get(view, key)
     assert part is not None  # the check has read it
     assert opened is not None  # written with its parts
-    PARTS.delete(view, key, b"\x00", act.body.part)
+    PACK_PART_TABLE.delete(view, key, b"\x00", act.body.part)
     again = 0 if act.body.on_counter else part.quantity
     opened = msgspec.structs.replace(
         opened, given=opened.given - part.quantity, missing=opened.missing + again
     )
-    OPENED.put(view, opened, key)
+    OPENED_PACK_TABLE.put(view, opened, key)
     if opened.left and row.state is PackState.DISPENSED:
-        STOCK.put(view, LotMark(lot=row.lot), row.holder, key)
+        PACK_STOCK_TABLE.put(view, LotMark(lot=row.lot), row.holder, key)
         move(view, key, row, act.entry.id, state=PackState.HELD)
     else:
         move(view, key, row, act.entry.id)
@@ -194,7 +194,7 @@ def _put_back(act: Act[ReturnPack], view: View, key: bytes, row: PackRow) -> Non
 
 
 def _before_destroy(body: DestroyPacks, state: Readable) -> Iterator[bytes]:
-    yield from last_moves(state, body.units)
+    yield from last_pack_moves(state, body.units)
 
 
 def _check_destroy(act: Act[DestroyPacks], view: View) -> Checked:
@@ -218,7 +218,7 @@ def _check_destroy(act: Act[DestroyPacks], view: View) -> Checked:
 def _leave(act: Act[Any], view: View, packs: tuple[Pack, ...], state: PackState) -> None:
     take_out(view, packs, alone=True)
     for key, row in rows_of(view, packs):
-        STOCK.delete(view, row.holder, key)
+        PACK_STOCK_TABLE.delete(view, row.holder, key)
         move(view, key, row, act.entry.id, state=state)
 
 
@@ -230,7 +230,7 @@ def _leave(act: Act[Any], view: View, packs: tuple[Pack, ...], state: PackState)
     changes=packs_named,
     roles=STOCKISTS,
     title="destruction of packs",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _destroy(act: Act[DestroyPacks], view: View) -> None:
     """Refused `unit_unknown`, `unit_dispensed`, `pack_gone`, `unit_in_transit`, and `unit_not_held`
@@ -244,7 +244,7 @@ def _destroy(act: Act[DestroyPacks], view: View) -> None:
 
 def _before_count(body: CountShelf, state: Readable) -> Iterator[bytes]:
     loose = (each.unit for each in body.loose)
-    yield from last_moves(state, (*body.missing, *body.found, *loose))
+    yield from last_pack_moves(state, (*body.missing, *body.found, *loose))
 
 
 def _check_count(act: Act[CountShelf], view: View) -> Checked:
@@ -258,7 +258,7 @@ def _check_count(act: Act[CountShelf], view: View) -> Checked:
         if not shares_shelf(act, view, row.holder):
             return Rejection.UNIT_NOT_HELD
     for each in body.loose:
-        opened = OPENED.get(view, pack_key(each.unit.gtin, each.unit.serial))
+        opened = OPENED_PACK_TABLE.get(view, pack_key(each.unit.gtin, each.unit.serial))
         if opened is None or each.left > opened.size - opened.given:
             return DrugRefusal.UNITS_OVER
     return None
@@ -272,7 +272,7 @@ def _check_count(act: Act[CountShelf], view: View) -> Checked:
     changes=lambda body, state: len(body.missing) + len(body.found) + len(body.loose),
     roles=STOCKISTS,
     title="count of packs",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _count(act: Act[CountShelf], view: View) -> None:
     """Refused `unit_unknown`, `unit_not_held`, and `units_over` where more is counted than can be
@@ -283,14 +283,14 @@ def _count(act: Act[CountShelf], view: View) -> None:
     _leave(act, view, tuple(still), PackState.LOST)  # what was given meanwhile is not missing
     for key, row in rows_of(view, body.found):
         if row.state is PackState.LOST:
-            STOCK.put(view, LotMark(lot=row.lot), row.holder, key)
+            PACK_STOCK_TABLE.put(view, LotMark(lot=row.lot), row.holder, key)
             move(view, key, row, act.entry.id, state=PackState.HELD)
     for each in body.loose:
         key = pack_key(each.unit.gtin, each.unit.serial)
-        opened = OPENED.get(view, key)
+        opened = OPENED_PACK_TABLE.get(view, key)
         assert opened is not None  # the check has read it
         missing = opened.size - opened.given - each.left
-        OPENED.put(view, msgspec.structs.replace(opened, missing=missing), key)
+        OPENED_PACK_TABLE.put(view, msgspec.structs.replace(opened, missing=missing), key)
 
 
 def _is_here(row: PackRow) -> bool:

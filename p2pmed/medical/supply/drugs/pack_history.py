@@ -21,10 +21,10 @@ from p2pmed.medical.supply.drugs.order_proposal import Stay
 from p2pmed.medical.supply.drugs.pack_disposal import CountShelf, ReturnPack
 from p2pmed.medical.supply.drugs.queries import pedigree
 from p2pmed.medical.supply.drugs.rows import (
-    OPENED,
-    PARTS,
-    SHIPMENTS,
-    UNITS,
+    OPENED_PACK_TABLE,
+    PACK_PART_TABLE,
+    PACK_TABLE,
+    SHIPMENT_TABLE,
     Pack,
     PackRow,
     PackState,
@@ -74,7 +74,7 @@ class PackHistory:
         for shipment in shipments_since(self._desk, self._shelf, since_ms):
             units = getattr(self._body(shipment), "units", ())
             for pack in () if self._is_within_shelf(shipment) else units:
-                row = UNITS.get(self._state, pack_key(pack.gtin, pack.serial))
+                row = PACK_TABLE.get(self._state, pack_key(pack.gtin, pack.serial))
                 if row and row.last != shipment:
                     yield pack, row, shipment
 
@@ -89,7 +89,7 @@ class PackHistory:
     ) -> Stay:
         own, key = self._since_arrival(steps), pack_key(pack.gtin, pack.serial)
         # Where packs are counted, one is used when its last part goes.
-        rows = PARTS.scan(self._state, key, b"\x00") if size > 1 else ()
+        rows = PACK_PART_TABLE.scan(self._state, key, b"\x00") if size > 1 else ()
         parts = {step: row.quantity for step, row in rows}
         given = [(self._day(step), parts[step]) for step in own if step in parts]
         if not parts:
@@ -113,7 +113,7 @@ class PackHistory:
         last_day: int | None,
     ) -> Iterator[tuple[int, int]]:
         """By how much each count here corrected an opened pack that ``came`` with so many units."""
-        if OPENED.get(self._state, pack_key(pack.gtin, pack.serial)) is None:
+        if OPENED_PACK_TABLE.get(self._state, pack_key(pack.gtin, pack.serial)) is None:
             return
         sql = "SELECT key, units FROM pack_count WHERE gtin = ? AND serial = ?"
         found = self._desk.views.query(COUNTS, sql, (pack.gtin, pack.serial))
@@ -139,7 +139,7 @@ class PackHistory:
         return steps
 
     def _is_within_shelf(self, step: bytes) -> bool:
-        row = SHIPMENTS.get(self._state, step)
+        row = SHIPMENT_TABLE.get(self._state, step)
         return row is not None and row.sender != row.to and {row.sender, row.to} <= self._shelf
 
     def _returns(self, steps: Sequence[bytes], size: int) -> Iterator[tuple[int, int]]:

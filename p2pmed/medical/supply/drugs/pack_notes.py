@@ -18,8 +18,8 @@ from p2pmed.kinds.fields import Gtin, Serial, check_gtin
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.colleague_notes import note_readers
 from p2pmed.medical.supply.drugs.pack_disposal import ReturnPack
-from p2pmed.medical.supply.drugs.queries import shelf_of
-from p2pmed.medical.supply.drugs.rows import STOCK, UNITS, Units, pack_key
+from p2pmed.medical.supply.drugs.queries import devices_sharing_shelf
+from p2pmed.medical.supply.drugs.rows import PACK_STOCK_TABLE, PACK_TABLE, Units, pack_key
 from p2pmed.medical.supply.drugs.unlinkable_dispense import (
     READERS_MAX,
     HandOver,
@@ -73,7 +73,9 @@ PackLine = GivenPack | ReturnedPack | DroppedPack
 def has_packs(desk: NodeDesk) -> bool:
     """Whether the logs show a pack on this computer's shelf."""
     state = desk.written_state()
-    return any(any(STOCK.scan(state, each)) for each in shelf_of(state, desk.key))
+    return any(
+        any(PACK_STOCK_TABLE.scan(state, each)) for each in devices_sharing_shelf(state, desk.key)
+    )
 
 
 def pack_lines(
@@ -145,7 +147,7 @@ def _transaction(
 
 def _booking(desk: NodeDesk, given: GivenPack) -> Entry | None:
     """The pack's last step in the logs, if that is this hand-over."""
-    row = UNITS.get(desk.written_state(), pack_key(given.gtin, given.serial))
+    row = PACK_TABLE.get(desk.written_state(), pack_key(given.gtin, given.serial))
     last = desk.find(row.last) if row else None
     return last if last and last.envelope.subject == given.name else None
 

@@ -9,7 +9,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text, own_place
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.record.access.ended_access import has_ended
+from p2pmed.medical.record.access.ended_access import has_access_ended
 from p2pmed.medical.supply.drugs.answers import (
     AnyStep,
     Coming,
@@ -33,7 +33,14 @@ from p2pmed.medical.supply.drugs.queries import (
     unit_status,
 )
 from p2pmed.medical.supply.drugs.rivals import COPIES
-from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, Pack, PackState, lot_key, pack_key
+from p2pmed.medical.supply.drugs.rows import (
+    LOT_TABLE,
+    PACK_TABLE,
+    Pack,
+    PackState,
+    lot_key,
+    pack_key,
+)
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, PartOver, sealed_patient
 from p2pmed.medical.supply.drugs.views import under_way
 from p2pmed.medical.supply.medicines import pack_name
@@ -56,7 +63,7 @@ STEPS: Final = {
 
 def lot_standing(state: Readable, gtin: str, lot: str) -> tuple[str | None, bool]:
     """A lot's expiry date, if it is known here, and whether it was recalled."""
-    row = LOTS.get(state, lot_key(gtin, lot))
+    row = LOT_TABLE.get(state, lot_key(gtin, lot))
     expiry = day_text(row.expiry) if row is not None and row.maker else None
     return expiry, row is not None and row.recalled
 
@@ -102,7 +109,7 @@ def lots_on(desk: Desk, shelf: Sequence[bytes]) -> Iterator[ShelfLot]:
     state = _with_recalls(desk, has_packs=bool(lots))
     for (gtin, lot), serials in lots.items():
         expiry, recalled = lot_standing(state, gtin, lot)
-        row = UNITS.get(state, pack_key(gtin, serials[0]))
+        row = PACK_TABLE.get(state, pack_key(gtin, serials[0]))
         now, product = desk.now_ms(), product_of(state, gtin)
         statuses = [unit_status(state, gtin, serial, now) for serial in serials]
         here, full = [Pack(gtin, each) for each in serials], product.units if product else 0
@@ -133,7 +140,7 @@ def _with_recalls(desk: Desk, *, has_packs: bool) -> Readable:
 
 def _is_away(state: Readable, pack: Pack) -> bool:
     """Whether a pack has left the shelf of its owner, and nobody has received it."""
-    row = UNITS.get(state, pack_key(pack.gtin, pack.serial))
+    row = PACK_TABLE.get(state, pack_key(pack.gtin, pack.serial))
     return row is not None and row.state is PackState.IN_TRANSIT
 
 
@@ -180,12 +187,12 @@ def traced(desk: Desk, step: bytes, waiting: Entry | None = None) -> AnyStep:
 
 
 def shown_patient(desk: Desk, entry: Entry) -> bytes | None:
-    """As ``patient_of``, if the user's role allows it and the patient has not ended access."""
-    patient = patient_of(desk, entry) if desk.handles_medicines() else None
-    return None if patient and has_ended(desk, patient) else patient
+    """As ``pack_recipient``, if the user's role allows it and the patient has not ended access."""
+    patient = pack_recipient(desk, entry) if desk.handles_medicines() else None
+    return None if patient and has_access_ended(desk, patient) else patient
 
 
-def patient_of(desk: Desk, entry: Entry) -> bytes | None:
+def pack_recipient(desk: Desk, entry: Entry) -> bytes | None:
     """To whom a pack was handed: for the place that did so, and for whoever holds the patient's
     keys or card; ``None`` for everybody else.
     """

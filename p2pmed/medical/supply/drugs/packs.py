@@ -22,7 +22,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import OptionalEntryId
 from p2pmed.kinds.fields import (
@@ -44,21 +44,27 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.medical.supply.drugs import rivals
 from p2pmed.medical.supply.drugs.boxes import take_out
-from p2pmed.medical.supply.drugs.custody import STOCKISTS, UNITS_MAX, move, rows_of, shares_shelf
+from p2pmed.medical.supply.drugs.custody import (
+    PACKS_PER_ENTRY_MAX,
+    STOCKISTS,
+    move,
+    rows_of,
+    shares_shelf,
+)
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
 from p2pmed.medical.supply.drugs.rows import (
+    LOT_TABLE,
     LOT_UNITS,
-    LOTS,
-    PEDIGREE,
-    STOCK,
-    UNITS,
+    PACK_HISTORY_TABLE,
+    PACK_STOCK_TABLE,
+    PACK_TABLE,
     LotMark,
     LotRow,
     Pack,
     PackRow,
     PackState,
     PedigreeRow,
-    last_moves,
+    last_pack_moves,
     lot_key,
     pack_key,
 )
@@ -81,7 +87,9 @@ class Commission(Wire):
     lot: Lot
     expiry: Day
     """The last day on which they may be dispensed."""
-    serials: Annotated[tuple[Serial, ...], msgspec.Meta(min_length=1, max_length=UNITS_MAX)]
+    serials: Annotated[
+        tuple[Serial, ...], msgspec.Meta(min_length=1, max_length=PACKS_PER_ENTRY_MAX)
+    ]
     maker: Bytes32
     """The manufacturer's key."""
 
@@ -129,7 +137,7 @@ def _check_commission(act: Act[Commission], view: View, *, any_maker: bool = Fal
     makes = Role.MANUFACTURER.value in act.member.roles and act.entry.author == body.maker
     if makes and not is_maker(view, body.maker, body.gtin):
         return Rejection.NOT_THE_PARTY
-    lot = LOTS.get(view, lot_key(body.gtin, body.lot))
+    lot = LOT_TABLE.get(view, lot_key(body.gtin, body.lot))
     if (
         lot is not None
         and lot.maker
@@ -140,7 +148,7 @@ def _check_commission(act: Act[Commission], view: View, *, any_maker: bool = Fal
     ):
         return Rejection.REFERENCE_MISMATCH
     for serial in body.serials:
-        known = UNITS.get(view, pack_key(body.gtin, serial))
+        known = PACK_TABLE.get(view, pack_key(body.gtin, serial))
         if known is not None:
             return Refusal(reason=Rejection.UNIT_EXISTS, other=known.commission)
     return None
@@ -154,7 +162,7 @@ def _check_commission(act: Act[Commission], view: View, *, any_maker: bool = Fal
     changes=lambda body, state: len(body.serials),
     roles=STOCKISTS,
     title="registration of packs",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def base_commission(act: Act[Commission], view: View) -> None:
     """Refused `not_the_party` if a manufacturer calls itself the maker of another's GTIN,
@@ -163,12 +171,12 @@ def base_commission(act: Act[Commission], view: View) -> None:
     """
     body, holder, entry_id = act.body, act.entry.author, act.entry.id
     named = lot_key(body.gtin, body.lot)
-    lot = LOTS.get(view, named)
+    lot = LOT_TABLE.get(view, named)
     if lot is None:
         lot = LotRow(maker=b"", expiry=0, recall=b"", recalled_by=b"", official=False)
     if not lot.maker:
         lot = msgspec.structs.replace(lot, maker=body.maker, expiry=body.expiry)
-        LOTS.put(view, lot, named)
+        LOT_TABLE.put(view, lot, named)
     row = PackRow(
         lot=body.lot,
         expiry=body.expiry,
@@ -185,22 +193,22 @@ def base_commission(act: Act[Commission], view: View) -> None:
     step = codec.encode(PedigreeRow(id=entry_id))
     for serial in body.serials:
         key = pack_key(body.gtin, serial)
-        view.put(UNITS.key(key), unit)
-        view.put(STOCK.key(holder, key), mark)
+        view.put(PACK_TABLE.key(key), unit)
+        view.put(PACK_STOCK_TABLE.key(holder, key), mark)
         view.put(LOT_UNITS.key(named, b"\x00", serial.encode("ascii")), mark)
-        view.put(PEDIGREE.key(key, b"\x00", bytes(4)), step)
+        view.put(PACK_HISTORY_TABLE.key(key, b"\x00", bytes(4)), step)
 
 
 def _known_packs(body: Commission, state: Readable) -> dict[str, bytes]:
     """By serial, the commission of those packs that the ledger has already."""
-    rows = ((serial, UNITS.get(state, pack_key(body.gtin, serial))) for serial in body.serials)
+    rows = ((serial, PACK_TABLE.get(state, pack_key(body.gtin, serial))) for serial in body.serials)
     return {serial: row.commission for serial, row in rows if row}
 
 
 def _check_commission_7(act: Act[Commission], view: View) -> Checked:
     """Clinics name themselves where they know no maker. A rival's packs are kept."""
     body, entry = act.body, act.entry
-    lot = LOTS.get(view, lot_key(body.gtin, body.lot))
+    lot = LOT_TABLE.get(view, lot_key(body.gtin, body.lot))
     makers = (member(view, key) for key in (body.maker, lot.maker if lot else b""))
     any_maker = all(each and Role.MANUFACTURER.value not in each.roles for each in makers)
     fault = _check_commission(act, view, any_maker=any_maker)
@@ -225,7 +233,7 @@ def _check_commission_7(act: Act[Commission], view: View) -> Checked:
 
 def _before_dispense(body: Dispense, state: Readable) -> Iterator[bytes]:
     """How the pack came here, and the prescription."""
-    yield from last_moves(state, (Pack(gtin=body.gtin, serial=body.serial),))
+    yield from last_pack_moves(state, (Pack(gtin=body.gtin, serial=body.serial),))
     yield body.prescription
 
 
@@ -234,7 +242,7 @@ def check_pack(act: Act[Any], view: View) -> Checked:
     body = act.body
     if not act.entry.envelope.subject:
         return Rejection.PATIENT_UNKNOWN
-    row = UNITS.get(view, pack_key(body.gtin, body.serial))
+    row = PACK_TABLE.get(view, pack_key(body.gtin, body.serial))
     if row is None:
         return Rejection.UNIT_UNKNOWN
     if row.state is PackState.DISPENSED:
@@ -254,11 +262,11 @@ def _check_dispense(act: Act[Dispense], view: View) -> Checked:
     if fault is not None:
         return fault
     body, now = act.body, act.context.time_ms
-    row = UNITS.get(view, pack_key(body.gtin, body.serial))
+    row = PACK_TABLE.get(view, pack_key(body.gtin, body.serial))
     assert row is not None  # the check has read it
     if now >= (row.expiry + 1) * DAY_MS:
         return Rejection.LOT_EXPIRED
-    lot = LOTS.get(view, lot_key(body.gtin, row.lot))
+    lot = LOT_TABLE.get(view, lot_key(body.gtin, row.lot))
     return Rejection.LOT_RECALLED if lot is not None and lot.recalled else None
 
 
@@ -267,12 +275,12 @@ def apply_dispense(act: Act[Any], view: View) -> None:
     packs = (Pack(gtin=act.body.gtin, serial=act.body.serial),)
     take_out(view, packs, alone=True)
     for key, row in rows_of(view, packs):
-        STOCK.delete(view, row.holder, key)
+        PACK_STOCK_TABLE.delete(view, row.holder, key)
         move(view, key, row, act.entry.id, state=PackState.DISPENSED)
 
 
 def _check_recall(act: Act[Recall], view: View) -> Checked:
-    row = LOTS.get(view, lot_key(act.body.gtin, act.body.lot))
+    row = LOT_TABLE.get(view, lot_key(act.body.gtin, act.body.lot))
     if _seconds(act, row):
         return None
     if row is None or not OVERSEER_ROLES.isdisjoint(act.member.roles):
@@ -305,7 +313,7 @@ def base_recall(act: Act[Recall], view: View) -> None:
     lot may be recalled before any pack of it is known.
     """
     named = lot_key(act.body.gtin, act.body.lot)
-    row = LOTS.get(view, named)
+    row = LOT_TABLE.get(view, named)
     maker, author = row.maker if row else b"", act.entry.author
     recalled = LotRow(
         maker=maker,
@@ -315,7 +323,7 @@ def base_recall(act: Act[Recall], view: View) -> None:
         # Where two recall a lot that nobody knows, it is stopped whichever of them makes it.
         official=not OVERSEER_ROLES.isdisjoint(act.member.roles) or _seconds(act, row),
     )
-    LOTS.put(view, recalled, named)
+    LOT_TABLE.put(view, recalled, named)
 
 
 def _apply_recall_7(act: Act[Recall], view: View) -> None:
@@ -342,7 +350,7 @@ DISPENSE: Final = Kind(
     "`unit_unknown`, `unit_dispensed` and `unit_not_held` (discrepancies), "
     "`unit_in_transit`, `lot_expired` after the expiry day by block time, `lot_recalled`.",
     title="hand-over of a pack",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
     traits=(SealedFor.ADMITTED, EffectOnReads.ADDS, TransactionTrait.TOLD_IF_REFUSED),
 )
 

@@ -14,25 +14,25 @@ from aiohttp import web
 
 from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
 from p2pmed.functions.answers import plain
-from p2pmed.functions.roles import PRESCRIBER
+from p2pmed.functions.roles import PRESCRIBER_ROLES
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.functions.typed_numbers import count_or_all, whole_number
 from p2pmed.medical.countries import national_pack
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.answer_buttons import save_answers
 from p2pmed.medical.pages.form_page import FormPage, add_form
-from p2pmed.medical.pages.person import OpenedPatient, person_of
+from p2pmed.medical.pages.person import OpenedPatient, open_patient_for_page
 from p2pmed.medical.pages.recalls import recalled_here
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import second_person, staff_of
-from p2pmed.medical.pages.today import choice
+from p2pmed.medical.pages.today import parse_form_choice
 from p2pmed.medical.supply.drugs import formatters
 from p2pmed.medical.supply.drugs.alerts import CallOutcome
 from p2pmed.medical.supply.drugs.answers import CheckedPack, ShelfLot, TakenIn
 from p2pmed.medical.supply.drugs.argument_types import find_shipment
 from p2pmed.medical.supply.drugs.box_service import box_or_pack
-from p2pmed.medical.supply.drugs.questions import read_code
-from p2pmed.medical.supply.drugs.rows import UNITS, pack_key
+from p2pmed.medical.supply.drugs.questions import parse_scanned_pack
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, pack_key
 from p2pmed.medical.supply.medicines import Against, Medicine, bodies_of, pack_answer, units_in_pack
 from p2pmed.medical.supply.medicines.formulary import name_in, row_for, unlisted
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
@@ -110,7 +110,7 @@ async def _person(site: Site, request: web.Request) -> OpenedPatient | None:
     handle = request.query.get("for", "")
     if not handle:
         return None
-    return await person_of(site.node, site.handles.patient(handle), handle, strip=True)
+    return await open_patient_for_page(site.node, site.handles.patient(handle), handle, strip=True)
 
 
 async def _shown(page: FormPage) -> web.StreamResponse:
@@ -124,7 +124,7 @@ async def _shown(page: FormPage) -> web.StreamResponse:
         told=PackButtonResult(fault=page.fault),
         own_place=own_place(page.node.desk),
         recalled=recalled_here(page.node),
-        signers=staff_of(page.site, PRESCRIBER),
+        signers=staff_of(page.site, PRESCRIBER_ROLES),
     )
 
 
@@ -153,7 +153,7 @@ async def _check(site: Site, request: web.Request, typed: Form) -> PackButtonRes
 
 
 def _instead(node: Node, typed: Form) -> tuple[ShelfLot, ...]:
-    gtin = read_code(node.desk, typed["pack"], serial=typed["serial"]).gtin
+    gtin = parse_scanned_pack(node.desk, typed["pack"], serial=typed["serial"]).gtin
     good = [
         lot
         for lot in node.drugs.stock().lots
@@ -194,13 +194,13 @@ async def _give(site: Site, request: web.Request, typed: Form) -> PackButtonResu
 
 async def _take_in(site: Site, request: web.Request, typed: Form) -> PackButtonResult:
     """Packs that came without a shipment in the ledger."""
-    code = read_code(site.node.desk, typed["pack"], lot=typed["lot"])
+    code = parse_scanned_pack(site.node.desk, typed["pack"], lot=typed["lot"])
     if typed["one"] not in ("", code.gtin):  # the lot was typed for the pack before
         raise Invalid(
             "that pack contains a different medicine",
             hint="receive it separately, with its own lot",
         )
-    known_pack = UNITS.get(site.node.state(), pack_key(code.gtin, code.serial))
+    known_pack = PACK_TABLE.get(site.node.state(), pack_key(code.gtin, code.serial))
     is_held = known_pack and acts_as_device(site.node.state(), site.node.key, known_pack.holder)
     if national_pack(code.serial) and is_held:
         raise Conflict("this pack has already been scanned", hint="continue with the next pack")
@@ -319,7 +319,7 @@ async def _scan(site: Site, request: web.Request, typed: Form) -> PackButtonResu
 
 def _is_pack_code(node: Node, text: str) -> bool:
     try:
-        read_code(node.desk, text)
+        parse_scanned_pack(node.desk, text)
     except Invalid:
         return False
     return True
@@ -327,7 +327,7 @@ def _is_pack_code(node: Node, text: str) -> bool:
 
 async def _called(site: Site, request: web.Request, typed: Form) -> PackButtonResult:
     """Somebody on the list was called."""
-    outcome = choice(CallOutcome, typed["reason"])
+    outcome = parse_form_choice(CallOutcome, typed["reason"])
     dispensed = site.handles.patient(typed["one"]) if typed["one"] else b""
     who = site.handles.patient(typed["who"]).hex() if typed["who"] else ""
     await site.node.drugs.called(

@@ -24,13 +24,13 @@ from p2pmed.medical.supply.drugs.refusals import DrugRefusal
 from p2pmed.medical.supply.drugs.rivals import COPIES, dispensed_of
 from p2pmed.medical.supply.drugs.rows import (
     GONE,
+    LOT_TABLE,
     LOT_UNITS,
-    LOTS,
-    OPENED,
-    PARTS,
-    PEDIGREE,
-    STOCK,
-    UNITS,
+    OPENED_PACK_TABLE,
+    PACK_HISTORY_TABLE,
+    PACK_PART_TABLE,
+    PACK_STOCK_TABLE,
+    PACK_TABLE,
     Pack,
     PackRow,
     PackState,
@@ -39,7 +39,7 @@ from p2pmed.medical.supply.drugs.rows import (
 )
 from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.shops import is_shop
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.values import Value
 
 
@@ -129,13 +129,13 @@ class LotReach(Value, kw_only=True):
 
 def pedigree(view: Readable, gtin: str, serial: str) -> tuple[bytes, ...]:
     """The transactions of a pack's life, in order; empty if it is unknown here."""
-    rows = PEDIGREE.scan(view, pack_key(gtin, serial), b"\x00")
+    rows = PACK_HISTORY_TABLE.scan(view, pack_key(gtin, serial), b"\x00")
     return tuple(row.id for _, row in rows)
 
 
 def unit_status(view: Readable, gtin: str, serial: str, time_ms: int) -> UnitStatus:
     """A pack's standing at ``time_ms``; what is done outweighs what is due."""
-    row = UNITS.get(view, pack_key(gtin, serial))
+    row = PACK_TABLE.get(view, pack_key(gtin, serial))
     return UnitStatus.UNKNOWN_HERE if row is None else _status(view, gtin, serial, row, time_ms)
 
 
@@ -153,25 +153,25 @@ def stock(view: Readable, holder: bytes) -> tuple[tuple[Pack, str], ...]:
     """Packs that ``holder`` owns and their lots; those in transit are still the sender's."""
     return tuple(
         (Pack(gtin=key[:14].decode("ascii"), serial=key[14:].decode("ascii")), row.lot)
-        for key, row in STOCK.scan(view, holder)
+        for key, row in PACK_STOCK_TABLE.scan(view, holder)
     )
 
 
 def left_in(view: Readable, pack: Pack) -> int:
     """How much is in a pack: tablets, doses. 0 if nobody has said what it holds."""
-    opened = OPENED.get(view, pack_key(pack.gtin, pack.serial))
+    opened = OPENED_PACK_TABLE.get(view, pack_key(pack.gtin, pack.serial))
     if opened is not None:
         return opened.left
     product = product_of(view, pack.gtin)
     return product.units if product is not None else 0
 
 
-def shelf_of(view: Readable, device: bytes) -> tuple[bytes, ...]:
+def devices_sharing_shelf(view: Readable, device: bytes) -> tuple[bytes, ...]:
     """The devices that share a shelf with ``device``, itself among them."""
     known = member(view, device)
     if known is None:
         return (device,)
-    near = (key for key, row in MEMBERS.scan(view) if key == device or one_shelf(row, known))
+    near = (key for key, row in MEMBER_TABLE.scan(view) if key == device or one_shelf(row, known))
     return tuple(key for key in near if is_shop(view, key) == is_shop(view, device))
 
 
@@ -182,10 +182,10 @@ def holders_of_lot(view: Readable, gtin: str, lot: str) -> tuple[LotReach, ...]:
     )
     for rest, _ in LOT_UNITS.scan(view, lot_key(gtin, lot), b"\x00"):
         serial = rest.decode("ascii")
-        row = UNITS.get(view, pack_key(gtin, serial))
+        row = PACK_TABLE.get(view, pack_key(gtin, serial))
         assert row is not None  # written together
         states = found[row.holder]
-        given = [part for part, _ in PARTS.scan(view, pack_key(gtin, serial), b"\x00")]
+        given = [part for part, _ in PACK_PART_TABLE.scan(view, pack_key(gtin, serial), b"\x00")]
         states[PackState.DISPENSED] += [(serial, part) for part in given]
         if row.state is not PackState.DISPENSED or not given:
             states[row.state].append((serial, row.last))
@@ -231,9 +231,9 @@ def verify_unit(
     """Check that a pack's four printed codes match its registration, and that it may be used at
     ``time_ms``. ``expiry`` is in days since 1970.
     """
-    row = UNITS.get(view, pack_key(gtin, serial))
+    row = PACK_TABLE.get(view, pack_key(gtin, serial))
     if row is None:
-        known = next(iter(LOTS.scan(view, gtin.encode("ascii"))), None) is not None
+        known = next(iter(LOT_TABLE.scan(view, gtin.encode("ascii"))), None) is not None
         reason = VerifyReason.NO_MATCH_SERIAL if known else VerifyReason.GTIN_NOT_FOUND
         return UnitAnswer(
             verified=False,

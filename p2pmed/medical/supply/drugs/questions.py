@@ -28,10 +28,10 @@ from p2pmed.medical.supply.drugs.codes import (
 )
 from p2pmed.medical.supply.drugs.likeness import recalled_like, units_like
 from p2pmed.medical.supply.drugs.rows import (
-    LOTS,
-    PEDIGREE,
-    SHIPMENTS,
-    UNITS,
+    LOT_TABLE,
+    PACK_HISTORY_TABLE,
+    PACK_TABLE,
+    SHIPMENT_TABLE,
     PackRow,
     PackState,
     lot_key,
@@ -56,7 +56,7 @@ PRINTED: Final = {
 _SERIES: Final = re.compile(r"\A(.{0,40}?)(\d{1,40})-\1(\d+)\Z", re.ASCII | re.DOTALL)
 
 
-def read_code(
+def parse_scanned_pack(
     desk: Desk,
     gtin: str,
     *,
@@ -91,7 +91,7 @@ def read_code(
 
 def pack_shown(desk: Desk, gtin: str, serial: str = "") -> Thing | None:
     """A pack as the county is asked about it; ``None`` for a code without a serial."""
-    code = read_code(desk, gtin, serial=serial)
+    code = parse_scanned_pack(desk, gtin, serial=serial)
     return pack_thing(desk, code) if code.serial else None
 
 
@@ -99,7 +99,7 @@ def traced_thing(desk: Desk, gtin: str, serial: str = "", lot: str = "") -> Thin
     """As ``pack_shown``; or a whole lot, whose packs may be anywhere."""
     if not lot:
         return pack_shown(desk, gtin, serial)
-    code = read_code(desk, gtin, serial=serial, lot=lot)
+    code = parse_scanned_pack(desk, gtin, serial=serial, lot=lot)
     return Thing(topic="lot", arguments=(code.gtin.encode(), code.lot.encode()))
 
 
@@ -107,15 +107,15 @@ def pack_thing(desk: Desk, code: PackCode) -> Thing:
     """Its holder hears of all that happens to it, but a sender not of its arrival."""
     key = pack_key(code.gtin, code.serial)
     with desk.asking.reading(None):
-        row = UNITS.get(desk.state(), key)
-        shipment = SHIPMENTS.get(desk.state(), row.last) if row else None
+        row = PACK_TABLE.get(desk.state(), key)
+        shipment = SHIPMENT_TABLE.get(desk.state(), row.last) if row else None
     place = (row and desk.describe(row.holder).place) or ""
     if row and row.state is PackState.IN_TRANSIT and place == own_place(desk):
         place = (shipment and desk.describe(shipment.to).place) or ""
     return Thing(
         topic="pack",
         arguments=(code.gtin.encode(), code.serial.encode()),
-        keys=(PEDIGREE.key(key, b"\0"),),
+        keys=(PACK_HISTORY_TABLE.key(key, b"\0"),),
         kept_at=place,
     )
 
@@ -136,12 +136,12 @@ def _one(state: Readable, found: Sequence[PackCode], typed: dict[str, str]) -> P
 
 
 def _is_unit(state: Readable, code: PackCode) -> bool:
-    row = UNITS.get(state, pack_key(code.gtin, code.serial))
+    row = PACK_TABLE.get(state, pack_key(code.gtin, code.serial))
     return row is not None and code.lot in ("", row.lot)
 
 
 def _is_lot(state: Readable, code: PackCode) -> bool:
-    return bool(code.lot) and LOTS.get(state, lot_key(code.gtin, code.lot)) is not None
+    return bool(code.lot) and LOT_TABLE.get(state, lot_key(code.gtin, code.lot)) is not None
 
 
 def packs_apart(serials: Sequence[str]) -> tuple[str, ...]:
@@ -174,7 +174,7 @@ def ask_which_pack(state: Readable, code: PackCode, *, compared: bool = False) -
     """The pack, or ``None`` if nothing is known of one like it. Raises ``NotFound`` that names
     the packs that could be meant; ``compared``: somebody has looked at the print.
     """
-    row = UNITS.get(state, pack_key(code.gtin, code.serial))
+    row = PACK_TABLE.get(state, pack_key(code.gtin, code.serial))
     like = () if row is not None or compared else units_like(state, code.gtin, code.serial)
     if like:
         raise NotFound(

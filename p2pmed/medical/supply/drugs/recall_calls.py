@@ -30,10 +30,10 @@ from p2pmed.medical.supply.drugs.alerts import (
 )
 from p2pmed.medical.supply.drugs.answers import LotAccount, LotPatients, PackPatient
 from p2pmed.medical.supply.drugs.argument_types import LotNumber, ScannedOrNamed
-from p2pmed.medical.supply.drugs.pack_trace import patient_of, shown_patient
-from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
-from p2pmed.medical.supply.drugs.questions import read_code
-from p2pmed.medical.supply.drugs.rows import UNITS, pack_key
+from p2pmed.medical.supply.drugs.pack_trace import pack_recipient, shown_patient
+from p2pmed.medical.supply.drugs.queries import devices_sharing_shelf, holders_of_lot
+from p2pmed.medical.supply.drugs.questions import parse_scanned_pack
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, pack_key
 from p2pmed.medical.supply.drugs.sales import is_sale
 from p2pmed.medical.supply.drugs.unbooked_packs import late_hand_overs
 from p2pmed.medical.supply.drugs.unlinkable_dispense import seal_patient, sealed_patient
@@ -100,7 +100,7 @@ class RecallCalls:
 
     def _is_named(self, dispensed: Entry) -> bool:
         """The pack of a sale is handed to nobody."""
-        return patient_of(self._desk, dispensed) is not None
+        return pack_recipient(self._desk, dispensed) is not None
 
     def _lot_named(self, gtin: str, lot: str) -> tuple[str, str]:
         """The code of a listed medicine, or else a GTIN; and the lot's number."""
@@ -111,7 +111,7 @@ class RecallCalls:
             return gtin, typed_lot_or_serial(lot)
         if lot and is_a_name(gtin):
             return code_on_label(self._desk, gtin), typed_lot_or_serial(lot)
-        code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
+        code = parse_scanned_pack(self._desk, gtin, lot=lot, needed=("lot",))
         return code.gtin, code.lot
 
     def _pack_lots(self, code: str, lot: str) -> list[tuple[str, str]]:
@@ -207,7 +207,7 @@ class RecallCalls:
     def _given(self, gtin: str, lot: str) -> list[tuple[str, bytes]]:
         """Packs and parts of packs that this place gave to patients, or a lost device may have."""
         state = self._desk.state()
-        shelf = shelf_of(state, self._desk.key)
+        shelf = devices_sharing_shelf(state, self._desk.key)
         reach = holders_of_lot(state, gtin, lot)
         found = [given for owner in reach if owner.holder in shelf for given in owner.dispensed]
         found = [each for each in found if not is_sale(self._desk, each[1])]
@@ -226,7 +226,7 @@ class RecallCalls:
             for entry in dispensed_packs.entries_of(node, patient):
                 body = node.body(entry)
                 serial = getattr(body, "serial", "") if getattr(body, "gtin", "") == gtin else ""
-                unit = UNITS.get(node.state(), pack_key(gtin, serial)) if serial else None
+                unit = PACK_TABLE.get(node.state(), pack_key(gtin, serial)) if serial else None
                 if unit and unit.lot == lot and is_at(node.state(), entry.author, closed):
                     found.append((serial, entry.id, entry.envelope.wall, patient))
         return found
@@ -323,7 +323,7 @@ class RecallCalls:
     def _patient(self, dispensed: bytes) -> bytes:
         """Who got it; where that is closed, the transaction stands for one person."""
         entry = self._desk.find(dispensed)
-        return (patient_of(self._desk, entry) if entry else None) or dispensed
+        return (pack_recipient(self._desk, entry) if entry else None) or dispensed
 
     def _call(
         self, gtin: str, serial: str, dispensed: bytes, outcome: CallOutcome

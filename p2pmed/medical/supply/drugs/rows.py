@@ -125,23 +125,23 @@ class LotMark(Wire):
     lot: Lot
 
 
-UNITS: Final = Table("unit", PackRow, b"un")
+PACK_TABLE: Final = Table("unit", PackRow, b"un")
 """Key: GTIN (14) + serial."""
-LOTS: Final = Table("lot", LotRow, b"lt")
+LOT_TABLE: Final = Table("lot", LotRow, b"lt")
 """Key: GTIN (14) + lot."""
-SHIPMENTS: Final = Table("shipment", ShipmentRow, b"sh")
+SHIPMENT_TABLE: Final = Table("shipment", ShipmentRow, b"sh")
 """Key: id of the ship transaction (32)."""
-STOCK: Final = Table("stock", LotMark, b"st")
+PACK_STOCK_TABLE: Final = Table("stock", LotMark, b"st")
 """Key: holder (32) + GTIN (14) + serial."""
 LOT_UNITS: Final = Table("lot_unit", LotMark, b"lu")
 """Key: GTIN (14) + lot + 00 + serial."""
-PEDIGREE: Final = Table("pedigree", PedigreeRow, b"pd")
+PACK_HISTORY_TABLE: Final = Table("pedigree", PedigreeRow, b"pd")
 """Key: GTIN (14) + serial + 00 + number (4)."""
 
 
-OPENED: Final = Table("opened_pack", OpenedRow, b"op")
+OPENED_PACK_TABLE: Final = Table("opened_pack", OpenedRow, b"op")
 """Key: GTIN (14) + serial."""
-PARTS: Final = Table("pack_part", PartRow, b"pp")
+PACK_PART_TABLE: Final = Table("pack_part", PartRow, b"pp")
 """Key: GTIN (14) + serial + 00 + the transaction (32)."""
 
 
@@ -155,9 +155,9 @@ def lot_key(gtin: str, lot: str) -> bytes:
     return (gtin + lot).encode("ascii")
 
 
-def last_moves(state: Readable, units: Iterable[Pack]) -> Iterator[bytes]:
+def last_pack_moves(state: Readable, units: Iterable[Pack]) -> Iterator[bytes]:
     """The transactions that last moved these packs, as far as they are known."""
     for unit in units:
-        row = UNITS.get(state, pack_key(unit.gtin, unit.serial))
+        row = PACK_TABLE.get(state, pack_key(unit.gtin, unit.serial))
         if row is not None:
             yield row.last

@@ -10,8 +10,8 @@ from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.drugs import dispensed_packs
 from p2pmed.medical.supply.drugs.codes import PackCode
 from p2pmed.medical.supply.drugs.pack_disposal import ReturnPack
-from p2pmed.medical.supply.drugs.pack_trace import patient_of
-from p2pmed.medical.supply.drugs.rows import UNITS, pack_key
+from p2pmed.medical.supply.drugs.pack_trace import pack_recipient
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, pack_key
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, is_for_customer
 from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 def lot_of_pack(desk: Desk, code: PackCode) -> str:
     """The lot that the ledger has for a scanned pack; empty if it does not know the pack."""
-    row = UNITS.get(desk.state(), pack_key(code.gtin, code.serial)) if code.serial else None
+    row = PACK_TABLE.get(desk.state(), pack_key(code.gtin, code.serial)) if code.serial else None
     return row.lot if row else ""
 
 
@@ -40,7 +40,7 @@ def is_sale(desk: Desk, dispensed: bytes) -> bool:
     if entry is None or not isinstance(body := desk.body(entry), HandOver):
         return False
     is_named = body.note or body.happened or is_for_customer(body, entry.envelope.subject)
-    return not is_named and patient_of(desk, entry) is None
+    return not is_named and pack_recipient(desk, entry) is None
 
 
 def sales_undone(desk: Desk, names: Iterable[bytes]) -> list[ReturnPack]:

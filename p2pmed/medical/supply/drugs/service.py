@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 from p2pmed.aio.write_locks import hold_resource
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Card, Customer, DeviceKey, ReasonCode, Record
-from p2pmed.functions.as_of import OWN
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ALL_STAFF, COUNTER, PRESCRIBER, STOCK_ROLES
+from p2pmed.functions.roles import ALL_STAFF, DISPENSING_ROLES, PRESCRIBER_ROLES, STOCK_ROLES
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.countries import national_pack
@@ -62,7 +62,7 @@ from p2pmed.medical.supply.drugs.box_service import Boxes, box_or_pack
 from p2pmed.medical.supply.drugs.boxes import packs_in
 from p2pmed.medical.supply.drugs.codes import PackCode
 from p2pmed.medical.supply.drugs.contents import CONTENTS, contents_of
-from p2pmed.medical.supply.drugs.custody import UNITS_MAX, PartialReceive, Receive, Ship
+from p2pmed.medical.supply.drugs.custody import PACKS_PER_ENTRY_MAX, PartialReceive, Receive, Ship
 from p2pmed.medical.supply.drugs.devices import as_device, implant_of, is_device
 from p2pmed.medical.supply.drugs.dispense_reversal import PackUndoing
 from p2pmed.medical.supply.drugs.expiry_correction import Redate, packs_of_lot
@@ -78,20 +78,32 @@ from p2pmed.medical.supply.drugs.pack_trace import (
     lots_meant,
     lots_on,
     owners,
-    patient_of,
+    pack_recipient,
     traced,
 )
 from p2pmed.medical.supply.drugs.packs import Commission, Recall
-from p2pmed.medical.supply.drugs.queries import UnitStatus, left_in, pedigree, shelf_of, unit_status
+from p2pmed.medical.supply.drugs.queries import (
+    UnitStatus,
+    devices_sharing_shelf,
+    left_in,
+    pedigree,
+    unit_status,
+)
 from p2pmed.medical.supply.drugs.questions import (
     ask_which_pack,
     full_size,
     packs_apart,
-    read_code,
+    parse_scanned_pack,
     traced_thing,
 )
 from p2pmed.medical.supply.drugs.recall_calls import RecallCalls
-from p2pmed.medical.supply.drugs.rows import OPENED, SHIPMENTS, UNITS, Pack, pack_key
+from p2pmed.medical.supply.drugs.rows import (
+    OPENED_PACK_TABLE,
+    PACK_TABLE,
+    SHIPMENT_TABLE,
+    Pack,
+    pack_key,
+)
 from p2pmed.medical.supply.drugs.shelves import Shelves
 from p2pmed.medical.supply.drugs.transfers import Transfer
 from p2pmed.medical.supply.drugs.unbooked_packs import (
@@ -100,12 +112,12 @@ from p2pmed.medical.supply.drugs.unbooked_packs import (
     late_hand_overs,
 )
 from p2pmed.medical.supply.medicines import (
-    Because,
+    AlreadyGiven,
     CheckedMedicine,
-    Happened,
     MedicationOrder,
+    OverrideReason,
     ProductOrder,
-    Second,
+    SecondSigners,
     pack_members,
     pack_name,
     pack_text,
@@ -151,7 +163,7 @@ class _DispenseArguments(Redacted):
 
     drug: str
     because: str
-    second: Second
+    second: SecondSigners
     happened: bool
     part: dispensed_packs.Part | None = None
     prescription: bytes | None = None
@@ -241,7 +253,7 @@ class Drugs:
             str, Says(help="the serial number of one pack, if its code does not scan")
         ] = "",
         count: Annotated[
-            int, Says(help="how many packs need a new serial number", limit=UNITS_MAX)
+            int, Says(help="how many packs need a new serial number", limit=PACKS_PER_ENTRY_MAX)
         ] = 0,
         prefix: Annotated[str, Says(help="text to put before each number", limit=16)] = "",
         maker: Annotated[
@@ -250,7 +262,9 @@ class Drugs:
     ) -> TakenIn:
         """Register new packs."""
         needed = ("lot", "expiry")
-        code = read_code(self._desk, gtin, serial=serial, lot=lot, expiry=expiry, needed=needed)
+        code = parse_scanned_pack(
+            self._desk, gtin, serial=serial, lot=lot, expiry=expiry, needed=needed
+        )
         if any(pack and pack[0] != code.gtin for pack in map(national_pack, serials)):
             raise Invalid(
                 "that pack contains a different medicine",
@@ -298,7 +312,7 @@ class Drugs:
         Allowed only if this device registered the lot, and all its packs are still here.
         """
         needed = ("lot", "expiry")
-        code = read_code(self._desk, gtin, lot=lot, expiry=expiry, needed=needed)
+        code = parse_scanned_pack(self._desk, gtin, lot=lot, expiry=expiry, needed=needed)
         body = validated_body(lambda: Redate(gtin=code.gtin, lot=code.lot, expiry=code.expiry or 0))
         packs = tuple(packs_of_lot(self._desk.state(), body.gtin, body.lot))
         receipt = await self._desk.submit(body)
@@ -336,7 +350,7 @@ class Drugs:
         """Whether packs go to an adopted village, where no hold follows them, or come back."""
         state, now = self._desk.state(), self._desk.now_ms()
         if all(each.device != to for each in self._desk.adopted().values()):
-            rows = (UNITS.get(state, pack_key(each.gtin, each.serial)) for each in units)
+            rows = (PACK_TABLE.get(state, pack_key(each.gtin, each.serial)) for each in units)
             return to == self._desk.key and all(e and not member(state, e.holder) for e in rows)
         held = UnitStatus.SET_ASIDE, UnitStatus.SPOILT, UnitStatus.UNRELEASED
         for each in units:
@@ -348,7 +362,7 @@ class Drugs:
         inside = tuple(packs_in(self._desk.state(), box_or_pack(gtin) or " "))
         if inside:
             return inside
-        code = read_code(self._desk, gtin)
+        code = parse_scanned_pack(self._desk, gtin)
         packs = (*filter(None, [code.serial]), *map(typed_lot_or_serial, serials))
         if not packs:
             raise Invalid.of("serials", "at least one pack is needed")
@@ -367,7 +381,7 @@ class Drugs:
         missing: Missing = (),
     ) -> ReceivedPacks:
         """Receive a shipment."""
-        row = SHIPMENTS.get(self._desk.state(), shipment)
+        row = SHIPMENT_TABLE.get(self._desk.state(), shipment)
         if row is None:
             raise NotFound("no such shipment is known here", hint=SEE_STOCK)
         come = _come(row.units, tuple(map(typed_lot_or_serial, missing)))
@@ -394,7 +408,7 @@ class Drugs:
 
         Its manufacturer, a county, an authority or a regulator can. Others set its packs aside.
         """
-        code = read_code(self._desk, gtin, lot=lot or "", needed=("lot",))
+        code = parse_scanned_pack(self._desk, gtin, lot=lot or "", needed=("lot",))
         body = validated_body(lambda: Recall(gtin=code.gtin, lot=code.lot, reason=reason))
         return RecalledLot(
             receipt=await self._desk.submit(body),
@@ -414,7 +428,7 @@ class Drugs:
         """Show the packs in stock, and those on their way."""
         read_some_notes(self._node)
         device = holder or self._desk.key
-        shelf = shelf_of(self._desk.state(), device)
+        shelf = devices_sharing_shelf(self._desk.state(), device)
         own = shelf if self._desk.key in shelf else ()
         elsewhere = filter(self._desk.is_judged_elsewhere, own)
         place = self._desk.describe(device).place or ""
@@ -451,8 +465,8 @@ class Drugs:
         with self._desk.asking.reading(traced_thing(self._desk, gtin, serial, lot)) as as_of:
             found = self._traced(gtin, serial, lot, backwards=backwards)
         is_missing_steps = False
-        if isinstance(found, PackTrace) and as_of.source == OWN.source:
-            row = UNITS.get(self._desk.state(), pack_key(found.gtin, found.serial))
+        if isinstance(found, PackTrace) and as_of.source == AS_OF_OWN_VIEW.source:
+            row = PACK_TABLE.get(self._desk.state(), pack_key(found.gtin, found.serial))
             is_missing_steps = bool(dispensed_elsewhere(self._desk, found.gtin, found.serial, row))
             is_missing_steps |= bool(dispensed_by_lost_device(self._desk, found.gtin, found.serial))
         return replace(
@@ -461,7 +475,7 @@ class Drugs:
 
     def _traced(self, gtin: str, serial: str, lot: str, *, backwards: bool) -> PackTrace | LotTrace:
         state = self._desk.state()
-        code = read_code(self._desk, gtin, serial=serial, lot=lot)
+        code = parse_scanned_pack(self._desk, gtin, serial=serial, lot=lot)
         if lot:
             expiry, recalled = lot_standing(state, code.gtin, code.lot)
             return LotTrace(
@@ -475,7 +489,7 @@ class Drugs:
         if not code.serial:
             hint = "enter the pack's serial number, or a lot number for a whole lot (--lot)"
             raise Invalid.of("serial", "which pack?", hint=hint)
-        row = UNITS.get(state, pack_key(code.gtin, code.serial))
+        row = PACK_TABLE.get(state, pack_key(code.gtin, code.serial))
         expiry, recalled = lot_standing(state, code.gtin, row.lot if row else "")
         history = pedigree(state, code.gtin, code.serial)
         steps = [traced(self._desk, step, self._desk.held_back.find(step)) for step in history]
@@ -493,7 +507,7 @@ class Drugs:
         )
 
     @act(
-        COUNTER,
+        DISPENSING_ROLES,
         example=f"{PACK} A0001 3f2a",
         words=formatters.written,
         refusal=formatters.written,
@@ -511,9 +525,9 @@ class Drugs:
         prescription: Record | None = None,
         lot: Annotated[str, Says(help="the lot number on the pack, if you were asked for it")] = "",
         drug: DrugName = "",
-        because: Because = "",
-        happened: Happened = False,
-        second: Second = (),
+        because: OverrideReason = "",
+        happened: AlreadyGiven = False,
+        second: SecondSigners = (),
         card: Card | None = None,
         again: Annotated[
             bool,
@@ -536,7 +550,9 @@ class Drugs:
         """
         if card is not None and card.patient != patient:
             raise Invalid("that card is another patient's")
-        code = read_code(self._desk, gtin, serial=serial or "", lot=lot, needed=("serial",))
+        code = parse_scanned_pack(
+            self._desk, gtin, serial=serial or "", lot=lot, needed=("serial",)
+        )
         if not again and self._node.medicines.loose.given_from_boxes(patient, code.gtin):
             raise Conflict(
                 say(
@@ -619,7 +635,7 @@ class Drugs:
         *,
         drug: str,
         because: str,
-        second: Second,
+        second: SecondSigners,
         happened: bool,
         encounter: Mapping[str, Any] | None = None,
         ordered: ProductOrder | None = None,
@@ -631,7 +647,7 @@ class Drugs:
         """
         await hold_resource(to_the_end=True)  # the shelf
         await self._desk.held_back.free_up_space()
-        code = read_code(self._desk, scan, needed=("serial",))
+        code = parse_scanned_pack(self._desk, scan, needed=("serial",))
         arguments = _DispenseArguments(
             drug, because, second, happened, encounter=encounter, ordered=ordered
         )
@@ -699,7 +715,7 @@ class Drugs:
         The ledger goes by UTC, and after a leap keeps its time until somebody confirms the date. It
         knows no recall under another name.
         """
-        row = UNITS.get(self._desk.state(), pack_key(code.gtin, code.serial))
+        row = PACK_TABLE.get(self._desk.state(), pack_key(code.gtin, code.serial))
         why = ""
         if row is not None and Recalls(self._desk).of(code.gtin, row.lot):
             why = say("pack {0} is of lot {1}, which was recalled", code.serial, row.lot)
@@ -725,7 +741,7 @@ class Drugs:
 
         Raises ``Invalid`` or ``Conflict`` if its size is not known.
         """
-        opened = OPENED.get(self._desk.state(), pack_key(code.gtin, code.serial))
+        opened = OPENED_PACK_TABLE.get(self._desk.state(), pack_key(code.gtin, code.serial))
         published = product.units if product else 0
         if not quantity:
             return None
@@ -775,7 +791,7 @@ class Drugs:
     def name_of(self, scan: str) -> str:
         """The product's name for a pack's code; empty if it is unknown or invalid."""
         try:
-            gtin = read_code(self._desk, scan).gtin
+            gtin = parse_scanned_pack(self._desk, scan).gtin
         except P2pmedError:
             return ""
         return pack_name(self._desk.state(), own_place(self._desk), gtin)
@@ -785,7 +801,7 @@ class Drugs:
         node, now = self._node, self._desk.now_ms()
         others = (
             each
-            for each in node.sessions._device_staff.colleagues(PRESCRIBER)
+            for each in node.sessions._device_staff.colleagues(PRESCRIBER_ROLES)
             if not each.anonymous
         )
         return any(
@@ -797,7 +813,7 @@ class Drugs:
         unknown or not readable.
         """
         entry = self._desk.find(dispense)
-        return patient_of(self._desk, entry) if entry is not None else None
+        return pack_recipient(self._desk, entry) if entry is not None else None
 
 
 def _serials(scanned: str, typed: tuple[str, ...], count: int, prefix: str) -> tuple[str, ...]:

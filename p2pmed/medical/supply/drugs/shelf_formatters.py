@@ -6,16 +6,18 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import column_lines, device_text, local_iso_time, verdict_lines
-from p2pmed.medical.supply.products import singular
+from p2pmed.medical.supply.products import singular_unit
 from p2pmed.medical.supply.stale_figures import behind_lines
 from p2pmed.sentences import join_sentences, say, say_amount, say_as, say_check, say_count, say_stop
 
 
 def _units(quantity: int, unit: str) -> str:
-    if singular(unit) == "piece":  # a page counts it in bottles or tubes
+    if singular_unit(unit) == "piece":  # a page counts it in bottles or tubes
         return say_amount(quantity, "piece" if quantity == 1 else "pieces", " ")
     return (
-        say("{0} ml", quantity) if unit == "ml" else say_count(quantity, singular(unit) or "pack")
+        say("{0} ml", quantity)
+        if unit == "ml"
+        else say_count(quantity, singular_unit(unit) or "pack")
     )
 
 

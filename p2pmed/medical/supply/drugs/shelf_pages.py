@@ -20,7 +20,7 @@ from p2pmed.medical.pages.storeroom import (
     add_storeroom_page,
     button_result,
 )
-from p2pmed.medical.pages.today import choice
+from p2pmed.medical.pages.today import parse_form_choice
 from p2pmed.medical.supply.coldchain import ReadOut, SensorEnding, cold_lots
 from p2pmed.medical.supply.coldchain import formatters as cold_words
 from p2pmed.medical.supply.coldchain.named_lots import name_lots, named_lots
@@ -145,5 +145,7 @@ def _read_out(answer: ReadOut) -> ButtonResult:
 
 
 async def _close(site: Site, typed: StoreroomForm) -> ButtonResult:
-    answer = await site.node.cold.close(typed["sensor"], choice(SensorEnding, typed["why"]))
+    answer = await site.node.cold.close(
+        typed["sensor"], parse_form_choice(SensorEnding, typed["why"])
+    )
     return button_result(answer)

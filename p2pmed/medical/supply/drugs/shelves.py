@@ -25,7 +25,7 @@ from p2pmed.medical.supply.drugs.argument_types import (
 from p2pmed.medical.supply.drugs.box_service import scanned_packs
 from p2pmed.medical.supply.drugs.codes import PackCode
 from p2pmed.medical.supply.drugs.contents import CONTENTS, PackContents
-from p2pmed.medical.supply.drugs.custody import UNITS_MAX
+from p2pmed.medical.supply.drugs.custody import PACKS_PER_ENTRY_MAX
 from p2pmed.medical.supply.drugs.pack_disposal import (
     CountShelf,
     DestroyPacks,
@@ -33,9 +33,20 @@ from p2pmed.medical.supply.drugs.pack_disposal import (
     ReturnPack,
 )
 from p2pmed.medical.supply.drugs.pack_trace import lots_on
-from p2pmed.medical.supply.drugs.queries import left_in, shelf_of, stock
-from p2pmed.medical.supply.drugs.questions import ask_which_pack, full_size, pack_thing, read_code
-from p2pmed.medical.supply.drugs.rows import OPENED, UNITS, Pack, PackState, pack_key
+from p2pmed.medical.supply.drugs.queries import devices_sharing_shelf, left_in, stock
+from p2pmed.medical.supply.drugs.questions import (
+    ask_which_pack,
+    full_size,
+    pack_thing,
+    parse_scanned_pack,
+)
+from p2pmed.medical.supply.drugs.rows import (
+    OPENED_PACK_TABLE,
+    PACK_TABLE,
+    Pack,
+    PackState,
+    pack_key,
+)
 from p2pmed.medical.supply.drugs.shelf_answers import (
     CountedShelf,
     Ending,
@@ -60,7 +71,9 @@ SOON_DAYS: Final = 90
 DESTROY: Final = "Returned medicines are destroyed: put it with the pharmaceutical waste."
 BACK: Final = "It is on the shelf again."
 
-Several = Annotated[tuple[str, ...], Says(metavar="SERIAL", items=UNITS_MAX, together=True)]
+Several = Annotated[
+    tuple[str, ...], Says(metavar="SERIAL", items=PACKS_PER_ENTRY_MAX, together=True)
+]
 
 
 class Shelves:
@@ -77,9 +90,9 @@ class Shelves:
         """Packs that the ledger has on this shelf now, without those given since a count."""
         state = self._desk.state()
         held = []
-        for device in shelf_of(state, self._desk.key):
+        for device in devices_sharing_shelf(state, self._desk.key):
             for pack, its_lot in stock(state, device):
-                row = UNITS.get(state, pack_key(pack.gtin, pack.serial))
+                row = PACK_TABLE.get(state, pack_key(pack.gtin, pack.serial))
                 there = row is not None and row.state is PackState.HELD
                 if there and gtin in ("", pack.gtin) and lot in ("", its_lot):
                     held.append(pack)
@@ -105,7 +118,7 @@ class Shelves:
 
         Raises ``Invalid`` or ``NotFound`` while the numbers do not fit: nothing is written then.
         """
-        code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
+        code = parse_scanned_pack(self._desk, gtin, lot=lot, needed=("lot",))
         book = self._on_shelf(code.gtin, code.lot)
         gone, back = map(typed_lot_or_serial, missing), tuple(map(typed_lot_or_serial, found))
         away = tuple(Pack(gtin=code.gtin, serial=serial) for serial in gone)
@@ -142,7 +155,11 @@ class Shelves:
         self,
         scans: Annotated[
             OneOrMore[str],
-            Says(help="every pack on the shelf, as scanned", metavar="code", items=UNITS_MAX),
+            Says(
+                help="every pack on the shelf, as scanned",
+                metavar="code",
+                items=PACKS_PER_ENTRY_MAX,
+            ),
         ],
         *,
         reason: Annotated[ReasonCode, Says(help="what explains the difference")] = "",
@@ -157,7 +174,7 @@ class Shelves:
         if boxes:
             raise Invalid("a box was scanned: open it, and scan what is inside")
         state, book = self._desk.state(), self._on_shelf()
-        rows = {pack: UNITS.get(state, pack_key(pack.gtin, pack.serial)) for pack in packs}
+        rows = {pack: PACK_TABLE.get(state, pack_key(pack.gtin, pack.serial)) for pack in packs}
         if unknown := [pack.serial for pack, row in rows.items() if row is None]:
             raise NotFound(
                 say("pack {0} was never received into stock", repr(unknown[0])),
@@ -227,7 +244,7 @@ class Shelves:
         full: Full = 0,
     ) -> CountedShelf:
         """Count what is left in an opened pack, and explain what is missing."""
-        code = read_code(self._desk, gtin, serial=serial, needed=("serial",))
+        code = parse_scanned_pack(self._desk, gtin, serial=serial, needed=("serial",))
         ask_which_pack(self._desk.state(), code)
         pack = Pack(gtin=code.gtin, serial=code.serial)
         state, key = self._desk.state(), pack_key(code.gtin, code.serial)
@@ -235,7 +252,9 @@ class Shelves:
         body: CountShelf | PackContents = CountShelf(
             at=self._desk.now_ms(), counted=1, missing=(), found=(), loose=(loose,), reason=reason
         )
-        is_sealed = UNITS.get(state, key) is not None and OPENED.get(state, key) is None
+        is_sealed = (
+            PACK_TABLE.get(state, key) is not None and OPENED_PACK_TABLE.get(state, key) is None
+        )
         if is_sealed and self._desk.knows(CONTENTS, 1):  # it may have been opened in another mesh
             book = full_size(book, full or book or units_in_pack(self._desk, code.gtin))
             body = PackContents(unit=pack, size=book, left=left, reason=reason)
@@ -257,7 +276,7 @@ class Shelves:
         ] = False,
     ) -> MovedPacks:
         """Take a pack back from a patient, to be destroyed and never given to anyone else."""
-        code = read_code(self._desk, gtin, serial=serial or "", needed=("serial",))
+        code = parse_scanned_pack(self._desk, gtin, serial=serial or "", needed=("serial",))
         requesting, thing = self._desk.asking, pack_thing(self._desk, code)
         await requesting.ask(thing, force=True)
         with requesting.reading(thing):
@@ -278,11 +297,13 @@ class Shelves:
         reason: ReasonCode,
         serials: Annotated[
             OneOrMore[str],
-            Says(metavar="serial", items=UNITS_MAX, help="leave empty for the scanned pack"),
+            Says(
+                metavar="serial", items=PACKS_PER_ENTRY_MAX, help="leave empty for the scanned pack"
+            ),
         ] = (),
     ) -> MovedPacks:
         """Record that packs were destroyed."""
-        code = read_code(self._desk, gtin)
+        code = parse_scanned_pack(self._desk, gtin)
         named = [*filter(None, [code.serial]), *map(typed_lot_or_serial, serials)]
         if not named:
             raise Invalid.of("serials", "which packs?")
@@ -311,7 +332,7 @@ class Shelves:
             return None
         await desk.asking.ask(thing)
         with desk.asking.reading(thing):
-            row = UNITS.get(desk.state(), pack_key(code.gtin, code.serial))
+            row = PACK_TABLE.get(desk.state(), pack_key(code.gtin, code.serial))
             return thing if row and desk.describe(row.holder).place == own_place(desk) else None
 
     @act(ALL_STAFF, words=words.ending)
@@ -322,7 +343,7 @@ class Shelves:
     ) -> Ending:
         """List packs and loose goods here that expire soon or have expired."""
         until = day_text(self._desk.days.this_day() + days)
-        lots = lots_on(self._desk, shelf_of(self._desk.state(), self._desk.key))
+        lots = lots_on(self._desk, devices_sharing_shelf(self._desk.state(), self._desk.key))
         lots = without_opened(self._desk, lots, own_place(self._desk))
         soon = [e for e in lots if e.packs and e.expiry is not None and e.expiry <= until]
         return Ending(
@@ -348,7 +369,7 @@ class Shelves:
         days: Annotated[int, Says(help="how many days the treatment takes", limit=1_000)] = 1,
     ) -> Picks:
         """Suggest packs to give: the first to expire, unless it expires during the treatment."""
-        return picks(self._desk, read_code(self._desk, gtin).gtin, quantity, days)
+        return picks(self._desk, parse_scanned_pack(self._desk, gtin).gtin, quantity, days)
 
     @act(ALL_STAFF, example="77c0", words=words.handed_over)
     def handover(self, shipment: Shipment) -> HandedOver:

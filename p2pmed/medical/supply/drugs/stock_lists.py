@@ -14,13 +14,13 @@ from p2pmed.medical.supply.drugs.barred_packs import bars
 from p2pmed.medical.supply.drugs.custody import PartialReceive, Receive, Ship
 from p2pmed.medical.supply.drugs.order_proposal import Lot, Stay, pick
 from p2pmed.medical.supply.drugs.pack_history import PackHistory
-from p2pmed.medical.supply.drugs.queries import pedigree, shelf_of, stock, unit_status
+from p2pmed.medical.supply.drugs.queries import devices_sharing_shelf, pedigree, stock, unit_status
 from p2pmed.medical.supply.drugs.rivals import COPIES, Copy
 from p2pmed.medical.supply.drugs.rows import (
-    OPENED,
-    SHIPMENTS,
-    STOCK,
-    UNITS,
+    OPENED_PACK_TABLE,
+    PACK_STOCK_TABLE,
+    PACK_TABLE,
+    SHIPMENT_TABLE,
     OpenedRow,
     Pack,
     PackRow,
@@ -33,7 +33,7 @@ from p2pmed.medical.supply.medicines import pack_name
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.shops import facility_of, store_of
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.values import Moment, Value, replace
 
 
@@ -50,7 +50,7 @@ def _size(state: Readable, gtin: str) -> int:
 
 def _left(state: Readable, pack: Pack, size: int) -> int:
     """How much is in a pack of ``size``; an opened one can be empty."""
-    opened = OPENED.get(state, pack_key(pack.gtin, pack.serial))
+    opened = OPENED_PACK_TABLE.get(state, pack_key(pack.gtin, pack.serial))
     return opened.left if opened is not None else size
 
 
@@ -78,9 +78,9 @@ def _shelf_at(desk: Desk, place: str) -> tuple[bytes, ...]:
     """The devices of this shelf, or all at ``place``."""
     if place:
         state, facility = desk.state(), facility_of(place)
-        there = (key for key, each in MEMBERS.scan(state) if each.place == facility)
+        there = (key for key, each in MEMBER_TABLE.scan(state) if each.place == facility)
         return tuple(key for key in there if store_of(state, key) == place)
-    return shelf_of(desk.state(), desk.key)
+    return devices_sharing_shelf(desk.state(), desk.key)
 
 
 def _is_barred(desk: Desk, state: Readable, pack: Pack, row: PackRow) -> bool:
@@ -91,7 +91,9 @@ def _is_barred(desk: Desk, state: Readable, pack: Pack, row: PackRow) -> bool:
 def gtins_at(desk: Desk, place: str) -> set[str]:
     """The products of which a facility holds packs."""
     state = desk.state()
-    held = (key for device in _shelf_at(desk, place) for key, _ in STOCK.scan(state, device))
+    held = (
+        key for device in _shelf_at(desk, place) for key, _ in PACK_STOCK_TABLE.scan(state, device)
+    )
     return {key[:GTIN_DIGITS].decode("ascii") for key in held}
 
 
@@ -111,7 +113,7 @@ def packs_at(
 def _holding(
     desk: Desk, state: Readable, pack: Pack, copy: Copy | None, *, is_coming: bool
 ) -> Iterator[PackHolding]:
-    row, size = UNITS.get(state, pack_key(pack.gtin, pack.serial)), _size(state, pack.gtin)
+    row, size = PACK_TABLE.get(state, pack_key(pack.gtin, pack.serial)), _size(state, pack.gtin)
     left = _left(state, pack, size)
     if row is None:  # it was shipped in another ledger
         yield PackHolding(
@@ -128,7 +130,7 @@ def _holding(
         expiry=row.expiry,
         is_barred=_is_barred(desk, state, pack, row),
         is_coming=is_coming,
-        opened=OPENED.get(state, pack_key(pack.gtin, pack.serial)),
+        opened=OPENED_PACK_TABLE.get(state, pack_key(pack.gtin, pack.serial)),
         serial=pack.serial,
         lot=row.lot,
         last=row.last,
@@ -155,7 +157,7 @@ class PackStay(Value, kw_only=True):
 
 def opened_size(state: Readable, gtin: str) -> int:
     """The size that somebody gave when a pack of this product was opened; 0 if none was."""
-    return next((row.size for _, row in OPENED.scan(state, gtin.encode())), 0)
+    return next((row.size for _, row in OPENED_PACK_TABLE.scan(state, gtin.encode())), 0)
 
 
 def pack_stays(
@@ -172,7 +174,7 @@ def pack_stays(
     def size_of(pack: Pack) -> int:
         if not sizes or pack.gtin not in sizes:
             return _size(state, pack.gtin)
-        opened = OPENED.get(state, pack_key(pack.gtin, pack.serial))
+        opened = OPENED_PACK_TABLE.get(state, pack_key(pack.gtin, pack.serial))
         return opened.size if opened else sizes[pack.gtin]
 
     def ended(pack: Pack, row: PackRow, stay: Stay) -> PackStay:
@@ -213,7 +215,7 @@ def picks(desk: Desk, gtin: str, quantity: int, days: int) -> Picks:
         raise Invalid.of("quantity", "how many?")
     state, now, size = Recalls(desk).marked(), desk.now_ms(), _size(desk.state(), gtin)
     lots: dict[str, list[_Pack]] = {}
-    for pack, row in packs_of(desk, shelf_of(state, desk.key), gtin):
+    for pack, row in packs_of(desk, devices_sharing_shelf(state, desk.key), gtin):
         if unit_status(state, gtin, pack.serial, now) == "held":
             lots.setdefault(row.lot, []).append(_Pack(pack=pack, row=row))
 
@@ -259,7 +261,7 @@ def handed_over(desk: Desk, shipment: bytes) -> HandedOver:
     """A shipment, as its sender and its addressee signed it. Raises ``NotFound``."""
     sent, state = desk.find(shipment), desk.state()
     body = desk.body(sent) if sent is not None else None
-    row = SHIPMENTS.get(state, shipment)
+    row = SHIPMENT_TABLE.get(state, shipment)
     if sent is None or not isinstance(body, Ship) or row is None:
         raise NotFound("the shipment's record has not arrived yet")
     after: dict[bytes, int] = {}

@@ -10,7 +10,7 @@ from p2pmed.app.web.pages.rights import may_write, members_with
 from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.columns import answer_lines
-from p2pmed.functions.function import GOODS
+from p2pmed.functions.function import GOODS_DEVICE_ROLES
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import (
     ButtonResult,
@@ -18,7 +18,7 @@ from p2pmed.medical.pages.storeroom import (
     StoreroomForm,
     add_storeroom_page,
 )
-from p2pmed.medical.supply.drugs import formatters, read_code
+from p2pmed.medical.supply.drugs import formatters, parse_scanned_pack
 from p2pmed.medical.supply.drugs.argument_types import find_taker
 from p2pmed.medical.supply.drugs.box_service import box_or_pack
 from p2pmed.medical.supply.drugs.boxes import packs_in
@@ -40,7 +40,9 @@ def add_store(site: Site) -> None:
     async def shows(request: web.Request) -> dict[str, Any]:
         return {
             "stock": node.drugs.stock(),
-            "others": {key.hex(): name for key, name in members_with(node, *GOODS).items()}
+            "others": {
+                key.hex(): name for key, name in members_with(node, *GOODS_DEVICE_ROLES).items()
+            }
             | {place: place for place, each in node.desk.adopted().items() if each.device},
             "products": {each.gtin: each.name for each, _ in products(node.state())},
             "may_list_prices": may_write(node, "price.list"),
@@ -73,7 +75,7 @@ async def _send(site: Site, typed: StoreroomForm) -> ButtonResult:
         if any(packs_in(desk.state(), box_or_pack(scan) or " ")):
             packs[scan] = {}
         else:
-            code = read_code(desk, scan, needed=("serial",))
+            code = parse_scanned_pack(desk, scan, needed=("serial",))
             packs.setdefault(code.gtin, {})[code.serial] = None
     if not packs:
         raise Invalid("no packs were chosen", hint="tick the packs, or scan them")
@@ -94,7 +96,7 @@ async def _send(site: Site, typed: StoreroomForm) -> ButtonResult:
 
 async def _trace(site: Site, typed: StoreroomForm) -> ButtonResult:
     node = site.node
-    code = read_code(node.desk, typed["scan"], serial=typed["serial"], lot=typed["lot"])
+    code = parse_scanned_pack(node.desk, typed["scan"], serial=typed["serial"], lot=typed["lot"])
     if typed["lot"] or not code.serial:
         if thing := traced_thing(node.desk, code.gtin, lot=code.lot):
             await node.desk.asking.ask(thing, force=True)

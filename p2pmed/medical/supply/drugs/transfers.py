@@ -17,8 +17,8 @@ from p2pmed.medical.supply.drugs import custody
 from p2pmed.medical.supply.drugs.contents import contents_of
 from p2pmed.medical.supply.drugs.packs import Commission
 from p2pmed.medical.supply.drugs.rows import (
-    LOTS,
-    UNITS,
+    LOT_TABLE,
+    PACK_TABLE,
     Pack,
     PackRow,
     PackState,
@@ -55,7 +55,7 @@ def shipped_again(entry: bytes, body: Transfer, here: Readable, office: Desk) ->
     for (gtin, lot, expiry, maker), serials in lots.items():
         if (product := product_of(here, gtin)) and product_of(there, gtin) is None:
             yield DescribeProducts((product,))
-        known = LOTS.get(there, lot_key(gtin, lot))
+        known = LOT_TABLE.get(there, lot_key(gtin, lot))
         yield Commission(gtin, lot, expiry, tuple(serials), (known and known.maker) or maker)
     yield from contents_of(here, packs)
     if packs:
@@ -71,7 +71,7 @@ def _has_left(office: Desk, pack: Pack) -> bool:
 
 
 def _row(state: Readable, pack: Pack) -> PackRow | None:
-    return UNITS.get(state, pack_key(pack.gtin, pack.serial))
+    return PACK_TABLE.get(state, pack_key(pack.gtin, pack.serial))
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (

@@ -12,8 +12,8 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.state import VerdictStatus
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.supply.drugs.queries import shelf_of
-from p2pmed.medical.supply.drugs.rows import UNITS, PackRow, PackState, pack_key
+from p2pmed.medical.supply.drugs.queries import devices_sharing_shelf
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, PackRow, PackState, pack_key
 from p2pmed.mesh.machines.villages import COUNTY_ROLES
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.outcomes import entries_after_end
@@ -52,13 +52,17 @@ def dispensed_elsewhere(desk: Desk, gtin: str, serial: str, row: PackRow | None)
     This ledger stores them, but has not applied them.
     """
     state = desk.state()
-    if row is None or row.state is not PackState.HELD or row.holder in shelf_of(state, desk.key):
+    if (
+        row is None
+        or row.state is not PackState.HELD
+        or row.holder in devices_sharing_shelf(state, desk.key)
+    ):
         return []
     if (me := member(state, desk.key)) is None or not COUNTY_ROLES.isdisjoint(me.roles):
         return []
     sql, shelf = (
         "SELECT key FROM pack_handover WHERE gtin = ? AND serial = ?",
-        shelf_of(state, row.holder),
+        devices_sharing_shelf(state, row.holder),
     )
     found = (desk.find(name) for (name,) in desk.views.query(HANDOVERS, sql, (gtin, serial)))
     return [
@@ -104,7 +108,7 @@ def late_hand_overs(desk: NodeDesk, shelf: Sequence[bytes]) -> Iterator[LateHand
         for entry in _not_counted(desk, device):
             body = desk.body(entry)
             gtin, serial = getattr(body, "gtin", ""), getattr(body, "serial", "")
-            row = UNITS.get(state, pack_key(gtin, serial)) if gtin and serial else None
+            row = PACK_TABLE.get(state, pack_key(gtin, serial)) if gtin and serial else None
             if row is None or row.holder not in shelf:
                 continue
             # One that is decided elsewhere has not taken its pack from this ledger's stock either.
@@ -119,6 +123,6 @@ def late_hand_overs(desk: NodeDesk, shelf: Sequence[bytes]) -> Iterator[LateHand
 
 def dispensed_by_lost_device(desk: NodeDesk, gtin: str, serial: str) -> dict[bytes, str]:
     """Find a pack's hand-overs by revoked or expired computers, each with its warning."""
-    late = late_hand_overs(desk, shelf_of(desk.state(), desk.key))
+    late = late_hand_overs(desk, devices_sharing_shelf(desk.state(), desk.key))
     found = (e.entry.id for e in late if e.is_open and (e.gtin, e.serial) == (gtin, serial))
     return {each: _doubt_about(desk, each) for each in found}

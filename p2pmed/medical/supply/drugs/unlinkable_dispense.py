@@ -25,7 +25,7 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
 from p2pmed.medical.record.keys.keyring import WrappedKeys
-from p2pmed.medical.record.named_things import NameUse, next_unlinkable_names
+from p2pmed.medical.record.named_things import UnlinkableNameUse, next_unlinkable_names
 from p2pmed.medical.record.sealed_body import (
     OpenedBody,
     SealBinding,
@@ -34,9 +34,9 @@ from p2pmed.medical.record.sealed_body import (
     seal_body,
 )
 from p2pmed.medical.supply.drugs.barred_packs import bars
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, Units, last_moves, pack_key
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, Pack, Units, last_pack_moves, pack_key
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 READERS_MAX: Final = 5
 DOMAIN: Final = "pack"
@@ -80,8 +80,8 @@ def before_hand_over(body: HandOver | PartOver, state: Readable) -> Iterator[byt
     """How the pack came here, and what speaks against it as far as that is known. A prescription is
     not named: it is known whose that is.
     """
-    yield from last_moves(state, (Pack(gtin=body.gtin, serial=body.serial),))
-    row = UNITS.get(state, pack_key(body.gtin, body.serial))
+    yield from last_pack_moves(state, (Pack(gtin=body.gtin, serial=body.serial),))
+    row = PACK_TABLE.get(state, pack_key(body.gtin, body.serial))
     if row is not None:
         for bar in bars(state, body.gtin, body.serial, row, 0):
             yield bar.cause
@@ -89,7 +89,7 @@ def before_hand_over(body: HandOver | PartOver, state: Readable) -> Iterator[byt
 
 def names_of_packs(key: CategoryKey, patient: bytes, first: int) -> list[bytes]:
     """The next ``NAMES_AT_ONCE`` names (16 bytes) for packs of a patient, from the ``first``."""
-    return next_unlinkable_names(NameUse.PACK, key, patient, first)
+    return next_unlinkable_names(UnlinkableNameUse.PACK, key, patient, first)
 
 
 def customer_token(random: bytes) -> bytes:
@@ -97,7 +97,7 @@ def customer_token(random: bytes) -> bytes:
 
     They stand where random bytes would, since earlier releases refuse a further field.
     """
-    return random[:10] + digest("bill", random[:10])[:6]
+    return random[:10] + labelled_digest("bill", random[:10])[:6]
 
 
 def is_for_customer(body: HandOver | PartOver, name: bytes) -> bool:

@@ -11,9 +11,9 @@ from typing import Any, Final
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
 from p2pmed.medical.supply.drugs.rows import (
-    LOTS,
-    SHIPMENTS,
-    UNITS,
+    LOT_TABLE,
+    PACK_TABLE,
+    SHIPMENT_TABLE,
     LotRow,
     Pack,
     PackRow,
@@ -56,14 +56,14 @@ PACKS: Final = View(
         "pack_moved (moved_ms)",
         "pack_moved (left_at)",
     ),
-    source=UNITS,
+    source=PACK_TABLE,
     state=_pack_rows,
 )
 """``pack_moved``: when a pack last changed hands, and where one was left that is out of use."""
 UNDER_WAY: Final = View(
     name="shipments under way",
     tables={"shipment_under_way": "sender BLOB"},
-    source=SHIPMENTS,
+    source=SHIPMENT_TABLE,
     state=lambda desk, key, row: [] if row.received else [("shipment_under_way", row.sender)],
 )
 
@@ -77,13 +77,13 @@ SENT: Final = View(
     name="shipments sent",
     tables={"shipment_sent": "sender BLOB, sent_ms INT"},
     indexes=("shipment_sent (sender, sent_ms)",),
-    source=SHIPMENTS,
+    source=SHIPMENT_TABLE,
     state=_sent_rows,
 )
 RECALLED: Final = View(
     name="recalled lots",
     tables={"lot_recalled": "recall BLOB"},
-    source=LOTS,
+    source=LOT_TABLE,
     state=lambda desk, key, row: [("lot_recalled", row.recall)] if row.recalled else [],
 )
 
@@ -94,7 +94,7 @@ def _packs(
     """The packs whose keys ``sql`` selects for any device of a shelf (``?1``), in key order."""
     found = {key for device in shelf for (key,) in desk.views.query(PACKS, sql, (device, *values))}
     state = desk.state()
-    return [(_pack(key), row) for key in sorted(found) if (row := UNITS.get(state, key))]
+    return [(_pack(key), row) for key in sorted(found) if (row := PACK_TABLE.get(state, key))]
 
 
 def packs_since(desk: Desk, shelf: Collection[bytes], since_ms: int) -> list[tuple[Pack, PackRow]]:
@@ -141,10 +141,10 @@ def passing(desk: Desk, shelf: Collection[bytes], since_ms: int) -> Iterator[Pac
 def under_way(desk: Desk) -> list[tuple[bytes, ShipmentRow]]:
     """The shipments that were not wholly received, by their ids."""
     keys = desk.views.query(UNDER_WAY, "SELECT key FROM shipment_under_way ORDER BY key")
-    return [(key, row) for (key,) in keys if (row := SHIPMENTS.get(desk.state(), key))]
+    return [(key, row) for (key,) in keys if (row := SHIPMENT_TABLE.get(desk.state(), key))]
 
 
 def recalled_lots(desk: Desk) -> list[tuple[bytes, LotRow]]:
     """The lots for which a recall holds, by their keys."""
     keys = desk.views.query(RECALLED, "SELECT key FROM lot_recalled ORDER BY key")
-    return [(key, row) for (key,) in keys if (row := LOTS.get(desk.state(), key))]
+    return [(key, row) for (key,) in keys if (row := LOT_TABLE.get(desk.state(), key))]

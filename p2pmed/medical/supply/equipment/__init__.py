@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import GOODS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import GOODS_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 
 if TYPE_CHECKING:  # what other functions may import
@@ -17,7 +17,7 @@ if TYPE_CHECKING:  # what other functions may import
 
 __all__ = ["FUNCTION", "has_device_recalls", "recalls_of_make"]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="equipment",
@@ -25,7 +25,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.equipment.service:Equipment",
     attribute="equipment",
     public=True,
-    places=GOODS,
+    places=GOODS_DEVICE_ROLES,
     kinds=("p2pmed.medical.supply.equipment.rules",),
     pages=("p2pmed.medical.supply.equipment.pages:add_equipment",),
     menu=(Link("/equipment", "Equipment", "storeroom"),),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import ClassVar
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.values import Value
 
 __all__ = ["Device", "Devices", "Happening", "Noted", "Registered", "Shown"]
@@ -61,7 +61,7 @@ class Shown(Value, kw_only=True):
     """Whether it may be used."""
     life: tuple[Happening, ...]
     record_incomplete: bool = False
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""
 
 

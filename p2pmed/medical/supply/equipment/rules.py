@@ -21,7 +21,7 @@ from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.products import is_maker
-from p2pmed.medical.supply.stockbook import KEEPERS
+from p2pmed.medical.supply.stockbook import STOCK_KEEPER_ROLES
 from p2pmed.values import Value, replace
 from p2pmed.wire.codec import Bytes32, Wire
 
@@ -383,7 +383,7 @@ _OF_DEVICE: Final = Concerns(reach=EntryReach.INVOLVED, topics=_lifecycle_topics
     DeviceRegister,
     well_formed,
     ordered=False,
-    roles=KEEPERS,
+    roles=STOCK_KEEPER_ROLES,
     concerns=_OF_DEVICE,
 )
 def _register(act: Act[DeviceRegister], view: View) -> None:
@@ -411,7 +411,7 @@ def _registered(body: Any, state: Readable) -> Iterator[bytes]:
     well_formed,
     follows=_registered,
     ordered=False,
-    roles=KEEPERS,
+    roles=STOCK_KEEPER_ROLES,
     concerns=Concerns(reach=EntryReach.INVOLVED, to=_to, topics=_lifecycle_topics),
 )
 def _event(act: Act[DeviceEvent], view: View) -> None:
@@ -427,7 +427,7 @@ def _event(act: Act[DeviceEvent], view: View) -> None:
     scope="repair",
     follows=_registered,
     ordered=False,
-    roles=KEEPERS,
+    roles=STOCK_KEEPER_ROLES,
     concerns=_OF_DEVICE,
 )
 def _release(act: Act[DeviceRelease], view: View) -> None:

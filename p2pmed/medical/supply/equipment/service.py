@@ -46,10 +46,10 @@ from p2pmed.medical.supply.equipment.rules import (
     recalled_devices,
     recalls_of,
 )
-from p2pmed.medical.supply.stockbook import norm, own_place, write
+from p2pmed.medical.supply.stockbook import own_place, stock_norm_value, submit_stock_body
 from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.questions import Lookup
+from p2pmed.mesh.questions import QuestionState
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
@@ -109,7 +109,7 @@ def _thing(desk: Desk, udi: Udi) -> Thing:
     )
 
 
-def look_up_device(lookup: Lookup, arguments: Sequence[bytes]) -> None:
+def look_up_device(lookup: QuestionState, arguments: Sequence[bytes]) -> None:
     """At a county: a device by GTIN and serial, and all that happened to it."""
     gtin, serial = (each.decode() for each in arguments)
     udi = Udi(gtin=gtin, serial=serial)
@@ -214,7 +214,7 @@ class Equipment:
                 ward=ward,
             )
         )
-        return Registered(receipt=await write(desk, body), number=number, label=label)
+        return Registered(receipt=await submit_stock_body(desk, body), number=number, label=label)
 
     def _new_number(self) -> str:
         drawn = self._desk.entropy.token(8)
@@ -304,7 +304,7 @@ class Equipment:
     ) -> Receipt:
         """Recall all devices of one model, at every facility; for its maker or an authority."""
         code = gtin.strip().rjust(14, "0")
-        return await write(
+        return await submit_stock_body(
             self._desk,
             validated_body(
                 lambda: DeviceRecall(gtin=code, lot=typed_lot_or_serial(lot), reason=why)
@@ -319,7 +319,7 @@ class Equipment:
         return await self._noted(device, DeviceEvent(udi=device, event=event, day=today, **fields))
 
     async def _noted(self, device: Udi, body: Wire) -> Noted:
-        receipt = await write(self._desk, validated_body(lambda: body))
+        receipt = await submit_stock_body(self._desk, validated_body(lambda: body))
         return Noted(receipt=receipt, device=self._device(device))
 
     def _device(self, device: Udi) -> Device:
@@ -338,7 +338,7 @@ def device_of(desk: Desk, udi: Udi) -> Device:
 
 def _device(desk: Desk, row: DeviceRow, at: EquipmentLifecycle) -> Device:
     state, today, said = desk.state(), desk.days.this_day(), row.device
-    due = due_day(at, said.months or norm(state, f"device.months.{said.type}"))
+    due = due_day(at, said.months or stock_norm_value(state, f"device.months.{said.type}"))
     return Device(
         number=said.udi.serial,
         gtin=said.udi.gtin,
@@ -399,7 +399,9 @@ def devices_at(desk: Desk, place: str, *, below: bool) -> Devices:
         place=place,
         devices=tuple(found),
         overdue=sum(1 for each in found if each.due and each.due < day_text(today)),
-        long_faulty=sum(1 for each in broken if each.days > norm(state, "device.faulty-days")),
+        long_faulty=sum(
+            1 for each in broken if each.days > stock_norm_value(state, "device.faulty-days")
+        ),
         litres=sum(working),
     )
 

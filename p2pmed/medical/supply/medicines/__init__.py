@@ -12,19 +12,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
+from p2pmed.exports import lazy_exports
 from p2pmed.functions.function import MEDICINES, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.medicines.argument_types import (
-        Because,
+        AlreadyGiven,
         ByRoute,
         Evening,
-        Happened,
         HowOften,
         IsCourse,
         Lasting,
-        Second,
+        OverrideReason,
+        SecondSigners,
         SkinTested,
         asked_for,
         with_options,
@@ -72,16 +72,16 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.medicines.dosing.quantities import (
         NUMBER,
         PARTS,
-        SWALLOWED,
+        SWALLOWED_UNITS,
         Unit,
-        exact,
         generic,
         how_often,
         number_text,
+        parse_exact_number,
         says_form,
         strength_of,
         unit_for,
-        unit_in,
+        unit_in_medicine_name,
     )
     from p2pmed.medical.supply.medicines.dosing.regimens import proposals, suitable
     from p2pmed.medical.supply.medicines.earlier.old_items import (
@@ -99,8 +99,8 @@ if TYPE_CHECKING:  # what other functions may import
         order_of_row,
     )
     from p2pmed.medical.supply.medicines.fhir import (
-        LIST,
         LOT,
+        MEDICINE_LIST_SYSTEM,
         answered,
         dispense_json,
         given_in,
@@ -154,19 +154,19 @@ if TYPE_CHECKING:  # what other functions may import
         names_a_pack,
         names_other_form,
     )
-    from p2pmed.medical.supply.medicines.name_spelling import herb_key, plainly
+    from p2pmed.medical.supply.medicines.name_spelling import herb_key, lower_unaccented
     from p2pmed.medical.supply.medicines.names import (
-        OTHER,
+        OTHER_MEDICINE_CODE,
         MedicineResolver,
         all_allergens,
         all_substances,
         allergens_in,
         kept_name,
         medicine_name,
-        named_in,
-        names_of,
+        medicine_names_of,
         shipped_substances,
         spellings_of,
+        substances_named_in,
     )
     from p2pmed.medical.supply.medicines.objections import sentences, was_given
     from p2pmed.medical.supply.medicines.order_figures import (
@@ -179,12 +179,12 @@ if TYPE_CHECKING:  # what other functions may import
         unread_gaps,
     )
     from p2pmed.medical.supply.medicines.order_reader import (
-        RowOf,
+        MedicineLookup,
         counted_in,
         must_agree,
         product_of,
+        read_medicine_order,
         read_name,
-        read_order,
         read_orders,
         read_part,
         timing_conflict,
@@ -216,7 +216,7 @@ if TYPE_CHECKING:  # what other functions may import
     )
     from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
     from p2pmed.medical.supply.medicines.rulebook.changes import RuleChange, change_lines
-    from p2pmed.medical.supply.medicines.rulebook.in_force import law_at, rules_at
+    from p2pmed.medical.supply.medicines.rulebook.in_force import law_at, safety_rules_at
     from p2pmed.medical.supply.medicines.rules import (
         JOINED,
         NAME_CHARS_MAX,
@@ -224,8 +224,8 @@ if TYPE_CHECKING:  # what other functions may import
         Medicine,
         MedicineList,
         MedicineRecall,
-        compared_lot,
         joined_to,
+        normalised_lot,
         pack_name,
         written_row,
     )
@@ -244,7 +244,7 @@ if TYPE_CHECKING:  # what other functions may import
         entered_in,
         is_free_text,
         is_repeatable,
-        order_in,
+        medicine_order_in,
         with_days,
     )
     from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined
@@ -274,14 +274,14 @@ __all__ = [
     "INJECTION",
     "INSULIN",
     "JOINED",
-    "LIST",
     "LOT",
+    "MEDICINE_LIST_SYSTEM",
     "MICROGRAMS",
     "NAME_CHARS_MAX",
     "NOTHING_TO_PRESCRIBE",
     "NO_UNIT",
     "NUMBER",
-    "OTHER",
+    "OTHER_MEDICINE_CODE",
     "OTHER_STOCK_UNIT",
     "PACK_SYSTEM",
     "PARTS",
@@ -291,13 +291,13 @@ __all__ = [
     "SHEET",
     "STEPS_MAX",
     "STOCK_BOOK",
-    "SWALLOWED",
+    "SWALLOWED_UNITS",
     "WAITS",
     "WAITS_FOR_ADDITIVE",
     "Additive",
     "Against",
+    "AlreadyGiven",
     "AssignedTests",
-    "Because",
     "ByRoute",
     "Checked",
     "CheckedMedicine",
@@ -310,28 +310,28 @@ __all__ = [
     "FindingLevel",
     "Frequency",
     "Giving",
-    "Happened",
     "HowOften",
     "IsCourse",
     "Lasting",
     "MedicationOrder",
     "Medicine",
     "MedicineList",
+    "MedicineLookup",
     "MedicineOrder",
     "MedicineProduct",
     "MedicineRecall",
     "MedicineResolver",
     "OrderedProduct",
+    "OverrideReason",
     "Part",
     "PrescriptionTerms",
     "ProductFinder",
     "ProductOrder",
     "Route",
-    "RowOf",
     "RuleBook",
     "RuleChange",
     "SafetyFinding",
-    "Second",
+    "SecondSigners",
     "SkinTest",
     "SkinTested",
     "StarterPart",
@@ -355,7 +355,6 @@ __all__ = [
     "change_lines",
     "checked_of",
     "code_for",
-    "compared_lot",
     "confirmed_by",
     "container_of",
     "counted_in",
@@ -367,7 +366,6 @@ __all__ = [
     "dosages_json",
     "doubting",
     "entered_in",
-    "exact",
     "exact_number",
     "example",
     "for_checks",
@@ -396,26 +394,27 @@ __all__ = [
     "law_at",
     "line_answers",
     "lots_in",
+    "lower_unaccented",
     "marks_in",
     "marks_json",
     "marks_of",
     "may_say_packs",
     "medicine_name",
+    "medicine_names_of",
+    "medicine_order_in",
     "must_agree",
     "must_be_of_its_form",
     "must_be_one",
-    "named_in",
     "named_lot",
     "names_a_pack",
-    "names_of",
     "names_other_form",
     "new_bill",
+    "normalised_lot",
     "not_understood",
     "number_text",
     "open_for_checks",
     "order_extensions",
     "order_from",
-    "order_in",
     "order_in_json",
     "order_of_row",
     "orders_from",
@@ -423,8 +422,8 @@ __all__ = [
     "pack_members",
     "pack_name",
     "pack_text",
+    "parse_exact_number",
     "parts_in",
-    "plainly",
     "planned",
     "portion_text",
     "product_in",
@@ -433,15 +432,15 @@ __all__ = [
     "proposals",
     "quoted",
     "read_ahead",
+    "read_medicine_order",
     "read_name",
-    "read_order",
     "read_orders",
     "read_part",
     "read_table",
     "refuse_unread_packs",
     "reordered",
     "reworded",
-    "rules_at",
+    "safety_rules_at",
     "says_form",
     "sentences",
     "shipped_substances",
@@ -450,12 +449,13 @@ __all__ = [
     "stored_infusions",
     "strength_of",
     "substances",
+    "substances_named_in",
     "suitable",
     "timing_conflict",
     "unanswered",
     "undefined",
     "unit_for",
-    "unit_in",
+    "unit_in_medicine_name",
     "unit_of_unlisted",
     "units_in_pack",
     "unread_gaps",
@@ -470,7 +470,7 @@ __all__ = [
     "written_row",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="medicines",

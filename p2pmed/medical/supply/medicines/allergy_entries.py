@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.functions.purposes import reads_to
-from p2pmed.medical.catalogue import Catalogue
+from p2pmed.medical.catalogue import ConceptCatalogue
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN, says_none
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.patient.chart import BarReason
+from p2pmed.medical.patient.chart import ContraindicationReason
 from p2pmed.medical.record.access.gap_cautions import note_asked, note_beside_record
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.gap_interview import GapQuestion
@@ -47,7 +47,7 @@ async def add_allergy(node: MedicinesContext, patient: bytes, said: SaidAllergy)
     return await write_allergy(node, patient, said, allergen_concepts(every, said.substance, codes))
 
 
-def known_allergens(node: MedicinesContext, every: Catalogue, text: str) -> list[str]:
+def known_allergens(node: MedicinesContext, every: ConceptCatalogue, text: str) -> list[str]:
     """The codes of the substances, or of the vaccine, that ``text`` surely name."""
     picked = every.named(text, KINDS)
     vaccine = [picked.id] if picked and picked.id in antigens() else []
@@ -55,7 +55,7 @@ def known_allergens(node: MedicinesContext, every: Catalogue, text: str) -> list
 
 
 def allergen_concepts(
-    every: Catalogue, text: str, codes: Sequence[str], language: str = "en"
+    every: ConceptCatalogue, text: str, codes: Sequence[str], language: str = "en"
 ) -> list[dict[str, Any]]:
     """A FHIR concept for each code; an empty code stands for the words alone."""
     rows = [every.rows.get(code) for code in codes]
@@ -102,7 +102,7 @@ async def _drafted(
     typed, written = parse_json(record.to_fhir(), "allergy"), RecordBatch(node, record.patient)
     with reads_to("select"):
         items = (await node.charts.read(record.patient)).must_not_have.items
-    known = [each.resource for each in items if each.ground is BarReason.ENTRY]
+    known = [each.resource for each in items if each.ground is ContraindicationReason.ENTRY]
     news = ["reaction"] * bool(record.reaction) + ["criticality"] * (record.criticality == "high")
     for concept in concepts:
         codes = _codes(node, concept)

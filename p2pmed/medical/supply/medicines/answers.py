@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Literal
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import IgnoredContent
-from p2pmed.medical.countries import GENERAL
+from p2pmed.medical.countries import GENERAL_COUNTRY
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit
 from p2pmed.medical.supply.medicines.forms import DoseUnit
 from p2pmed.medical.supply.medicines.rulebook.changes import RuleChange
@@ -105,7 +105,7 @@ class MedicineCheck(NotedAnswer, Redacted, kw_only=True):
     """What holds for every patient, such as that nobody has confirmed the table."""
     directions: str = ""
     """The order as it was understood: dose, frequency and route."""
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word the patient's record is, and of which date."""
 
 
@@ -184,7 +184,7 @@ class StarterSet(Value, kw_only=True):
     parts: tuple[StarterLine, ...]
     stocked: bool
     """Whether any medicine lies here."""
-    country: str = GENERAL
+    country: str = GENERAL_COUNTRY
     """Whose set it is."""
 
     @property

@@ -13,8 +13,10 @@ from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.orders import Frequency, SkinTest
 from p2pmed.values import replace
 
-Because: TypeAlias = Annotated[str, Says(help="why this is right despite the warning", limit=120)]
-Second: TypeAlias = Annotated[
+OverrideReason: TypeAlias = Annotated[
+    str, Says(help="why this is right despite the warning", limit=120)
+]
+SecondSigners: TypeAlias = Annotated[
     Sequence[Signer],
     Says(
         name="person_files",
@@ -23,7 +25,7 @@ Second: TypeAlias = Annotated[
         items=1,
     ),
 ]
-Happened: TypeAlias = Annotated[bool, Says(help="already given: record it despite the warning")]
+AlreadyGiven: TypeAlias = Annotated[bool, Says(help="already given: record it despite the warning")]
 HowOften: TypeAlias = Annotated[
     Frequency | None, Says(help="only if the medicine is not taken every day")
 ]

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from p2pmed.medical.catalogue.medicines import CARRIERS, OTHER, MedicineCodes
+from p2pmed.medical.catalogue.medicines import CARRIERS, OTHER_MEDICINE_CODE, MedicineCodes
 from p2pmed.medical.supply.medicines.dosing.quantities import is_plain_fluid
-from p2pmed.medical.supply.medicines.order_reader import RowOf, read_name
+from p2pmed.medical.supply.medicines.order_reader import MedicineLookup, read_name
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.orders import SkinTest
 from p2pmed.medical.supply.medicines.parts import infusions_of, parts_in
@@ -28,7 +28,9 @@ class AssignedTests(NamedTuple):
     """The medicines that have such a result only to be safe."""
 
 
-def is_carrier(name: str, row_of: RowOf, codes: MedicineCodes, *, is_bag: bool = False) -> bool:
+def is_carrier(
+    name: str, row_of: MedicineLookup, codes: MedicineCodes, *, is_bag: bool = False
+) -> bool:
     """Whether a product only carries medicines. An unknown name does if it ``is_bag`` of one."""
     contents, is_certain = _contents(name, row_of, codes)
     if is_bag:
@@ -36,15 +38,17 @@ def is_carrier(name: str, row_of: RowOf, codes: MedicineCodes, *, is_bag: bool =
     return contents <= CARRIERS and bool(contents) and is_certain
 
 
-def _contents(name: str, row_of: RowOf, codes: MedicineCodes) -> tuple[set[str], bool]:
+def _contents(name: str, row_of: MedicineLookup, codes: MedicineCodes) -> tuple[set[str], bool]:
     """The substances that a product may have, and whether its name is known."""
     read = read_name(name, row_of)
     product = codes.medicine({"text": read.product})
-    contents = {*product.suspects, *(read.row.ingredients if read.row else ())} - {OTHER}
+    contents = {*product.suspects, *(read.row.ingredients if read.row else ())} - {
+        OTHER_MEDICINE_CODE
+    }
     return contents, bool(product.substances or read.row)
 
 
-def _may_be_premixed(name: str, row_of: RowOf, codes: MedicineCodes) -> bool:
+def _may_be_premixed(name: str, row_of: MedicineLookup, codes: MedicineCodes) -> bool:
     """Whether an infusion bag's contents are unknown, so it may hold the skin-tested medicine."""
     return not (_contents(name, row_of, codes)[0] or is_plain_fluid(name))
 
@@ -55,7 +59,7 @@ def has_skin_test(orders: Sequence[MedicationOrder]) -> bool:
 
 
 def with_tested_substances(
-    orders: Sequence[MedicationOrder], row_of: RowOf, codes: MedicineCodes
+    orders: Sequence[MedicationOrder], row_of: MedicineLookup, codes: MedicineCodes
 ) -> AssignedTests:
     """Move each carrier's result to what runs in it."""
     parts = parts_in(orders)

@@ -13,9 +13,9 @@ from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.secrecy import is_medicine
 from p2pmed.medical.patient.chart import EndReason, weighted_count
-from p2pmed.medical.record.origins import first_record, is_dose, origin_in
+from p2pmed.medical.record.origins import is_dose_under_order, original_order_id, resource_origin
 from p2pmed.medical.supply.medicines.checks import AN_ENTRY
-from p2pmed.medical.supply.medicines.gate import is_delicate
+from p2pmed.medical.supply.medicines.gate import is_kept_off_sheets
 from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
 from p2pmed.medical.supply.medicines.patient_facts import PatientFacts, known_of
 from p2pmed.sentences import say
@@ -64,7 +64,11 @@ async def without_courses(
     own = {
         record
         for record, members in opened.records
-        if (origin_in(members).order if is_dose(members) else first_record(record, members))
+        if (
+            resource_origin(members).order
+            if is_dose_under_order(members)
+            else original_order_id(record, members)
+        )
         in courses
     }
     return replace(opened, items=tuple(each for each in opened.items if each.id not in own))
@@ -94,7 +98,7 @@ async def has_restricted(node: _KnowingContext, patient: bytes, opened: OpenedCh
 def _reveals_secret(opened: OpenedChart, record: bytes) -> bool:
     """Only a medicine's words can, and wording a record is slow."""
     members, references = opened.said.members[record], opened.said.references
-    return is_delicate(
+    return is_kept_off_sheets(
         references.title(references[record]) if is_medicine(members) else "", members
     )
 
@@ -125,7 +129,9 @@ async def _known(
     def stays_off(record: bytes) -> bool:
         return record in restricted or _reveals_secret(opened, record)
 
-    reported = [raw for raw in extra if not is_delicate(raw.decode(), parse_json(raw, "record"))]
+    reported = [
+        raw for raw in extra if not is_kept_off_sheets(raw.decode(), parse_json(raw, "record"))
+    ]
     secrets = [each async for each in node.desk.paced(used - {b""}, 50) if stays_off(each)]
     if not secrets and len(reported) == len(extra):
         return whole, whole

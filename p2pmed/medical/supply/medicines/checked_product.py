@@ -15,7 +15,7 @@ from p2pmed.medical.fhir.display.checked_product import IN_NAME, PRODUCT, produc
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.dose_timing import figure, inner
 from p2pmed.medical.supply.medicines.dosing.dosage import dose_in, dose_json
-from p2pmed.medical.supply.medicines.dosing.quantities import Strength, Unit, decimal
+from p2pmed.medical.supply.medicines.dosing.quantities import Strength, Unit, json_decimal
 from p2pmed.medical.supply.medicines.forms import FORM_NAMED, MedicineProduct, Route
 from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
 from p2pmed.values import Redacted
@@ -65,11 +65,11 @@ def _values(checked: CheckedProduct) -> Iterator[tuple[str, str, Any]]:
     yield "unit", "Code", one.unit.value
     yield "form", "Code", next(name for name, form in FORM_NAMED.items() if form == one.form)
     for name, strength in (("micrograms", one.strength), ("iu", one.iu)):
-        yield name, "Decimal", strength and decimal(strength.micrograms)
-        yield f"{name}InMl", "Decimal", strength and decimal(strength.ml or 0)
-    yield from (("part", "Decimal", decimal(each)) for each in one.parts)
+        yield name, "Decimal", strength and json_decimal(strength.micrograms)
+        yield f"{name}InMl", "Decimal", strength and json_decimal(strength.ml or 0)
+    yield from (("part", "Decimal", json_decimal(each)) for each in one.parts)
     yield "holds", "Quantity", one.holds and dose_json(one.holds)
-    yield "vialMl", "Decimal", decimal(one.vial_ml or 0)
+    yield "vialMl", "Decimal", json_decimal(one.vial_ml or 0)
     yield "routes", "String", " ".join(one.routes)
     yield "takenWhole", "Boolean", one.is_taken_whole
     yield "oralByName", "Boolean", one.is_oral_by_name

@@ -14,11 +14,11 @@ from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.medical.record.access.returned_records import returned_entry
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.supply.medicines import fhir
-from p2pmed.medical.supply.medicines.dosing.quantities import SWALLOWED
+from p2pmed.medical.supply.medicines.dosing.quantities import SWALLOWED_UNITS
 from p2pmed.medical.supply.medicines.infusions import undone_with
 from p2pmed.medical.supply.medicines.lots.booking_numbers import booking_of
 from p2pmed.medical.supply.medicines.lots.stock_deductions import Rows
-from p2pmed.medical.supply.medicines.stored_medication import order_in
+from p2pmed.medical.supply.medicines.stored_medication import medicine_order_in
 
 if TYPE_CHECKING:
     from p2pmed.functions.receipts import Receipt
@@ -75,8 +75,8 @@ async def _rest_of_infusion(
     node: MedicinesContext, patient: bytes, record: bytes, dispense: Mapping[str, Any]
 ) -> list[SourceRecord]:
     medicines = node.medicines
-    order = order_in(dispense, row_of=medicines.row_of).order
-    if order.product.unit in SWALLOWED and not order.added_to:
+    order = medicine_order_in(dispense, row_of=medicines.row_of).order
+    if order.product.unit in SWALLOWED_UNITS and not order.added_to:
         return []
     with node.reader.nameless(), skipping_unreachable():
         opened = await node.charts._open(patient)

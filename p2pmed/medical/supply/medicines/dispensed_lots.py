@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from p2pmed.engine import Entropy
-from p2pmed.medical.catalogue.medicines import codes_of
-from p2pmed.medical.earlier.stored_english import value_in
+from p2pmed.medical.catalogue.medicines import codes_of_system
+from p2pmed.medical.earlier.stored_english import value_in_stored_text
 from p2pmed.medical.fhir.display.codes import concept_sentence, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.record.access.recall_contacts import LOT, MEDICINE
@@ -64,12 +64,12 @@ def lots_in(members: Mapping[str, Any]) -> list[DispensedLot]:
     if (members.get("resourceType"), members.get("status")) != ("MedicationDispense", "completed"):
         return []
     concept = members.get("medicationCodeableConcept")
-    words, gtins = concept_sentence(concept), [*codes_of(concept, GTIN_SYSTEM)]
-    code = (*codes_of(concept, MEDICINE), *gtins, "")[0]
+    words, gtins = concept_sentence(concept), [*codes_of_system(concept, GTIN_SYSTEM)]
+    code = (*codes_of_system(concept, MEDICINE), *gtins, "")[0]
     lots = [*_numbers(members, LOT)]
     if gtins and not lots:  # a pack's record has its lot in the medicine's text
-        lots = [value_in(words, "given", "lot")]
-    name = value_in(words, "given", "drug") or concept_text(concept) if lots else ""
+        lots = [value_in_stored_text(words, "given", "lot")]
+    name = value_in_stored_text(words, "given", "drug") or concept_text(concept) if lots else ""
     return [DispensedLot(code, str(name), lot, bool(gtins)) for lot in lots if lot]
 
 

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.checked_product import PRODUCT
-from p2pmed.medical.fhir.display.codes import codes_in, concept_sentence, concept_text
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_sentence, concept_text
 from p2pmed.medical.fhir.display.findings import WARNED, WARNED_OF
 from p2pmed.medical.fhir.display.parts import (
     join_parts,
@@ -20,10 +20,10 @@ from p2pmed.medical.fhir.display.parts import (
 from p2pmed.medical.fhir.display.record_status import is_empty
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.labels import category_meta
-from p2pmed.medical.fhir.secrecy import secret_of
+from p2pmed.medical.fhir.secrecy import restricted_category_of
 from p2pmed.medical.patient.chart import ADMINISTERED, COURSE, ORDERED, STATED
 from p2pmed.medical.record.access import recall_contacts
-from p2pmed.medical.record.origins import DOSE, is_dose
+from p2pmed.medical.record.origins import DOSE, is_dose_under_order
 from p2pmed.medical.record.typed.fields import (
     fhir_json,
     patient_reference,
@@ -57,7 +57,7 @@ from p2pmed.values import replace
 if TYPE_CHECKING:
     from p2pmed.medical.supply.medicines.gate import CheckedMedicine
 
-LIST: Final = recall_contacts.MEDICINE
+MEDICINE_LIST_SYSTEM: Final = recall_contacts.MEDICINE
 LOT: Final = recall_contacts.LOT
 INFUSION: Final = "urn:p2pmed:infusion"
 """Of the number that a bag shares with its additives."""
@@ -86,7 +86,9 @@ def dispense_json(
 ) -> bytes:
     """A MedicationDispense with its product code, the row of the list, the amount and the lots."""
     row, amounts = judged.row, judged.amounts
-    codings = [{"system": LIST, "code": row.code, "display": row.name}] if row else []
+    codings = (
+        [{"system": MEDICINE_LIST_SYSTEM, "code": row.code, "display": row.name}] if row else []
+    )
     product = codes.product(row.name, row.ingredients) if row else codes.product(judged.text)
     codings += product.concept(judged.text).get("coding", ())
     numbers = [{"system": BOOKING, "value": booking.hex()}] if booking else []
@@ -102,7 +104,7 @@ def dispense_json(
     return _record_json(
         judged,
         resourceType="MedicationDispense",
-        meta=category_meta(secret_of("; ".join(said))),
+        meta=category_meta(restricted_category_of("; ".join(said))),
         extension=[*order_extensions(checked, judged.order), *marks_json(judged.marks)],
         identifier=numbers or None,
         status="completed",
@@ -134,7 +136,7 @@ def _record_json(judged: CheckedMedicine, **members: Any) -> bytes:
 
 def is_from_its_order(members: Mapping[str, Any]) -> bool:
     """Whether a resource is a dose whose goods its order has taken and billed."""
-    return members.get("resourceType") == ADMINISTERED and is_dose(members)
+    return members.get("resourceType") == ADMINISTERED and is_dose_under_order(members)
 
 
 def _dosage(judged: CheckedMedicine) -> list[dict[str, Any]] | None:
@@ -199,7 +201,7 @@ def warning_json(
     detail = (not_given or was_given)(judged.text, answered(judged, because))
     return fhir_json(
         resourceType="DetectedIssue",
-        meta=category_meta(secret_of(detail)),
+        meta=category_meta(restricted_category_of(detail)),
         extension=[{"url": WARNED_OF, "valueCode": kind}] if not_given else None,
         status="final",
         code={"text": WARNED},
@@ -214,14 +216,14 @@ def warning_json(
 def given_in(members: Mapping[str, Any]) -> tuple[str, bool] | None:
     """The name of what a resource says was given, and whether that is a vaccine."""
     kind = members.get("resourceType")
-    if kind not in GIVEN or status_of(members) not in ("completed", "in-progress"):
+    if kind not in GIVEN or resource_status(members) not in ("completed", "in-progress"):
         return None
     concept = members.get("vaccineCode") or members.get("medicationCodeableConcept")
     shown = [
         text_or_empty(each.get("display"))
         for each in json_objects([members.get("medicationReference")])
     ]
-    name = concept_text(concept) or "".join(shown) or next(codes_in(concept), "?")
+    name = concept_text(concept) or "".join(shown) or next(concept_codes(concept), "?")
     return name, kind == "Immunization"
 
 

@@ -19,17 +19,17 @@ from p2pmed.medical.supply.medicines.dosing.quantities import (
     NUMBER,
     PARTS,
     PLASTERS,
-    SWALLOWED,
+    SWALLOWED_UNITS,
     Strength,
     Unit,
-    exact,
     generic,
     in_symbols,
     is_bag,
     number_text,
+    parse_exact_number,
     says_form,
     strength_of,
-    unit_in,
+    unit_in_medicine_name,
 )
 from p2pmed.medical.supply.medicines.dosing.salts import element_share, gluconate_strength
 from p2pmed.sentences import say, say_amount
@@ -373,18 +373,20 @@ def product_named(
     text = f"{form} {generic(name)}"
     found = next((e for e in _FORMS if re.search(e.words, text, re.IGNORECASE)), None)
     found = INFUSION if found in (None, INJECTION) and not form and is_bag(name) else found
-    if unit in (*SWALLOWED, Unit.SACHET) or (unit is Unit.ML and not found):
+    if unit in (*SWALLOWED_UNITS, Unit.SACHET) or (unit is Unit.ML and not found):
         found = _BY_MOUTH
     mass = iu = None
     vial_ml = holds.number if holds and unit is Unit.ML and holds.unit is DoseUnit.ML else None
     with suppress(*INPUT_ERRORS):  # a number that can be read in two ways
         mass = gluconate_strength(name) or _strength_in(strength or name, unit)
         if not mass and found is INJECTION and (share := _PERCENT.search(strength or name)):
-            mass = Strength(exact(share[1], "strength") * 10_000, Fraction(1))  # grams in 100 ml
+            mass = Strength(
+                parse_exact_number(share[1], "strength") * 10_000, Fraction(1)
+            )  # grams in 100 ml
         if said := _IU.search(strength or name):
             iu, holds = _in_units(said, found, holds)
         if found and (volume := _VOLUME.search(in_symbols(name))):
-            holds = Dose(exact(volume[1], "strength"), DoseUnit.ML)
+            holds = Dose(parse_exact_number(volume[1], "strength"), DoseUnit.ML)
     found = found or (INJECTION if unit is Unit.AMPOULE else _UNKNOWN)
     return MedicineProduct(
         unit=unit,
@@ -393,7 +395,8 @@ def product_named(
         parts=_combined_strengths(strength or name, unit),
         is_taken_whole=unit is Unit.CAPSULE
         or (unit is Unit.TABLET and bool(_SLOW.search(f"{form} {name}"))),
-        is_oral_by_name=found is _UNKNOWN and bool(unit_in(text) and _routes(_BY_MOUTH, text)),
+        is_oral_by_name=found is _UNKNOWN
+        and bool(unit_in_medicine_name(text) and _routes(_BY_MOUTH, text)),
         vial_ml=vial_ml or _vial_in(name, unit, holds),
         strength=mass,
         element=element_share(name, mass),
@@ -407,13 +410,15 @@ def _strength_in(text: str, unit: Unit) -> Strength | None:
     mass, label = strength_of(text), _BESIDE_MASS.search(in_symbols(text))
     if not (mass and label and unit is Unit.ML):
         return mass
-    ml = exact(label[1] or label[2], "strength")
+    ml = parse_exact_number(label[1] or label[2], "strength")
     return Strength(mass.micrograms, ml) if ml else mass
 
 
 def _combined_strengths(text: str, unit: Unit) -> tuple[Fraction, ...]:
     """The micrograms of each substance in a solid combination, such as ``150/12.5 mg``."""
-    mixed = _MIXED.search(_BETWEEN.sub("/", text)) if unit in (*SWALLOWED, Unit.SACHET) else None
+    mixed = (
+        _MIXED.search(_BETWEEN.sub("/", text)) if unit in (*SWALLOWED_UNITS, Unit.SACHET) else None
+    )
     return tuple(Fraction(each) * 1_000 for each in mixed[1].split("/")) if mixed else ()
 
 
@@ -427,10 +432,10 @@ def _in_units(
     said: re.Match[str], form: Form | None, holds: Dose | None
 ) -> tuple[Strength, Dose | None]:
     """A strength in IU, and what one holds: an injection of 300 IU/3 ml holds 3 ml."""
-    ml = exact(said[3] or "1", "strength") if said[2] else None
+    ml = parse_exact_number(said[3] or "1", "strength") if said[2] else None
     if ml and said[3] and (form is INJECTION or (form is INSULIN and ml > 1)):
         holds = holds or Dose(ml, DoseUnit.ML)
-    return Strength(exact(said[1], "strength"), ml), holds
+    return Strength(parse_exact_number(said[1], "strength"), ml), holds
 
 
 def _routes(form: Form, text: str) -> tuple[Route, ...]:

@@ -29,18 +29,22 @@ from p2pmed.medical.record.names.romanisation import initials
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.dosing.quantities import (
     NO_TABLET,
-    SWALLOWED,
+    SWALLOWED_UNITS,
     Strength,
     Unit,
     strength_of,
     unit_for,
-    unit_in,
+    unit_in_medicine_name,
 )
 from p2pmed.medical.supply.medicines.earlier import old_items
 from p2pmed.medical.supply.medicines.earlier.old_items import STOCK_BOOK
-from p2pmed.medical.supply.medicines.name_spelling import HAN, plainly
-from p2pmed.medical.supply.medicines.names import named_in, names_of, spellings_of
-from p2pmed.medical.supply.medicines.rulebook.in_force import rules_at
+from p2pmed.medical.supply.medicines.name_spelling import HAN, lower_unaccented
+from p2pmed.medical.supply.medicines.names import (
+    medicine_names_of,
+    spellings_of,
+    substances_named_in,
+)
+from p2pmed.medical.supply.medicines.rulebook.in_force import safety_rules_at
 from p2pmed.medical.supply.medicines.rules import (
     ROWS_MAX,
     Medicine,
@@ -55,7 +59,13 @@ from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import gtin_in, products
 from p2pmed.medical.supply.shops import facility_of
 from p2pmed.medical.supply.stockbook import NAME_CHARS_MAX as ITEM_NAME_CHARS_MAX
-from p2pmed.medical.supply.stockbook import StockItem, item_of, own_place, shortened, stock_items
+from p2pmed.medical.supply.stockbook import (
+    StockItem,
+    own_place,
+    shortened,
+    stock_item_of,
+    stock_items,
+)
 from p2pmed.medical.supply.stockbook import Unit as CountedIn
 from p2pmed.sentences import say
 from p2pmed.values import Value
@@ -75,11 +85,11 @@ def listed(state: Readable, place: str) -> dict[str, Medicine]:
     """The rows that somebody has written or adopted, withdrawn ones too, by code."""
     by = starter.confirmed_by(state, place, StarterPart.MEDICINES)
     written = {each.code: each for each in (*rows_of(state, place), *rows_of(state, ""))}
-    names = {plainly(each.name) for each in written.values()}
+    names = {lower_unaccented(each.name) for each in written.values()}
     first = starter.medicines(by, country_at(state, place).code) if by is not None else ()
-    return {each.code: each for each in first if not names or plainly(each.name) not in names} | (
-        written
-    )
+    return {
+        each.code: each for each in first if not names or lower_unaccented(each.name) not in names
+    } | (written)
 
 
 def medicines_at(state: Readable, place: str) -> dict[str, Medicine]:
@@ -97,10 +107,10 @@ def _of_items(state: Readable, place: str, rows: Mapping[str, Medicine]) -> dict
     stocked = {item.item: item for item in stock_items(state)}
     if stocked.keys() <= rows.keys():
         return {}
-    tables = rules_at(state, place)
+    tables = safety_rules_at(state, place)
     free = (each for each in rows.values() if not _is_stocked(stocked.get(each.code), each))
     named = {(_bare_name(each.name), each.unit): each for each in free}
-    solid = (each for each in rows.values() if each.unit in SWALLOWED)
+    solid = (each for each in rows.values() if each.unit in SWALLOWED_UNITS)
     forms = {name: each.unit.value for each in solid for name in _bare_names(each)}
     found = (
         _of_own_item(item, tables, named, forms)
@@ -158,14 +168,14 @@ def stock_code(state: Readable, row: Medicine) -> str:
 
     It is the row's, unless an earlier version has bound that code to boxes for good.
     """
-    if old_items.is_counted_in(item_of(state, row.code), row.unit):
+    if old_items.is_counted_in(stock_item_of(state, row.code), row.unit):
         return row.code
     return code_for(f"{row.code} in {row.unit}")
 
 
 def code_with_unit(name: str, unit: str) -> str:
     """The code of a new product. Places that work apart never give one code two units."""
-    return code_for(name if unit_in(name) == unit else f"{name} {unit}")
+    return code_for(name if unit_in_medicine_name(name) == unit else f"{name} {unit}")
 
 
 def is_supply(row: Medicine | ListedMedicine, tables: Mapping[str, Substance]) -> bool:
@@ -176,7 +186,7 @@ def is_supply(row: Medicine | ListedMedicine, tables: Mapping[str, Substance]) -
     if row.source != STOCK_BOOK or row.code != code_with_unit(row.name, "片"):
         return False
     bare = re.sub(r"\d+ ?片\S*", "", row.name)  # the size of its pack is no form
-    return not (unit_in(bare) or old_items.is_medicine(bare, "", tables))
+    return not (unit_in_medicine_name(bare) or old_items.is_medicine(bare, "", tables))
 
 
 def without_supplies(
@@ -235,7 +245,7 @@ def strength_in(row: Medicine | None, name: str) -> Strength | None:
 def _bare(name: str) -> str:
     """Without its form and spaces; a decimal point stays, and a percentage follows the name."""
     name = _PERCENT_FIRST.sub(r"\2 \1 ", name)
-    return _FORM.sub("", plainly(re.sub(r"(?<=\d)[.,](?=\d)", "p", name))).replace(" ", "")
+    return _FORM.sub("", lower_unaccented(re.sub(r"(?<=\d)[.,](?=\d)", "p", name))).replace(" ", "")
 
 
 _initials: Final = lru_cache(maxsize=16_384)(initials)
@@ -278,7 +288,7 @@ def one_of(
 
     Stock of the same name that is counted in boxes is chosen too, so that its lots are checked.
     """
-    alike = {Unit.PIECE, *(SWALLOWED if unit in SWALLOWED else ())}
+    alike = {Unit.PIECE, *(SWALLOWED_UNITS if unit in SWALLOWED_UNITS else ())}
     found = [e for e in rows if unit in (None, e.unit)] or [e for e in rows if e.unit in alike]
     names = {each.name.casefold() for each in found if each.unit is not Unit.PIECE}
     boxed = [each for each in rows if each.unit is Unit.PIECE and each.name.casefold() in names]
@@ -334,18 +344,20 @@ def fitting(
     rows: Iterable[Medicine], text: str, tables: Mapping[str, Substance] | None = None
 ) -> list[Medicine]:
     """The rows in whose names, ingredients or bar codes each word of ``text`` stands."""
-    wanted = plainly(text).split()
+    wanted = lower_unaccented(text).split()
 
     def words(row: Medicine) -> str:
-        names = (*names_of(row), *_other_names(row, tables or {}))
-        return plainly(" ".join((*names, *map(_initials, names), *row.ingredients, *row.gtins)))
+        names = (*medicine_names_of(row), *_other_names(row, tables or {}))
+        return lower_unaccented(
+            " ".join((*names, *map(_initials, names), *row.ingredients, *row.gtins))
+        )
 
     return [row for row in rows if not wanted or all(word in words(row) for word in wanted)]
 
 
 def spelled_out(rows: Iterable[Medicine], text: str) -> str:
     """The name of which ``text`` is all the pinyin initials, if there is only one; else itself."""
-    names = (name for row in rows for name in names_of(row) if not name.isascii())
+    names = (name for row in rows for name in medicine_names_of(row) if not name.isascii())
     found = {name for name in names if text in _initials(name).split()} if text.isascii() else ()
     return next(iter(found)) if len(found) == 1 else text
 
@@ -354,9 +366,12 @@ def unlisted(
     rows: Iterable[Medicine], text: str, tables: Mapping[str, Substance] | None = None
 ) -> Invalid:
     """The error for a text that names no row, with the rows that it fits."""
-    typed = plainly(text)
+    typed = lower_unaccented(text)
     names = (
-        next((e for e in names_of(row) if typed in f"{plainly(e)} {_initials(e)}"), row.name)
+        next(
+            (e for e in medicine_names_of(row) if typed in f"{lower_unaccented(e)} {_initials(e)}"),
+            row.name,
+        )
         for row in fitting(rows, text, tables)[:NAMES_MAX]
     )
     if like := ", ".join(names):
@@ -380,7 +395,7 @@ class Choice(Value):
 
 def choices_at(state: Readable, place: str, language: str) -> list[Choice]:
     """The rows that are not withdrawn, by their names in a language."""
-    tables, rows = rules_at(state, place), without_twins(medicines_at(state, place).values())
+    tables, rows = safety_rules_at(state, place), without_twins(medicines_at(state, place).values())
     found = (
         Choice(row, row.unit, name_in(row, language), also_called(row, language, tables))
         for row in rows
@@ -410,7 +425,7 @@ def read_list(
 
 
 def _read(desk: Desk, table: Mapping[str, Any]) -> list[MedicineList]:
-    tables = rules_at(desk.state(), own_place(desk))
+    tables = safety_rules_at(desk.state(), own_place(desk))
     rows = tuple(
         row_for(
             row.text("name"),
@@ -452,9 +467,9 @@ def row_for(
     said, named = strength_of(strength), strength_of(name)
     if said and named and said != named:
         raise Invalid(say("{0}: the strength in its name differs from {1}", name, strength))
-    codes = [] if ingredients else [each.code for each in named_in(name, tables)]
+    codes = [] if ingredients else [each.code for each in substances_named_in(name, tables)]
     for text in ingredients:
-        codes += [each.code for each in named_in(text, tables)] or [code_for(text)]
+        codes += [each.code for each in substances_named_in(text, tables)] or [code_for(text)]
     return Medicine(
         code=code or code_for(name),
         name=name,

@@ -15,7 +15,7 @@ from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.medical.supply.medicines import formulary
 from p2pmed.medical.supply.medicines.answers import MedicinesListed
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit
-from p2pmed.medical.supply.medicines.names import named_in
+from p2pmed.medical.supply.medicines.names import substances_named_in
 from p2pmed.medical.supply.medicines.rules import MedicineList, rows_of
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
@@ -86,6 +86,7 @@ async def write_lists(
         unknown=tuple(
             row.name
             for row in rows
-            if not row.ingredients or not all(named_in(e, tables) for e in row.ingredients)
+            if not row.ingredients
+            or not all(substances_named_in(e, tables) for e in row.ingredients)
         ),
     )

@@ -12,7 +12,7 @@ from typing import Final
 
 from p2pmed.errors import Conflict
 from p2pmed.functions.as_of import AsOf
-from p2pmed.medical.fhir.secrecy import is_delicate as is_delicate
+from p2pmed.medical.fhir.secrecy import is_kept_off_sheets as is_kept_off_sheets
 from p2pmed.medical.supply.medicines.answers import MedicineCheck
 from p2pmed.medical.supply.medicines.checks import ASK_OTHERS, Checked, SafetyFinding
 from p2pmed.medical.supply.medicines.checks.findings import NO_COUNT, without_rules

@@ -16,7 +16,7 @@ from p2pmed.errors import Denied, NotFound
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.medical.clinic_time import clinic_today, local_time
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.findings import warned_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record_status import is_only_planned
@@ -223,4 +223,4 @@ def _day_of(members: Mapping[str, Any]) -> str:
 
 def _is_active(members: Mapping[str, Any]) -> bool:
     is_meant = members.get("resourceType") in (ORDERED, STATED) and not is_only_planned(members)
-    return is_meant and status_of(members) == "active"
+    return is_meant and resource_status(members) == "active"

@@ -19,7 +19,7 @@ from p2pmed.medical.supply.medicines.gate import CheckedMedicine
 from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
 from p2pmed.medical.supply.medicines.orders import Frequency, Schedule
 from p2pmed.medical.supply.medicines.parts import grouped
-from p2pmed.medical.supply.medicines.stored_medication import order_in
+from p2pmed.medical.supply.medicines.stored_medication import medicine_order_in
 from p2pmed.medical.supply.medicines.tables import FindingLevel
 from p2pmed.sentences import say
 from p2pmed.values import asdict, replace
@@ -94,13 +94,13 @@ def undone_with(
     orders = ([beside[at] for at in each] for each in stored_infusions([e for _, e in beside]))
     order = next((each for each in orders if (record, own) in each), [(record, own)])
     bag, others = order[0][1], [each for each in given if each not in order]
-    if not order_in(bag).order.added_to:
-        name = product(order_in(bag).name)
-        bags = [each for _, each in others if product(order_in(each).name) == name]
+    if not medicine_order_in(bag).order.added_to:
+        name = product(medicine_order_in(bag).name)
+        bags = [each for _, each in others if product(medicine_order_in(each).name) == name]
         order += (
             (key, each)
             for key, each in others
-            if (into := order_in(each).order.added_to)
+            if (into := medicine_order_in(each).order.added_to)
             and product(into) == name
             and _runs_at(bag, each)
             if not any(_runs_at(other, each) for other in bags)
@@ -110,7 +110,7 @@ def undone_with(
 
 def stored_infusions(given: Sequence[Mapping[str, Any]]) -> list[list[int]]:
     """Group one visit's stored dispensings into infusions and single medicines."""
-    stored = [*map(order_in, given)]
+    stored = [*map(medicine_order_in, given)]
     bags = [each.order.added_to for each in stored]
     # The name of a pack's record goes on with its dose.
     names = [next((e for e in bags if e and o.name.startswith(f"{e}, ")), o.name) for o in stored]
@@ -136,4 +136,4 @@ def _runs_at(infusion: Mapping[str, Any], additive: Mapping[str, Any]) -> bool:
         first, day = (date.fromisoformat(occurred_day(each)) for each in (infusion, additive))
     except ValueError:  # another program's record, without a full date
         return False
-    return 0 <= (day - first).days < max(1, order_in(infusion).order.days)
+    return 0 <= (day - first).days < max(1, medicine_order_in(infusion).order.days)

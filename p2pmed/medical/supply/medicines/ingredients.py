@@ -11,11 +11,11 @@ from decimal import Decimal
 
 from p2pmed.medical.supply.medicines.checks import CheckedOrder
 from p2pmed.medical.supply.medicines.checks.findings import Entered
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit, decimal
+from p2pmed.medical.supply.medicines.dosing.quantities import Unit, json_decimal
 from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit
 from p2pmed.medical.supply.medicines.gate import CheckedMedicine
 from p2pmed.medical.supply.medicines.name_spelling import herb_key
-from p2pmed.medical.supply.medicines.names import names_of
+from p2pmed.medical.supply.medicines.names import medicine_names_of
 from p2pmed.medical.supply.medicines.order_figures import planned
 from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
 from p2pmed.medical.supply.medicines.rules import Medicine
@@ -28,7 +28,9 @@ def planned_ingredient(
 ) -> tuple[CheckedMedicine, CheckedOrder]:
     """Of an order for a ``portion`` a day; nothing is checked yet."""
     unit, name = ordered.order.product.unit, herb_key(ordered.text)
-    found = [e for e in rows if e.unit is unit and name in map(herb_key, (e.code, *names_of(e)))]
+    found = [
+        e for e in rows if e.unit is unit and name in map(herb_key, (e.code, *medicine_names_of(e)))
+    ]
     row = found[0] if len(found) == 1 else None
     daily = portion.number * 1_000_000 if unit is Unit.GRAM else None
     return replace(planned(ordered), row=row), CheckedOrder(
@@ -46,4 +48,4 @@ def planned_ingredient(
 def portion_text(portion: Dose) -> str:
     """An ingredient's amount for one day, such as ``4.5 g`` or ``4 pieces``."""
     word = "g" if portion.unit is DoseUnit.GRAM else portion.unit.word(portion.number)
-    return say_amount(f"{Decimal(decimal(portion.number)):f}", word, " ")
+    return say_amount(f"{Decimal(json_decimal(portion.number)):f}", word, " ")

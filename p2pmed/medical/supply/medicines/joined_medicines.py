@@ -7,7 +7,7 @@ from typing import Final
 
 from p2pmed.errors import Invalid
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.names import named_in
+from p2pmed.medical.supply.medicines.names import substances_named_in
 
 _MARK: Final = re.compile(r"(?<=[,;\u3001\uff0c\uff1b\u060c])")
 _AROUND: Final = " ,;\u3001\uff0c\uff1b\u060c"
@@ -19,7 +19,7 @@ def apart(text: str) -> list[str]:
     """
     found, named = list[str](), list[set[str]]()
     for part in _MARK.split(text):
-        codes = {each.code for each in named_in(part, starter.substances())}
+        codes = {each.code for each in substances_named_in(part, starter.substances())}
         if not found or (codes and named[-1] and codes.isdisjoint(named[-1])):
             found.append("")
             named.append(set())

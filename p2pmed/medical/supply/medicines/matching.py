@@ -14,10 +14,10 @@ from typing import Final
 
 from p2pmed.errors import Invalid
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.dosing.quantities import SWALLOWED, Unit, is_weight
+from p2pmed.medical.supply.medicines.dosing.quantities import SWALLOWED_UNITS, Unit, is_weight
 from p2pmed.medical.supply.medicines.earlier.old_items import is_outer_pack, is_word_of
 from p2pmed.medical.supply.medicines.forms import DoseUnit
-from p2pmed.medical.supply.medicines.names import names_of
+from p2pmed.medical.supply.medicines.names import medicine_names_of
 from p2pmed.medical.supply.medicines.order_reader import is_word_for, product_of
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.table_import.descriptions import (
@@ -27,7 +27,7 @@ from p2pmed.medical.supply.medicines.table_import.descriptions import (
 )
 from p2pmed.medical.supply.medicines.table_import.price_basis import SINGLE_UNIT
 from p2pmed.medical.supply.medicines.tables import Substance
-from p2pmed.medical.supply.products import singular
+from p2pmed.medical.supply.products import singular_unit
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -111,7 +111,7 @@ class ProductFinder:
         return self._of_row(row).has_strength
 
     def _has_formless_name(self, row: Medicine) -> bool:
-        return not all(self.describe(each).form for each in names_of(row))
+        return not all(self.describe(each).form for each in medicine_names_of(row))
 
     def _with_keys(self, line: Described) -> list[tuple[Medicine, Described]]:
         found = (each for key in sorted(line.keys) for each in self._by_key.get(key, ()))
@@ -137,7 +137,7 @@ class ProductFinder:
         own = self.describe(f"{row.name} {row.form} {more}")
         if not own.has_strength:
             own = self.describe(f"{row.name} {row.strength} {row.form} {more}")
-        names = [self.describe(each) for each in names_of(row)]
+        names = [self.describe(each) for each in medicine_names_of(row)]
         return replace(
             own,
             keys=frozenset(key for each in names for key in each.keys),
@@ -208,8 +208,8 @@ def in_own_pack(line: Described, own: Described, word: str) -> Described:
 
     Beside ``0.5g*24片`` that column repeats the 24, or counts the boxes in a carton.
     """
-    further = [singular(each) for _, each in line.counts[len(own.counts) :]]
-    is_carton = singular(word.casefold()) in _CARTONS
+    further = [singular_unit(each) for _, each in line.counts[len(own.counts) :]]
+    is_carton = singular_unit(word.casefold()) in _CARTONS
     is_whole = own.counts and own.has_strength and not (is_carton or _are_strips(further))
     return replace(line, counts=own.counts, holder=own.holder) if is_whole else line
 
@@ -225,8 +225,8 @@ def units_in_one(line: Described, word: str, row: Medicine) -> int:
     Without a word, it is the whole pack that the line describes.
     """
     if word and is_word_of(word, row.unit):
-        return _in_own_word(line, singular(word.casefold()), row)
-    return 0 if _is_larger(line, singular(word.casefold()), row) else _in_pack(line, word, row)
+        return _in_own_word(line, singular_unit(word.casefold()), row)
+    return 0 if _is_larger(line, singular_unit(word.casefold()), row) else _in_pack(line, word, row)
 
 
 def in_liquid_pack(line: Described, size: int, unit: str) -> int:
@@ -240,7 +240,9 @@ def in_liquid_pack(line: Described, size: int, unit: str) -> int:
 
 def names_other_form(text: str, row: Medicine) -> bool:
     """Whether ``text`` names another form than ``row``, which a look-up ignores."""
-    is_its_name = " ".join(text.casefold().split()) in map(str.casefold, (row.code, *names_of(row)))
+    is_its_name = " ".join(text.casefold().split()) in map(
+        str.casefold, (row.code, *medicine_names_of(row))
+    )
     said = "" if is_its_name else describe(text, {}).form
     own = said and (describe(f"{row.name} {row.form}", {}).form or _FORMS.get(row.unit, ""))
     return bool(own) and own != said
@@ -261,8 +263,8 @@ def _in_own_word(line: Described, word: str, row: Medicine) -> int:
     if whole <= 1 or row.unit in (Unit.ML, Unit.GRAM):
         return 1
     if line.holder:
-        return whole if singular(line.holder) == word else 1
-    inside = [singular(each) for _, each in line.counts]
+        return whole if singular_unit(line.holder) == word else 1
+    inside = [singular_unit(each) for _, each in line.counts]
     if word in inside:  # 10袋*5包, counted in 包
         return _in_pack(line, word, row) or 1
     is_known = is_word_for(word, unit) or SINGLE_UNIT.fullmatch(word)
@@ -271,9 +273,9 @@ def _in_own_word(line: Described, word: str, row: Medicine) -> int:
 
 def _is_larger(line: Described, word: str, row: Medicine) -> bool:
     """Whether a line counts something larger than the pack that it describes."""
-    holder = singular(line.holder)
+    holder = singular_unit(line.holder)
     if word in _CARTONS:
-        is_one_box = row.unit in SWALLOWED and [e for _, e in line.counts] in (["片"], ["粒"])
+        is_one_box = row.unit in SWALLOWED_UNITS and [e for _, e in line.counts] in (["片"], ["粒"])
         return holder not in _CARTONS and bool(holder or is_one_box or not line.counts)
     return holder in _STRIPS and word not in ("", *_STRIPS)
 
@@ -298,8 +300,8 @@ def _are_strips(words: Sequence[str]) -> bool:
 
 def _counted(line: Described, word: str, row: Medicine) -> list[int] | None:
     """The numbers of a pack that lie inside one ``word``; ``None`` if they are not known."""
-    word, counts = singular(word.casefold()), line.counts
-    words = [singular(each) for _, each in counts]
+    word, counts = singular_unit(word.casefold()), line.counts
+    words = [singular_unit(each) for _, each in counts]
     if word and word in words:  # 12片*2板, counted in 板
         counts = counts[: words.index(word)]
     elif word in _STRIPS or _are_strips(words):  # that says nothing of what one strip holds

@@ -17,7 +17,7 @@ _APART: Final = re.compile(r"(?<=[a-z]{4})(?=\d+ ?(?:mg|mcg|g)\b)|(?<=[a-z])(?=[
 """Where people leave out a space: ``amoxicillin250mg``."""
 
 
-def plainly(text: str) -> str:
+def lower_unaccented(text: str) -> str:
     """Small letters without accents, and one space between words."""
     letters = unicodedata.normalize("NFKD", text.casefold())
     if not letters.isascii():  # most names are, and have no accent to look for
@@ -27,15 +27,15 @@ def plainly(text: str) -> str:
 
 def herb_key(name: str) -> str:
     """The same for ``Ma Huang``, ``má huáng`` and ``Mahuang``."""
-    return plainly(name).replace(" ", "")
+    return lower_unaccented(name).replace(" ", "")
 
 
 def spaced(text: str) -> str:
     """Normalise a text for name matching, and insert the spaces that people leave out.
 
-    The normalisation is that of ``plainly``.
+    The normalisation is that of ``lower_unaccented``.
     """
-    return _APART.sub(" ", plainly(text))
+    return _APART.sub(" ", lower_unaccented(text))
 
 
 @lru_cache(maxsize=4_096)

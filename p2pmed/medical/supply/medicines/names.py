@@ -15,7 +15,7 @@ from typing import Any, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.medical.catalogue import Catalogue, ConceptRow
+from p2pmed.medical.catalogue import ConceptCatalogue, ConceptRow
 from p2pmed.medical.catalogue.medicines import (
     CARRIERS,
     PRODUCT,
@@ -23,21 +23,21 @@ from p2pmed.medical.catalogue.medicines import (
     WITHOUT_CARRIER,
     ProductCode,
     StoredCodes,
-    codes_of,
+    codes_of_system,
 )
-from p2pmed.medical.catalogue.medicines import OTHER as OTHER
-from p2pmed.medical.catalogue.rows import SUBSTANCE, row_of
-from p2pmed.medical.countries import GENERAL, countries
+from p2pmed.medical.catalogue.medicines import OTHER_MEDICINE_CODE as OTHER_MEDICINE_CODE
+from p2pmed.medical.catalogue.rows import SUBSTANCE_SYSTEM, row_of
+from p2pmed.medical.countries import GENERAL_COUNTRY, countries
 from p2pmed.medical.countries.folders import brand_in
-from p2pmed.medical.earlier.stored_english import value_in
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.earlier.stored_english import value_in_stored_text
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_text
 from p2pmed.medical.fhir.repeats import cached_by_resource
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.dosing.quantities import generic
 from p2pmed.medical.supply.medicines.name_spelling import (
     HAN,
     by_spelling,
-    plainly,
+    lower_unaccented,
     search_forms,
     spaced,
 )
@@ -62,7 +62,10 @@ class MedicineResolver:
     """Gives words their codes, by a place's tables, list of medicines and catalogue."""
 
     def __init__(
-        self, tables: Mapping[str, Substance], catalogue: Catalogue, rows: Iterable[Medicine] = ()
+        self,
+        tables: Mapping[str, Substance],
+        catalogue: ConceptCatalogue,
+        rows: Iterable[Medicine] = (),
     ) -> None:
         self.tables, self._catalogue, self._rows = tables, catalogue, rows
         self._read: dict[object, ProductCode] = {}
@@ -72,10 +75,10 @@ class MedicineResolver:
     @cached_by_resource
     def medicine(self, concept: Any) -> ProductCode:
         """The product of a FHIR concept, by its codes, or else by its words."""
-        named = (each for code in codes_in(concept) for each in self._exactly(code))
-        chosen = codes_of(concept, SUBSTANCE) or tuple(dict.fromkeys(named))
+        named = (each for code in concept_codes(concept) for each in self._exactly(code))
+        chosen = codes_of_system(concept, SUBSTANCE_SYSTEM) or tuple(dict.fromkeys(named))
         found = self.product(concept_text(concept), chosen)
-        if not codes_of(concept, PRODUCT):
+        if not codes_of_system(concept, PRODUCT):
             return found
         stored = StoredCodes().medicine(concept)
         return replace(found, base=stored.base, strength=stored.strength, form=stored.form)
@@ -97,7 +100,7 @@ class MedicineResolver:
 
     def _product(self, text: str, chosen: tuple[str, ...], more: tuple[str, ...]) -> ProductCode:
         name, (strength, stem, form) = medicine_name(text), parts_of(_without_pack(text))
-        said = f"{plainly(stem)}|{form}"
+        said = f"{lower_unaccented(stem)}|{form}"
         kept = (e.id for e in self._catalogue.called(name, ["item"]) if e.id.startswith(KEPT))
         named = tuple(e.removeprefix(KEPT) for e in kept) or self._exactly(name)
         if not named and (row := self._row_called(name)):  # in whichever language
@@ -105,13 +108,13 @@ class MedicineResolver:
         substances = chosen or named
         is_known = self._are_known(substances)
         suspects = {*substances, *(c for e in (*substances, name) for c in _named(e, self.tables))}
-        meant = suspects - {OTHER} | self.mentioned(more)
+        meant = suspects - {OTHER_MEDICINE_CODE} | self.mentioned(more)
         suspects = meant | self.mentioned(() if is_known else (text,))
         meant |= {each.code for each in self._facts(suspects - meant) if _begins(text, each)}
         groups = [] if is_known else starter.groups_by_stem(name)
         groups += self._groups((*suspects, *groups))
         mentions = {*suspects - meant, *self._groups(suspects - meant)}
-        own, base = UNKNOWN + plainly(stem).replace(" ", "-"), self._exactly(stem)
+        own, base = UNKNOWN + lower_unaccented(stem).replace(" ", "-"), self._exactly(stem)
         if is_known and (brand_in(stem) or not (base or self.mentioned([stem]))):
             base, form = substances, own + form  # a brand, which may be any form of them
         is_plain = self._are_known(base) and {*base} == {*(substances or base)}
@@ -137,9 +140,9 @@ class MedicineResolver:
     def allergen(self, concept: Any, more: Iterable[str] = ()) -> ProductCode:
         """What the ``code`` of an allergy bars; ``more`` are further words of its record."""
         words, codes = concept_text(concept), allergens_in(concept, self.tables, self._catalogue)
-        carriers = CARRIERS if codes_of(concept, WITHOUT_CARRIER) else frozenset()
+        carriers = CARRIERS if codes_of_system(concept, WITHOUT_CARRIER) else frozenset()
         codes = codes - carriers
-        suspects = codes | self.mentioned((words, *codes, *codes_in(concept), *more))
+        suspects = codes | self.mentioned((words, *codes, *concept_codes(concept), *more))
         return ProductCode(
             base="+".join(sorted(codes)),
             substances=tuple(sorted(codes)),
@@ -213,7 +216,7 @@ class ListedProducts:
         self._products: dict[str, dict[object, ProductCode]] = {}
 
     def resolver(
-        self, tables: RuleBook, catalogue: Catalogue, rows: list[Medicine]
+        self, tables: RuleBook, catalogue: ConceptCatalogue, rows: list[Medicine]
     ) -> MedicineResolver:
         """Make a resolver that uses and fills this cache."""
         before = self._sources
@@ -238,7 +241,7 @@ def _starter_rows() -> _Rows:
     return _by_beginning(row for code in countries() for row in starter.medicines("", code))
 
 
-def names_of(row: Medicine) -> Iterator[str]:
+def medicine_names_of(row: Medicine) -> Iterator[str]:
     """In all languages."""
     yield row.name
     yield from (each.name for each in row.names)
@@ -246,7 +249,7 @@ def names_of(row: Medicine) -> Iterator[str]:
 
 def spellings_of(row: Medicine) -> Iterator[str]:
     """Its names, and the one that Chinese pages print for it and put into their fields."""
-    yield from names_of(row)
+    yield from medicine_names_of(row)
     if printed := _printed_by_names().get(row.names):
         yield printed
 
@@ -254,12 +257,12 @@ def spellings_of(row: Medicine) -> Iterator[str]:
 @cache
 def _printed_by_names() -> dict[object, str]:
     """Only of the general set: on a country's list, a plainer name may be another product."""
-    printed = starter.printed_names("zh", GENERAL)
-    return {row.names: printed[row.name] for row in starter.medicines("", GENERAL)}
+    printed = starter.printed_names("zh", GENERAL_COUNTRY)
+    return {row.names: printed[row.name] for row in starter.medicines("", GENERAL_COUNTRY)}
 
 
 def _without_pack(line: str) -> str:
-    return (value_in(line[:400], "line", "name") or line)[:200]
+    return (value_in_stored_text(line[:400], "line", "name") or line)[:200]
 
 
 @lru_cache(maxsize=1_024)
@@ -273,7 +276,7 @@ def kept_name(name: str, substance: ConceptRow) -> ConceptRow:
     return ConceptRow(id=KEPT + substance.id, kind="item", names=(name,))
 
 
-def named_in(text: str, tables: Mapping[str, Substance]) -> tuple[Substance, ...]:
+def substances_named_in(text: str, tables: Mapping[str, Substance]) -> tuple[Substance, ...]:
     """The substances that the name of a medicine says; groups of them are none."""
     return tuple(found_in((text,), tables))
 
@@ -329,7 +332,9 @@ def _named(text: str, tables: Mapping[str, Substance]) -> set[str]:
     return {code for each in search_forms(text, ()) for code in known.get(each, ())}
 
 
-def allergens_in(concept: Any, tables: Mapping[str, Substance], catalogue: Catalogue) -> set[str]:
+def allergens_in(
+    concept: Any, tables: Mapping[str, Substance], catalogue: ConceptCatalogue
+) -> set[str]:
     """The substances and allergens that an allergy's ``code`` means; none if it is unresolved."""
     if row := catalogue.row_in(concept, ["allergen"]):
         return {row.id}
@@ -338,14 +343,14 @@ def allergens_in(concept: Any, tables: Mapping[str, Substance], catalogue: Catal
         ids = {row.id for row in catalogue.called(text, ["allergen"])}
         return _named(text, tables) or _named(text, starter.substances()) or ids
 
-    if coded := set().union(*map(named, codes_in(concept))):
+    if coded := set().union(*map(named, concept_codes(concept))):
         return coded
     texts = re.split("[,;、،] ?| and ", concept_text(concept).casefold(), maxsplit=8)
     parts = [named(each) or named(_ALLERGY_TO.sub("", each)) for each in texts]
     return set().union(*parts) if all(parts) else set()
 
 
-def all_allergens(tables: Mapping[str, Substance], catalogue: Catalogue) -> Catalogue:
+def all_allergens(tables: Mapping[str, Substance], catalogue: ConceptCatalogue) -> ConceptCatalogue:
     """All that an allergy can be coded as: substances, their groups, foods and the like."""
     foreign, rows = starter.translations(), catalogue.of("allergen")
     for code, each in {**starter.substances(), **tables}.items():
@@ -353,10 +358,10 @@ def all_allergens(tables: Mapping[str, Substance], catalogue: Catalogue) -> Cata
         rows.append(
             ConceptRow(id=code, kind="allergen", en=code.capitalize(), names=each.names, **names)
         )
-    return Catalogue(rows)
+    return ConceptCatalogue(rows)
 
 
-def all_substances(tables: Mapping[str, Substance]) -> Catalogue:
+def all_substances(tables: Mapping[str, Substance]) -> ConceptCatalogue:
     """All that a medicine can be coded as. The checks have no rules for ``contents.csv``.
 
     A row there that is a further name in the tables has their warnings, and is another medicine.
@@ -365,12 +370,12 @@ def all_substances(tables: Mapping[str, Substance]) -> Catalogue:
     more = {e["id"]: row_of(e | {"kind": "allergen"}) for e in csv.DictReader(lines)}
     rows = (
         msgspec.structs.replace(row, names=tuple(e for e in row.names if e not in more))
-        for row in all_allergens(tables, Catalogue(())).rows.values()
+        for row in all_allergens(tables, ConceptCatalogue(())).rows.values()
     )
-    return Catalogue((*rows, *more.values()))
+    return ConceptCatalogue((*rows, *more.values()))
 
 
 @cache
-def shipped_substances() -> Catalogue:
+def shipped_substances() -> ConceptCatalogue:
     """The same without a county's tables."""
     return all_substances({})

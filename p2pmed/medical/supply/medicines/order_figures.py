@@ -9,7 +9,7 @@ from typing import Final
 from p2pmed.medical.supply.medicines.checks import Checked, CheckedOrder, SafetyFinding
 from p2pmed.medical.supply.medicines.checks.findings import Entered, question
 from p2pmed.medical.supply.medicines.checks.portions import is_puffed, portions_of
-from p2pmed.medical.supply.medicines.dosing.quantities import SWALLOWED, Unit
+from p2pmed.medical.supply.medicines.dosing.quantities import SWALLOWED_UNITS, Unit
 from p2pmed.medical.supply.medicines.forms import (
     INFUSION,
     INJECTION,
@@ -19,7 +19,7 @@ from p2pmed.medical.supply.medicines.forms import (
     MedicineProduct,
     Route,
 )
-from p2pmed.medical.supply.medicines.gate import CheckedMedicine, is_delicate
+from p2pmed.medical.supply.medicines.gate import CheckedMedicine, is_kept_off_sheets
 from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
 from p2pmed.medical.supply.medicines.orders import (
     IN_ALL,
@@ -28,7 +28,7 @@ from p2pmed.medical.supply.medicines.orders import (
     MedicineOrder,
     SkinTest,
 )
-from p2pmed.medical.supply.medicines.patient_facts import PatientFacts, Taken
+from p2pmed.medical.supply.medicines.patient_facts import PatientFacts, PatientMedicine
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.tables import FindingLevel
 from p2pmed.sentences import say
@@ -65,7 +65,7 @@ def for_checks(
 ) -> CheckedOrder:
     """What the safety checks take from an order."""
     counted = [order.product.units(each) or Fraction() for each in order.checked]
-    is_swallowed = order.product.unit in SWALLOWED and counted and all(counted)
+    is_swallowed = order.product.unit in SWALLOWED_UNITS and counted and all(counted)
     may_be_total = _may_be_total(order)
     return CheckedOrder(
         medicine=name,
@@ -135,7 +135,7 @@ def _entered(order: MedicineOrder) -> tuple[Entered, ...]:
 
 
 def _is_measured(product: MedicineProduct) -> bool:
-    return bool(product.strength or product.iu or product.unit in (*SWALLOWED, Unit.ML))
+    return bool(product.strength or product.iu or product.unit in (*SWALLOWED_UNITS, Unit.ML))
 
 
 def also_taking(
@@ -147,13 +147,13 @@ def also_taking(
     """
     taken = taken_beside(one, order)
     whole, shared = (replace(each, taken=(*each.taken, taken)) for each in known)
-    is_open = not is_delicate(one.text, {"resourceType": "MedicationDispense"})
+    is_open = not is_kept_off_sheets(one.text, {"resourceType": "MedicationDispense"})
     return whole, shared if is_open else known[1]
 
 
-def taken_beside(one: CheckedMedicine, order: CheckedOrder) -> Taken:
+def taken_beside(one: CheckedMedicine, order: CheckedOrder) -> PatientMedicine:
     """Count a medicine as taken, so that the others ordered with it are checked against it."""
-    return Taken(
+    return PatientMedicine(
         words=order.words,
         substances=order.substances,
         days=None,
@@ -241,7 +241,7 @@ def _slips(order: MedicineOrder) -> Iterator[str]:
     for dose in order.checked:
         units = product.units(dose) or Fraction()
         much = product.unit.many(Fraction(round(units * 100), 100))
-        is_divided = product.unit in (*SWALLOWED, Unit.ML) and dose.unit in MICROGRAMS
+        is_divided = product.unit in (*SWALLOWED_UNITS, Unit.ML) and dose.unit in MICROGRAMS
         if is_divided and order.times and not product.can_measure(units):
             yield say(
                 "One dose comes to {0}, which nobody can measure. "

@@ -29,17 +29,17 @@ from p2pmed.medical.supply.medicines.dosing.notations import (
 )
 from p2pmed.medical.supply.medicines.dosing.quantities import (
     FORMS,
-    SWALLOWED,
+    SWALLOWED_UNITS,
     Unit,
-    exact,
     fraction,
     generic,
     in_symbols,
     is_formless,
     number_text,
+    parse_exact_number,
     says_form,
     unit_for,
-    unit_in,
+    unit_in_medicine_name,
 )
 from p2pmed.medical.supply.medicines.forms import (
     BOXED,
@@ -116,11 +116,13 @@ _AMOUNT: Final = re.compile(r"[\d¼-¾][\d¼-¾.,/~～–— -]{0,40}([^\W\d]*)"
 _PAIR: Final = 2
 
 
-RowOf: TypeAlias = Callable[[str, Unit | None], Medicine | None]
+MedicineLookup: TypeAlias = Callable[[str, Unit | None], Medicine | None]
 """Finds the row of the list that a name means, if it can in that unit."""
 
 
-def read_orders(orders: Iterable[MedicationOrder], row_of: RowOf) -> list[list[ProductOrder]]:
+def read_orders(
+    orders: Iterable[MedicationOrder], row_of: MedicineLookup
+) -> list[list[ProductOrder]]:
     """Read a visit's orders: for each, its medicine and then its additives."""
     found, earlier = list[list[ProductOrder]](), list[ProductOrder]()
     for number, order in enumerate(orders, 1):
@@ -134,17 +136,17 @@ def read_orders(orders: Iterable[MedicationOrder], row_of: RowOf) -> list[list[P
     return found
 
 
-def read_order(order: MedicationOrder, row_of: RowOf) -> ProductOrder:
+def read_medicine_order(order: MedicationOrder, row_of: MedicineLookup) -> ProductOrder:
     """Read an order that has no additives."""
     return read_part(Part(order), row_of)
 
 
-def read_name(text: str, row_of: RowOf) -> ProductOrder:
+def read_name(text: str, row_of: MedicineLookup) -> ProductOrder:
     """Read a medicine's code or name, or a line with its dose."""
-    return read_order(MedicationOrder(medicine=text), row_of)
+    return read_medicine_order(MedicationOrder(medicine=text), row_of)
 
 
-def read_part(part: Part, row_of: RowOf, *, is_old: bool = False) -> ProductOrder:
+def read_part(part: Part, row_of: MedicineLookup, *, is_old: bool = False) -> ProductOrder:
     """Read one product. A whole name of the list is never a line.
 
     ``is_old``: an earlier release has recorded it, which counted any ``Name 5 mg`` in tablets.
@@ -160,7 +162,7 @@ def read_part(part: Part, row_of: RowOf, *, is_old: bool = False) -> ProductOrde
     )
     if entered.formula:
         return _ingredient(read)
-    if (row := row_of(typed, unit_in(typed))) is None:
+    if (row := row_of(typed, unit_in_medicine_name(typed))) is None:
         return _line(read, row_of, is_old=is_old)
     # "Amoxicillin 125" is short for its row, as a code is.
     is_code = typed[-1:].isdecimal() or typed.casefold() == row.code.casefold()
@@ -171,8 +173,8 @@ def read_part(part: Part, row_of: RowOf, *, is_old: bool = False) -> ProductOrde
 
 def _as_named(row: Medicine, name: str) -> MedicineProduct:
     """Capsules stay capsules on a label, also where the list and the stock count tablets."""
-    product, named = product_of(row, name), unit_in(name)
-    return replace(product, unit=named) if {named, row.unit} == {*SWALLOWED} else product
+    product, named = product_of(row, name), unit_in_medicine_name(name)
+    return replace(product, unit=named) if {named, row.unit} == {*SWALLOWED_UNITS} else product
 
 
 def counted_in(entered: MedicationOrder, unit: Unit, row: Medicine | None) -> MedicineOrder:
@@ -195,7 +197,7 @@ def _ingredient(read: ProductOrder) -> ProductOrder:
     given, word = read.entered.dose, str(read.entered.unit)
     if isinstance(given, str | None):
         number, _, word = (given or "").rpartition(" ")
-        much = exact(number, "dose")
+        much = parse_exact_number(number, "dose")
     else:
         much = Fraction(given)
     unit, days = Unit.GRAM if word in ("g", Unit.GRAM) else Unit.PIECE, read.entered.days
@@ -209,7 +211,7 @@ def _ingredient(read: ProductOrder) -> ProductOrder:
     return replace(read, text=read.medicine, order=order, portion=Dose(much, DoseUnit(unit.value)))
 
 
-def _line(read: ProductOrder, row_of: RowOf, *, is_old: bool) -> ProductOrder:
+def _line(read: ProductOrder, row_of: MedicineLookup, *, is_old: bool) -> ProductOrder:
     """A name that the list lacks may be a line: its figures fill the fields that are empty."""
     entered, typed = _respelled(read, is_old=is_old)
     has_dose, amount = "1" * bool(entered.dose), entered.amount or 0
@@ -217,7 +219,7 @@ def _line(read: ProductOrder, row_of: RowOf, *, is_old: bool) -> ProductOrder:
         medicine=typed, dose=has_dose, times=entered.times, days=entered.days, quantity=amount
     )
     line = read_line(own)
-    row = row_of(line.medicine, unit_in(typed))
+    row = row_of(line.medicine, unit_in_medicine_name(typed))
     line = _beside_fields(line, own, read.entered, row, is_old=is_old)
     is_line = line != own
     unread = unread_of(typed) if is_line or not (row or has_dose) else ""
@@ -261,7 +263,7 @@ def _says_how_many(entered: MedicationOrder) -> bool:
 def _respelled(read: ProductOrder, *, is_old: bool) -> tuple[MedicationOrder, str]:
     """An order and its line, with ``1-0-1`` in words. Of a syrup that counts no millilitres."""
     entered = read.entered
-    is_solid = unit_in(read.text) in SWALLOWED or not says_form(read.text)
+    is_solid = unit_in_medicine_name(read.text) in SWALLOWED_UNITS or not says_form(read.text)
     if is_old or not is_solid or entered.times or entered.frequency:
         return entered, read.text
     line, when = slots_in_words(read.text)
@@ -392,7 +394,11 @@ def product_of(
         return _listed_product(row, unit or row.unit)
     if unit is not None:
         return product_named(name, unit)
-    unit = (unit_in(dose) or Unit.PIECE) if is_formless(name) else unit_for(name, "", None)
+    unit = (
+        (unit_in_medicine_name(dose) or Unit.PIECE)
+        if is_formless(name)
+        else unit_for(name, "", None)
+    )
     product = product_named(name, unit)
     if product.form is INJECTION and names_insulin(name):
         # Its brand does not tell whether it may go into a vein.
@@ -513,7 +519,7 @@ def _is_foreign(word: str, product: MedicineProduct) -> bool:
     if named in (None, DoseUnit.IU) or dose_unit(word, product):
         return False
     is_solid = named in (DoseUnit.TABLET, DoseUnit.CAPSULE, DoseUnit.PILL)
-    return is_solid or product.unit in SWALLOWED
+    return is_solid or product.unit in SWALLOWED_UNITS
 
 
 def _unit_behind(dose: Amount) -> str:
@@ -721,7 +727,7 @@ def _doubted(
 
 def _number(text: str) -> Fraction | None:
     with suppress(*INPUT_ERRORS):
-        return exact(text, "dose")
+        return parse_exact_number(text, "dose")
     return None
 
 
@@ -734,7 +740,7 @@ def dose_unit(word: str, product: MedicineProduct) -> DoseUnit | None:
         units = (*units, DoseUnit.IU)
     word = word.removesuffix("(s)")
     named = next((each for each in units if is_word_for(word, each)), None)
-    is_counted = product.is_counted_singly or product.unit in (*SWALLOWED, Unit.SACHET)
+    is_counted = product.is_counted_singly or product.unit in (*SWALLOWED_UNITS, Unit.SACHET)
     return named or (units[0] if is_counted and _ANY_ONE.fullmatch(word) else None)
 
 
@@ -745,7 +751,11 @@ def is_word_for(word: str, unit: DoseUnit) -> bool:
 
 def _in_units(dose: Dose | None, product: MedicineProduct) -> Dose | None:
     """Milligrams as the tablets or millilitres that the patient takes, if those can be measured."""
-    if dose and dose.unit in MICROGRAMS and product.unit in (*SWALLOWED, Unit.ML, Unit.SACHET):
+    if (
+        dose
+        and dose.unit in MICROGRAMS
+        and product.unit in (*SWALLOWED_UNITS, Unit.ML, Unit.SACHET)
+    ):
         units = product.units(dose)
         if units and product.can_measure(units):
             return replace(dose, number=units, unit=DoseUnit(product.unit.value))

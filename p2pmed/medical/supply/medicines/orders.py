@@ -13,7 +13,7 @@ from math import ceil
 from typing import Final, TypeAlias
 
 from p2pmed.medical.fhir.display.parts import join_parts
-from p2pmed.medical.supply.medicines.dosing.quantities import decimal, how_often
+from p2pmed.medical.supply.medicines.dosing.quantities import how_often, json_decimal
 from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit, MedicineProduct, Route
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Redacted, replace
@@ -169,7 +169,7 @@ class MedicineOrder(Redacted, kw_only=True):
     @property
     def slots_text(self) -> str:
         """The ``slots`` as they are entered, such as ``2-1-1``."""
-        return "-".join(str(decimal(each.number)) if each else "0" for each in self.slots)
+        return "-".join(str(json_decimal(each.number)) if each else "0" for each in self.slots)
 
     @property
     def checked(self) -> tuple[Dose, ...]:

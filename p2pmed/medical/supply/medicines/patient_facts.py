@@ -12,30 +12,30 @@ from functools import cached_property
 from typing import Final
 
 from p2pmed.medical.catalogue import (
-    PROBLEMS,
-    Catalogue,
+    PROBLEM_KINDS,
     Certainty,
+    ConceptCatalogue,
     Diagnosis,
     diagnosis_in,
     shipped_catalogue,
 )
-from p2pmed.medical.catalogue.medicines import ProductCode, codes_of
-from p2pmed.medical.catalogue.rows import SUBSTANCE
-from p2pmed.medical.fhir.common_elements import status_of
-from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_sentence
-from p2pmed.medical.fhir.repeats import remembering
+from p2pmed.medical.catalogue.medicines import ProductCode, codes_of_system
+from p2pmed.medical.catalogue.rows import SUBSTANCE_SYSTEM
+from p2pmed.medical.fhir.common_elements import resource_status
+from p2pmed.medical.fhir.display.codes import codings_of, concept_codes, concept_sentence
+from p2pmed.medical.fhir.repeats import caching_by_resource
 from p2pmed.medical.patient.chart import (
     ADMINISTERED,
-    MEDICINE,
+    MEDICATION_FIELD,
     ORDERED,
     RECENT_DAYS,
     STATED,
     UNNAMED,
     Age,
     Allergy,
-    BarReason,
     Chart,
     ChartItem,
+    ContraindicationReason,
     EndReason,
     FactState,
     Measured,
@@ -44,27 +44,35 @@ from p2pmed.medical.patient.chart import (
     allergy_in,
     assumed_over,
     begins_on,
+    fhir_date_start,
     fills_order,
-    first_day,
     is_diagnosed,
     is_drug_allergy,
     may_last,
-    moment_of,
     orders_of,
     proposed_in,
+    resource_moment_ms,
     says_lasting,
     start_of,
     was_asked,
 )
-from p2pmed.medical.record.origins import first_record, is_dose, origin_in
+from p2pmed.medical.record.origins import is_dose_under_order, original_order_id, resource_origin
 from p2pmed.medical.supply.medicines.names import MedicineResolver
 from p2pmed.medical.supply.medicines.orders import Frequency, Intake, Schedule
 from p2pmed.medical.supply.medicines.rulebook.rule import AFTER_DAYS_MAX
-from p2pmed.medical.supply.medicines.stored_medication import StoredMedicine, order_in
+from p2pmed.medical.supply.medicines.stored_medication import StoredMedicine, medicine_order_in
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.values import Redacted, field, replace
 
-__all__ = ["CHILD_MONTHS", "UNNAMED", "Allergy", "Measured", "PatientFacts", "Taken", "known_of"]
+__all__ = [
+    "CHILD_MONTHS",
+    "UNNAMED",
+    "Allergy",
+    "Measured",
+    "PatientFacts",
+    "PatientMedicine",
+    "known_of",
+]
 
 LATELY_DAYS: Final = 90
 """How many days back a single dose counts against the next."""
@@ -72,7 +80,7 @@ CHILD_MONTHS: Final = 144
 """Under twelve years a dose needs a weight."""
 
 
-class Taken(Redacted, kw_only=True):
+class PatientMedicine(Redacted, kw_only=True):
     """A medicine that the patient has, or was prescribed."""
 
     words: tuple[str, ...]
@@ -122,7 +130,7 @@ class PastSupply(Redacted, kw_only=True):
     An order with dose steps has one for each step.
     """
 
-    taken: Taken
+    taken: PatientMedicine
     start: int
     """Its first day, counted from today."""
     end: int
@@ -136,8 +144,8 @@ class PatientFacts(Redacted, kw_only=True, dict=True):
     allergies: tuple[Allergy, ...] = ()
     asked: bool = False
     """Whether anybody has recorded an answer about allergies."""
-    taken: tuple[Taken, ...] = ()
-    assumed_over: tuple[Taken, ...] = ()
+    taken: tuple[PatientMedicine, ...] = ()
+    assumed_over: tuple[PatientMedicine, ...] = ()
     """Orders and supplies of the last year of which nobody said when the treatment ends."""
     supplies: tuple[PastSupply, ...] = ()
     """All that was taken within the longest time for which an interaction may go on."""
@@ -176,7 +184,7 @@ class PatientFacts(Redacted, kw_only=True, dict=True):
     """Those of ``waiting`` that are only complaints of visits that have a diagnosis."""
     quoted: tuple[bytes, ...] = ()
     """The results and diagnoses whose contents a stored finding may repeat."""
-    catalogue: Catalogue = field(default_factory=shipped_catalogue)
+    catalogue: ConceptCatalogue = field(default_factory=shipped_catalogue)
     pregnant: bool | None = None
     likely_pregnant: bool = False
     """Whether a record speaks for it."""
@@ -218,15 +226,19 @@ class PatientFacts(Redacted, kw_only=True, dict=True):
         return []
 
 
-@remembering()
+@caching_by_resource()
 def known_of(chart: Chart, *, closed: bool, erased: bool = False) -> PatientFacts:
     """Extract from ``chart`` the facts that the medication safety checks need."""
     age, weight, state, today = chart.age, chart.weight, chart.pregnancy.state, chart.day
     usable = weight.state is FactState.KNOWN or (age.is_known and age.may_be(0, CHILD_MONTHS))
     barred, results, catalogue = chart.must_not_have.items, chart.results, chart.catalogue
     # Words without a code are only asked about, as ``proposed_allergies``.
-    sure = [each for each in barred if each.ground not in (BarReason.ORDER, BarReason.WORDS)]
-    worded = (each for each in barred if each.ground is BarReason.WORDS)
+    sure = [
+        each
+        for each in barred
+        if each.ground not in (ContraindicationReason.ORDER, ContraindicationReason.WORDS)
+    ]
+    worded = (each for each in barred if each.ground is ContraindicationReason.WORDS)
     loose = (each for each in worded if not codings_of(each.resource["code"]))
     said, recent = [each.diagnosis for each in chart.illnesses], [*_recent(chart)]
     waiting = [e for e in chart.illnesses if e.diagnosis.waits or not e.diagnosis.codes]
@@ -236,7 +248,11 @@ def known_of(chart: Chart, *, closed: bool, erased: bool = False) -> PatientFact
     proposed = tuple(each for words in uncoded for each in proposed_in(catalogue, words, True))
     over = assumed_over(chart.medicines, str(today - timedelta(RECENT_DAYS)))
     lately = sorted(_dispensed_lately(recent, today), key=lambda e: -e[0])
-    found = (each for each in barred if each.ground in (BarReason.FINDING, BarReason.WORDS))
+    found = (
+        each
+        for each in barred
+        if each.ground in (ContraindicationReason.FINDING, ContraindicationReason.WORDS)
+    )
     quoted = [each.record for each in results.unread] + [each.record for each in waiting]
     quoted += (each.record for each in (*over, *recent, *found))
     quoted += (record for test, record in results.records.items() if test == "egfr")
@@ -255,7 +271,7 @@ def known_of(chart: Chart, *, closed: bool, erased: bool = False) -> PatientFact
         illnesses=tuple(said),
         past_codes=_past_codes(chart),
         proposed_illnesses=proposed,
-        own_words=tuple(each for each in written if not catalogue.called(each, PROBLEMS)),
+        own_words=tuple(each for each in written if not catalogue.called(each, PROBLEM_KINDS)),
         free_words=chart.free_words,
         proposed_allergies=(
             *(allergy_for(each, catalogue) for each in proposed if is_drug_allergy(each)),
@@ -328,19 +344,25 @@ def _dispensed_items(chart: Chart) -> Iterator[ChartItem]:
     """Yield every supply that has a whole date, also those of an earlier dose."""
     medicines, whole = chart.medicines, len(str(chart.day))
     for each in (*medicines.items, *medicines.past, *medicines.replaced):
-        if len(each.day) == whole and each.is_supply and status_of(each.resource) == "completed":
+        if (
+            len(each.day) == whole
+            and each.is_supply
+            and resource_status(each.resource) == "completed"
+        ):
             yield each
 
 
 def _supplies(items: Iterable[ChartItem], today: date) -> Iterator[PastSupply]:
     """Yield each supply with its own days: two short courses are not one long treatment."""
-    steps = dict[tuple[StoredMedicine, ProductCode], list[tuple[Taken, int]]]()  # of refills
+    steps = dict[
+        tuple[StoredMedicine, ProductCode], list[tuple[PatientMedicine, int]]
+    ]()  # of refills
     for item in items:
-        stored = order_in(item.resource, item.name)
+        stored = medicine_order_in(item.resource, item.name)
         if (key := (stored, item.product)) not in steps:
             steps[key] = [*_steps(stored, _taken(item, today))]
         order = stored.order
-        first = first_day(order.start) or date.fromisoformat(item.day)
+        first = fhir_date_start(order.start) or date.fromisoformat(item.day)
         first, end = item.covers or (first, None)
         start = (first - today).days
         for taken, planned in steps[key]:
@@ -351,7 +373,7 @@ def _supplies(items: Iterable[ChartItem], today: date) -> Iterator[PastSupply]:
             start += days
 
 
-def _steps(stored: StoredMedicine, taken: Taken) -> Iterator[tuple[Taken, int]]:
+def _steps(stored: StoredMedicine, taken: PatientMedicine) -> Iterator[tuple[PatientMedicine, int]]:
     """Yield each step of an order with its doses, and its number of days."""
     for phase in stored.order.phases:
         daily, once = (phase.intake(stored.substances, a_day=each) for each in (True, False))
@@ -359,9 +381,11 @@ def _steps(stored: StoredMedicine, taken: Taken) -> Iterator[tuple[Taken, int]]:
         yield replace(taken, daily=daily, once=once), days
 
 
-def _all_taken(chart: Chart) -> Iterator[Taken]:
+def _all_taken(chart: Chart) -> Iterator[PatientMedicine]:
     """Yield the medicines to check against: current ones, today's doses, and banned ones."""
-    never = (each for each in chart.must_not_have.items if each.ground is BarReason.ORDER)
+    never = (
+        each for each in chart.must_not_have.items if each.ground is ContraindicationReason.ORDER
+    )
     # Nobody has recorded yet that these were stopped, so they may still be taken.
     unsure = (each for each in chart.medicines.past if each.ended is EndReason.ALLERGY)
     new = _ordered_today(chart)
@@ -375,12 +399,14 @@ def _further_doses(chart: Chart) -> Iterator[ChartItem]:
     """What was given today, unless it or its order counts as a current medicine."""
     current = {each.record for each in chart.medicines.items}
     for each in (each for each in chart.given_today if each.record not in current):
-        orders = (first_record(e.record, e.resource) for e in chart.medicines.items)
-        if not (is_dose(each.resource) and origin_in(each.resource).order in orders):
+        orders = (original_order_id(e.record, e.resource) for e in chart.medicines.items)
+        if not (
+            is_dose_under_order(each.resource) and resource_origin(each.resource).order in orders
+        ):
             yield each
 
 
-def _counted(taken: Taken, *, is_of_today: bool) -> Taken:
+def _counted(taken: PatientMedicine, *, is_of_today: bool) -> PatientMedicine:
     return replace(taken, ordered_today=(taken.daily,)) if is_of_today and taken.goes_on else taken
 
 
@@ -401,31 +427,35 @@ def _ordered_today(chart: Chart) -> set[bytes]:
 
 def _last_of_each_treatment(orders: Sequence[ChartItem]) -> Iterable[bytes]:
     """One record of each group of orders that repeat each other, or the same earlier one."""
-    follows = {first_record(e.record, e.resource): origin_in(e.resource).order for e in orders}
+    follows = {
+        original_order_id(e.record, e.resource): resource_origin(e.resource).order for e in orders
+    }
     found = dict[bytes, bytes]()
-    for each in sorted(orders, key=lambda each: moment_of(each.resource)):
-        head = first_record(each.record, each.resource)
+    for each in sorted(orders, key=lambda each: resource_moment_ms(each.resource)):
+        head = original_order_id(each.record, each.resource)
         for _ in orders:  # no chain is longer, and a stored one may be a circle
             head = follows.get(head) or head
         found[head] = each.record
     return found.values()
 
 
-def _taken(item: ChartItem, today: date) -> Taken:
-    concept, kind = item.resource.get(MEDICINE), item.resource.get("resourceType")
+def _taken(item: ChartItem, today: date) -> PatientMedicine:
+    concept, kind = item.resource.get(MEDICATION_FIELD), item.resource.get("resourceType")
     left = (date.fromisoformat(item.until) - today).days if item.until else 0
-    stored = order_in(item.resource, item.name)
+    stored = medicine_order_in(item.resource, item.name)
     order, intake = stored.order, stored.intake
     is_single = order.is_single or bool(order.dose and not (order.frequency or order.days))
     is_today = item.day == str(today) and (kind == ADMINISTERED or (item.is_supply and is_single))
     goes_on = not is_today and (left > 0 or kind in (ORDERED, STATED))
     rest = Schedule(order.frequency, order.times, order.every, 1 if is_today else left)
-    return Taken(
-        words=tuple(filter(None, (concept_sentence(concept) or item.name, *codes_in(concept)))),
-        substances=item.product.substances or codes_of(concept, SUBSTANCE),
+    return PatientMedicine(
+        words=tuple(
+            filter(None, (concept_sentence(concept) or item.name, *concept_codes(concept)))
+        ),
+        substances=item.product.substances or codes_of_system(concept, SUBSTANCE_SYSTEM),
         days=left if left > 0 else None,
         route=order.likely_route or "",
-        never=item.ground is BarReason.ORDER,
+        never=item.ground is ContraindicationReason.ORDER,
         course_days=order.course_days,
         daily=intake if goes_on and order.times else {},
         once=order.intake(stored.substances, a_day=False),
@@ -448,7 +478,7 @@ def _days_since(day: str, today: date) -> int | None:
 
 
 def _days_until(item: ChartItem, today: date) -> int:
-    given = first_day(item.day) if item.is_supply else None
+    given = fhir_date_start(item.day) if item.is_supply else None
     return max((given - today).days, 0) if given else 0
 
 
@@ -458,12 +488,12 @@ def _doses_of_day(stored: StoredMedicine) -> tuple[Intake, ...]:
     return (stored.intake, {}) if is_uncounted else (stored.intake,)
 
 
-def _each_once(taken: Iterable[Taken]) -> tuple[Taken, ...]:
+def _each_once(taken: Iterable[PatientMedicine]) -> tuple[PatientMedicine, ...]:
     """What was prescribed and then given is one medicine: how long it lasts is the better word.
 
     Its single doses and its orders of today all count.
     """
-    found: dict[tuple[str, bool], Taken] = {}
+    found: dict[tuple[str, bool], PatientMedicine] = {}
     for each in taken:
         name = (each.words[0].casefold(), each.never)
         before = found.get(name, replace(each, given_today=(), ordered_today=()))

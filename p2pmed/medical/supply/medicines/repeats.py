@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 from p2pmed.errors import Denied, NotFound
 from p2pmed.medical.clinic_time import doubts_of_today
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.patient.chart import Chart, fills_order, without_extra_doses
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
@@ -117,7 +117,9 @@ def marks_of(chart: Chart, names: Iterable[str]) -> tuple[str, ...]:
     wanted = {*names, *(each.name for each in chart.medicines.items)}
     days = {e.name: e.day for e in sorted(orders, key=lambda e: e.day) if e.name in wanted}
     last = (e.resource for e in orders if days.get(e.name) == e.day)
-    return tuple(sorted({m for e in last if status_of(e) != "cancelled" for m in marks_in(e)}))
+    return tuple(
+        sorted({m for e in last if resource_status(e) != "cancelled" for m in marks_in(e)})
+    )
 
 
 def _keys(desk: Desk, patient: bytes) -> list[CategoryKey]:

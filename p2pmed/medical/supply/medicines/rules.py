@@ -167,7 +167,7 @@ def joined_to(row: Medicine) -> str:
     return row.source.removeprefix(JOINED) if is_joined else ""
 
 
-def compared_lot(lot: str) -> str:
+def normalised_lot(lot: str) -> str:
     """Normalise a lot number for matching recalls: lower case, letters and digits only."""
     return "".join(filter(str.isalnum, lot.casefold())) or lot
 
@@ -182,7 +182,7 @@ def loose_recalls(state: Readable, place: str) -> Iterator[tuple[str, str, bytes
         rows = sorted(_recalls_by(state, by), key=lambda e: (e[1].hlc, e[1].id))
         for key, row in rows:
             code, _, lot = key.decode().partition("\0")
-            newest[by, code, compared_lot(lot)] = row, lot
+            newest[by, code, normalised_lot(lot)] = row, lot
     return ((code, lot, row.id) for (_, code, _), (row, lot) in newest.items() if not row.lifted)
 
 

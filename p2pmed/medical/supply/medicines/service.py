@@ -19,10 +19,16 @@ from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Card, Patient, ReasonCode, Record, When
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.columns import verdict_lines
-from p2pmed.functions.function import Says, act, counts_as
+from p2pmed.functions.function import Says, act, counts_as_operation
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, COUNTER, PRESCRIBER, STOCK_ROLES
+from p2pmed.functions.roles import (
+    ADMIN_ROLES,
+    ALL_STAFF,
+    DISPENSING_ROLES,
+    PRESCRIBER_ROLES,
+    STOCK_ROLES,
+)
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.persons import Countersignature, Signer
 from p2pmed.medical.clinic_time import clinic_today, doubts_of_today, local_time
@@ -61,20 +67,20 @@ from p2pmed.medical.supply.medicines.answers import (
 )
 from p2pmed.medical.supply.medicines.argument_types import (
     AddedTo,
-    Because,
+    AlreadyGiven,
     ByRoute,
     Days,
     Dose,
     Evening,
-    Happened,
     HowOften,
     InVisit,
     IsCourse,
     Lasting,
     Lot,
     Named,
+    OverrideReason,
     Quantity,
-    Second,
+    SecondSigners,
     SkinTested,
     Times,
     asked_for,
@@ -86,7 +92,12 @@ from p2pmed.medical.supply.medicines.chart_loader import (
     open_for_checks,
     without_courses,
 )
-from p2pmed.medical.supply.medicines.checks import Checked, CheckedOrder, SafetyFinding, check
+from p2pmed.medical.supply.medicines.checks import (
+    Checked,
+    CheckedOrder,
+    SafetyFinding,
+    check_order_safety,
+)
 from p2pmed.medical.supply.medicines.controlled_substances import is_controlled
 from p2pmed.medical.supply.medicines.dosing import regimens
 from p2pmed.medical.supply.medicines.dosing.bottles import in_whole_bottles
@@ -110,8 +121,12 @@ from p2pmed.medical.supply.medicines.lots.stock_deductions import (
     Lots,
     lowers_stock,
 )
-from p2pmed.medical.supply.medicines.lots.stock_deductions import Taken as Shelved
-from p2pmed.medical.supply.medicines.names import ListedProducts, MedicineResolver, named_in
+from p2pmed.medical.supply.medicines.lots.stock_deductions import StockDeductions as Shelved
+from p2pmed.medical.supply.medicines.names import (
+    ListedProducts,
+    MedicineResolver,
+    substances_named_in,
+)
 from p2pmed.medical.supply.medicines.objections import was_given
 from p2pmed.medical.supply.medicines.order_figures import (
     against_dose,
@@ -129,7 +144,7 @@ from p2pmed.medical.supply.medicines.orders import Schedule
 from p2pmed.medical.supply.medicines.patient_facts import PatientFacts
 from p2pmed.medical.supply.medicines.repeats import with_answers
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
-from p2pmed.medical.supply.medicines.rulebook.in_force import rules_at
+from p2pmed.medical.supply.medicines.rulebook.in_force import safety_rules_at
 from p2pmed.medical.supply.medicines.rulebook.rule import RULES_MAX, RuleKind
 from p2pmed.medical.supply.medicines.rulebook.service import CHARS_MAX, RULE_OWNERS, RuleKeeper
 from p2pmed.medical.supply.medicines.rulebook.sheet import SHEET
@@ -154,7 +169,7 @@ from p2pmed.sentences import say
 from p2pmed.storage.named_files import local_path
 from p2pmed.values import replace
 from p2pmed.wire import cbor
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart import OpenedChart
@@ -181,7 +196,7 @@ class Medicines:
         """The tables of allergies, doses and interactions that medicines are checked
         against here.
         """
-        return rules_at(self._node.state(), self._place)
+        return safety_rules_at(self._node.state(), self._place)
 
     # --- the list ---------------------------------------------------------------------------
 
@@ -197,7 +212,7 @@ class Medicines:
 
     def ingredients(self, medicine: str) -> tuple[str, ...]:
         """The codes of the substances that a name says, in any language; none if unknown."""
-        found = named_in(medicine, self.tables)
+        found = substances_named_in(medicine, self.tables)
         return tuple(sorted({each.code for each in found}))
 
     def is_controlled(self, medicine: str, unit: Unit) -> bool:
@@ -299,7 +314,7 @@ class Medicines:
         body = list_with(self._node, name, unit=unit, ingredients=ingredients, gtins=gtins)
         return await write_lists(self._node, [body])
 
-    @act(ADMINISTRATOR, example="list.csv", words=formatters.listed)
+    @act(ADMIN_ROLES, example="list.csv", words=formatters.listed)
     async def publish(
         self,
         table: Annotated[
@@ -343,7 +358,7 @@ class Medicines:
     # --- the gate ---------------------------------------------------------------------------
 
     @act(
-        COUNTER,
+        DISPENSING_ROLES,
         example='3f2a "Zinc 20 mg" 1 --times 1 --days 10',
         words=formatters.checked,
         reads=True,
@@ -384,7 +399,7 @@ class Medicines:
         return check_of((await self.judge(patient, [order], opened=opened))[0], opened.as_of)
 
     @act(
-        COUNTER,
+        DISPENSING_ROLES,
         example='3f2a "Zinc 20 mg" 1 --times 1 --days 10',
         words=formatters.given,
         writes_words=True,
@@ -409,9 +424,9 @@ class Medicines:
         course: IsCourse = False,
         added_to: AddedTo = "",
         skin_test: SkinTested = None,
-        because: Because = "",
-        second: Second = (),
-        happened: Happened = False,
+        because: OverrideReason = "",
+        second: SecondSigners = (),
+        happened: AlreadyGiven = False,
         at: When = None,
         encounter: InVisit = "",
         card: Card | None = None,
@@ -439,7 +454,7 @@ class Medicines:
         check = check_of(judged, visitor_records.as_of(self._node, patient))
         return MedicineGiven(receipt=receipt, check=check)
 
-    @counts_as("give")
+    @counts_as_operation("give")
     async def add_allergy(
         self, patient: Patient, substance: str, *, reaction: str = "", severe: bool = False
     ) -> Receipt | None:
@@ -679,7 +694,7 @@ class Medicines:
         """Run the safety checks on several alternative medicines, each by itself."""
         orders, tables = list(orders), self.tables
         known = (await known_about(self._node, patient, day, ()))[0] if orders else PatientFacts()
-        return [check(order, known, tables) for order in orders]
+        return [check_order_safety(order, known, tables) for order in orders]
 
     def _planned(self, ordered: ProductOrder) -> tuple[CheckedMedicine, CheckedOrder]:
         """An order, and what the checks take from it; nothing is checked yet."""
@@ -714,9 +729,11 @@ class Medicines:
     ) -> tuple[Checked, Checked]:
         """By all that opens here, and as others may read it."""
         tables = self.tables
-        whole = shared = check_steps(order, lambda e: check(e, known[0], tables)).plus(more, gaps)
+        whole = shared = check_steps(order, lambda e: check_order_safety(e, known[0], tables)).plus(
+            more, gaps
+        )
         if known[0] != known[1]:
-            of_open = check_steps(order, lambda e: check(e, known[1], tables))
+            of_open = check_steps(order, lambda e: check_order_safety(e, known[1], tables))
             shared = for_others(whole, of_open.plus(more, gaps))
         return whole, shared.as_written()
 
@@ -726,13 +743,13 @@ class Medicines:
 
         Raises ``Invalid`` if it is the first person, or somebody who may not prescribe.
         """
-        node, message = self._node, digest("prescription", cbor.encode([*map(str, said)]))
+        node, message = self._node, labelled_digest("prescription", cbor.encode([*map(str, said)]))
         for person in second:
             if person.person == node.sessions._actor:
                 raise Invalid("a second person must sign, but you chose your own account")
             others = {each.person for each in node.sessions._staff()}
             if person.person in others - {
-                e.person for e in node.sessions._device_staff.colleagues(PRESCRIBER)
+                e.person for e in node.sessions._device_staff.colleagues(PRESCRIBER_ROLES)
             }:
                 raise Invalid("the second person needs the role of a prescriber")
             unable = qualification_fault(
@@ -827,7 +844,7 @@ class Medicines:
         at = local_time(self._node.desk.now_ms())
         return fhir.warning_json(judged, patient, at=at, because=because, encounter=encounter)
 
-    @act(COUNTER, example="77c0", reads_to="decide")
+    @act(DISPENSING_ROLES, example="77c0", reads_to="decide")
     async def undo(self, record: Record) -> Receipt:
         """Undo a medicine or infusion that was never given, and return it to the stock."""
         entry = self._node.find(record)
@@ -934,7 +951,7 @@ class Medicines:
         stocked = is_loose or bool(self._node.hooks.lots_of_packs())
         return StarterSet(parts=lines, stocked=stocked, country=country)
 
-    @act(ADMINISTRATOR, example="cn", does="Save", reads_to="decide")
+    @act(ADMIN_ROLES, example="cn", does="Save", reads_to="decide")
     async def country(
         self,
         country: Annotated[str, Says(help="the country's two-letter code, or general", limit=16)],
@@ -964,7 +981,7 @@ class Medicines:
             {part: starter.confirmed_by(state, self._place, part) or "" for part in StarterPart},
         )
 
-    @act(PRESCRIBER, example="medicines 'Dr Hla Hla'", does="Confirm", reads_to="decide")
+    @act(PRESCRIBER_ROLES, example="medicines 'Dr Hla Hla'", does="Confirm", reads_to="decide")
     async def confirm(
         self,
         part: Annotated[StarterPart, Says(help="which table of the starter set")],

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from p2pmed.errors import Invalid
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.medical.catalogue.medicines import CARRIERS, WITHOUT_CARRIER, MedicineCodes
-from p2pmed.medical.catalogue.rows import SUBSTANCE
+from p2pmed.medical.catalogue.rows import SUBSTANCE_SYSTEM
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import occurred_day
@@ -150,9 +150,11 @@ def _allergen(ordered: ProductOrder, resolver: MedicineCodes) -> dict[str, Any]:
         ordered.row.ingredients if ordered.row else (),
         resolver.mentioned([ordered.text]),
     )
-    coding = [{"system": SUBSTANCE, "code": each} for each in codes]
+    coding = [{"system": SUBSTANCE_SYSTEM, "code": each} for each in codes]
     if not CARRIERS.isdisjoint((*codes, *named)):
-        coding = [{"system": SUBSTANCE, "code": e} for e in sorted({*codes, *named} - CARRIERS)]
+        coding = [
+            {"system": SUBSTANCE_SYSTEM, "code": e} for e in sorted({*codes, *named} - CARRIERS)
+        ]
         coding.append({"system": WITHOUT_CARRIER, "code": "premixed"})
     return {"coding": coding, "text": ordered.product} if coding else {"text": ordered.product}
 

@@ -22,7 +22,7 @@ import msgspec
 
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.catalogue.lookup import SOURCE, shipped_catalogue
-from p2pmed.medical.countries import GENERAL, countries, country_at, file_of
+from p2pmed.medical.countries import GENERAL_COUNTRY, countries, country_at, file_of
 from p2pmed.medical.countries.adoption import adopted
 from p2pmed.medical.countries.folders import text_of
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit
@@ -34,7 +34,7 @@ from p2pmed.medical.supply.medicines.rulebook.sheet import shipped_rules
 from p2pmed.medical.supply.medicines.rules import Medicine, Translation
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.values import Value
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 LANGUAGES: Final = ("zh", "ar", "fr", "es")
 _PROPER_NAMES: Final = {
@@ -92,17 +92,17 @@ def _contents(part: StarterPart, country: str) -> Any:
 
 
 @cache
-def source_of(part: StarterPart, country: str = GENERAL) -> str:
+def source_of(part: StarterPart, country: str = GENERAL_COUNTRY) -> str:
     """Where a part is from."""
     return SOURCE if part is StarterPart.ILLNESSES else str(_contents(part, country)["source"])
 
 
 @cache
-def content_of(part: StarterPart, country: str = GENERAL) -> bytes:
+def content_of(part: StarterPart, country: str = GENERAL_COUNTRY) -> bytes:
     """The digest of a part as it ships, with what it takes from the general set."""
-    folders = (GENERAL, country) if part is StarterPart.MEDICINES else (country,)
+    folders = (GENERAL_COUNTRY, country) if part is StarterPart.MEDICINES else (country,)
     said = (msgspec.json.encode(_contents(part, each)) for each in dict.fromkeys(folders))
-    return digest("starter", b"".join(said))
+    return labelled_digest("starter", b"".join(said))
 
 
 def confirmed_by(state: Readable, place: str, part: StarterPart) -> str | None:
@@ -115,10 +115,10 @@ def confirmed_by(state: Readable, place: str, part: StarterPart) -> str | None:
 
 
 @cache
-def substances(by: str = "", country: str = GENERAL) -> RuleBook:
+def substances(by: str = "", country: str = GENERAL_COUNTRY) -> RuleBook:
     """Substances, classes and antigens by code, with their rules; ``by`` has confirmed them."""
     rows: dict[str, Substance] = {}
-    folders = dict.fromkeys((GENERAL, country))
+    folders = dict.fromkeys((GENERAL_COUNTRY, country))
     for folder in folders:
         said = [(e[0], [e[0], *e[1:-1]], e[-1]) for e in _lines("substances", folder)]
         said += [(code, [], more) for code, more in _lines("antigens", folder)]
@@ -135,7 +135,7 @@ def substances(by: str = "", country: str = GENERAL) -> RuleBook:
 @cache
 def brands() -> Mapping[str, list[str]]:
     """The brands of controlled substances, by substance."""
-    return {code: _several(cell) for code, cell in _lines("brands", GENERAL)}
+    return {code: _several(cell) for code, cell in _lines("brands", GENERAL_COUNTRY)}
 
 
 @cache
@@ -151,7 +151,7 @@ def groups_of(code: str) -> set[str]:
 
 def groups_by_stem(name: str) -> list[str]:
     """The groups whose members are named like this: piperacillin is a penicillin."""
-    stems = _table(GENERAL)["stems"].items()
+    stems = _table(GENERAL_COUNTRY)["stems"].items()
     return [group for group, stem in stems if re.search(stem, name, re.IGNORECASE)]
 
 
@@ -168,10 +168,10 @@ def translations() -> dict[str, list[str]]:
 
 
 @cache
-def medicines(by: str = "", country: str = GENERAL) -> tuple[Medicine, ...]:
+def medicines(by: str = "", country: str = GENERAL_COUNTRY) -> tuple[Medicine, ...]:
     """The rows of the list; ``by`` has confirmed them."""
     names, table = translations(), _table(country)
-    forms = {form: rest for form, *rest in _lines("forms", GENERAL, country)}
+    forms = {form: rest for form, *rest in _lines("forms", GENERAL_COUNTRY, country)}
     found = []
     for cell, strength, form, *called in _lines("medicines", country):
         codes, (unit, *words) = _several(cell), forms[form]
@@ -251,7 +251,9 @@ def holds(name: str) -> Dose | None:
 
 def pack_of(code: str, country: str) -> tuple[str, int] | None:
     """The usual pack of a shipped product in a country, and how many units are in it."""
-    usual = {unit: (pack, int(size)) for unit, pack, size in _lines("packs", GENERAL, country)}
+    usual = {
+        unit: (pack, int(size)) for unit, pack, size in _lines("packs", GENERAL_COUNTRY, country)
+    }
     row = medicines_by_code().get(code)
     return usual.get(row.unit) if row else None
 
@@ -261,7 +263,7 @@ def code_for(name: str) -> str:
     text = "-".join(re.findall(r"[a-z0-9]+(?:\.[0-9]+)?", name.lower()))
     if text and name.isascii() and len(text) <= 64:
         return text
-    return "-".join(filter(None, (text[:40], digest("stock", name.encode()).hex()[:8])))
+    return "-".join(filter(None, (text[:40], labelled_digest("stock", name.encode()).hex()[:8])))
 
 
 @cache

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.function import CLINICS
+from p2pmed.functions.function import CLINIC_DEVICE_ROLES
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.medical.countries import country_at
@@ -14,7 +14,7 @@ from p2pmed.medical.countries.adoption import Adopted
 from p2pmed.medical.supply.coldchain import limits_of
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.answers import StarterLine
-from p2pmed.medical.supply.medicines.rulebook.in_force import rules_at
+from p2pmed.medical.supply.medicines.rulebook.in_force import safety_rules_at
 from p2pmed.medical.supply.medicines.rules import StarterAdopt, rows_of
 from p2pmed.medical.supply.medicines.starter import StarterPart
 from p2pmed.medical.supply.medicines.tables import substances
@@ -41,7 +41,8 @@ def starter_status(node: Records) -> tuple[StarterLine, ...]:
         by = starter.confirmed_by(state, own_place(node.desk), part)
         if part is StarterPart.MEDICINES and by == "":  # a county may have, rule by rule
             names = dict.fromkeys(
-                each.confirmed_by for each in rules_at(state, own_place(node.desk)).rules.values()
+                each.confirmed_by
+                for each in safety_rules_at(state, own_place(node.desk)).rules.values()
             )
             by = ", ".join(names) if all(names) else ""
         lines.append(
@@ -59,7 +60,7 @@ def starter_status(node: Records) -> tuple[StarterLine, ...]:
 async def confirm(node: Records, part: StarterPart, by: str) -> Receipt:
     """Raises ``Invalid`` unless a prescriber of a clinic or a hospital does it."""
     me = member(node.state(), node.key)
-    if me is not None and {role.value for role in CLINICS}.isdisjoint(me.roles):
+    if me is not None and {role.value for role in CLINIC_DEVICE_ROLES}.isdisjoint(me.roles):
         raise Invalid("only a clinic or a hospital confirms the starter set")
     unable = qualification_fault(
         node.state(), node.sessions._actor, "prescribe", node.desk.now_ms()

@@ -13,24 +13,30 @@ from fractions import Fraction
 from itertools import cycle
 from typing import Any, Final
 
-from p2pmed.medical.catalogue.medicines import codes_of
-from p2pmed.medical.earlier.stored_english import value_in
+from p2pmed.medical.catalogue.medicines import codes_of_system
+from p2pmed.medical.earlier.stored_english import value_in_stored_text
 from p2pmed.medical.fhir.display.codes import concept_sentence, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.values import dosage_text, is_ingredient, quantity_text
 from p2pmed.medical.fhir.json import decimal_of
 from p2pmed.medical.fhir.repeats import cached_by_resource
-from p2pmed.medical.patient.chart import MEDICINE, dosages_of, first_day, ordered_days, start_of
+from p2pmed.medical.patient.chart import (
+    MEDICATION_FIELD,
+    dosages_of,
+    fhir_date_start,
+    ordered_days,
+    start_of,
+)
 from p2pmed.medical.record.access.recall_contacts import MEDICINE as LIST
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.checked_product import checked_of, product_in
 from p2pmed.medical.supply.medicines.dosing.coded_doses import copied_order, each_dosage
 from p2pmed.medical.supply.medicines.dosing.dosage import days_json, is_understood, order_from
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit, decimal
+from p2pmed.medical.supply.medicines.dosing.quantities import Unit, json_decimal
 from p2pmed.medical.supply.medicines.dosing.salts import element_share
 from p2pmed.medical.supply.medicines.earlier import old_records
 from p2pmed.medical.supply.medicines.forms import Dose, Route
-from p2pmed.medical.supply.medicines.order_reader import RowOf
+from p2pmed.medical.supply.medicines.order_reader import MedicineLookup
 from p2pmed.medical.supply.medicines.order_values import DoseStep, MedicationOrder
 from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
 from p2pmed.medical.supply.medicines.orders import INTERVALS, Frequency, Intake, MedicineOrder
@@ -42,7 +48,7 @@ PACK_SYSTEM: Final = "urn:p2pmed:pack"
 COUNT_MAX: Final = 10**9
 NAME_CHARS_MAX: Final = 200
 _OF_AN_ORDER: Final = (
-    *(MEDICINE, "dosage", "dosageInstruction", "daysSupply", "quantity"),
+    *(MEDICATION_FIELD, "dosage", "dosageInstruction", "daysSupply", "quantity"),
     *("extension", "courseOfTherapyType", "dispenseRequest"),
 )
 """The FHIR elements that are read here. They are equal in each refill."""
@@ -87,8 +93,8 @@ class StoredMedicine(Redacted, kw_only=True):
         return self.order.intake(self.substances)
 
 
-def order_in(
-    members: Mapping[str, Any], name: str = "", row_of: RowOf | None = None
+def medicine_order_in(
+    members: Mapping[str, Any], name: str = "", row_of: MedicineLookup | None = None
 ) -> StoredMedicine:
     """Read the product, order and amount from a FHIR medication resource.
 
@@ -101,10 +107,14 @@ def order_in(
 
 @cached_by_resource
 def _order_in(
-    row_of: RowOf | None, members: Mapping[str, Any], name: str, gtin: str
+    row_of: MedicineLookup | None, members: Mapping[str, Any], name: str, gtin: str
 ) -> StoredMedicine:
-    concept = members.get(MEDICINE)
-    name = name or value_in(concept_sentence(concept), "given", "drug") or concept_text(concept)
+    concept = members.get(MEDICATION_FIELD)
+    name = (
+        name
+        or value_in_stored_text(concept_sentence(concept), "given", "drug")
+        or concept_text(concept)
+    )
     if coded := product_in(members):
         product = replace(coded.product, element=element_share(name, coded.product.strength))
         checked, order, typed = coded, order_from(members, product), coded.count
@@ -130,7 +140,7 @@ def _order_in(
     )
 
 
-def doses_in(members: Mapping[str, Any], name: str, row_of: RowOf) -> list[ProductOrder]:
+def doses_in(members: Mapping[str, Any], name: str, row_of: MedicineLookup) -> list[ProductOrder]:
     """Each dose that another program's resource says was given, to be checked."""
     whole = _read(members, name, row_of)
     each = [whole] if _has_dose(whole) else (_read(e, name, row_of) for e in each_dosage(members))
@@ -141,7 +151,7 @@ def _has_dose(read: ProductOrder) -> bool:
     return read.entered.dose is not None
 
 
-def _read(members: Mapping[str, Any], name: str, row_of: RowOf) -> ProductOrder:
+def _read(members: Mapping[str, Any], name: str, row_of: MedicineLookup) -> ProductOrder:
     """Coded doses are copied. The adapter reads a record without any, and another's own text."""
     is_old = old_records.is_free_text(members)
     copied = copied_order(members, name, row_of, is_old=is_old)
@@ -150,7 +160,9 @@ def _read(members: Mapping[str, Any], name: str, row_of: RowOf) -> ProductOrder:
     return copied or old_records.read_record(members, name, row_of)
 
 
-def _without_product(members: Mapping[str, Any], name: str, row_of: RowOf | None) -> ProductOrder:
+def _without_product(
+    members: Mapping[str, Any], name: str, row_of: MedicineLookup | None
+) -> ProductOrder:
     """The order of a record whose product is known only by its code or its name."""
     short = " ".join(name[:NAME_CHARS_MAX].split())
     listed = _rows_for(members, short, row_of)
@@ -162,10 +174,14 @@ def _without_product(members: Mapping[str, Any], name: str, row_of: RowOf | None
     return replace(read, order=order, in_line=frozenset(in_line))
 
 
-def _rows_for(members: Mapping[str, Any], name: str, row_of: RowOf | None) -> RowOf:
+def _rows_for(
+    members: Mapping[str, Any], name: str, row_of: MedicineLookup | None
+) -> MedicineLookup:
     """Finds a record's row by its code in the starter list, or else with ``row_of``."""
     rows = starter.medicines_by_code()
-    coded = next(filter(None, map(rows.get, codes_of(members.get(MEDICINE), LIST))), None)
+    coded = next(
+        filter(None, map(rows.get, codes_of_system(members.get(MEDICATION_FIELD), LIST))), None
+    )
 
     def listed(text: str, unit: Unit | None) -> Medicine | None:
         if coded is None:
@@ -197,11 +213,11 @@ def with_days(members: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def entered_in(
-    members: Mapping[str, Any], name: str = "", row_of: RowOf | None = None
+    members: Mapping[str, Any], name: str = "", row_of: MedicineLookup | None = None
 ) -> MedicationOrder:
     """The order that makes a record again, and says no more: a proposed amount is left open."""
     members = with_days(members)
-    stored = order_in(members, name, row_of)
+    stored = medicine_order_in(members, name, row_of)
     is_whole = stored.is_coded or (not is_free_text(members) and is_repeatable(members, stored))
     order = stored.order if is_whole else old_records.as_written(members, stored.order)
     count = None if "quantity" in stored.in_name else stored.quantity
@@ -234,7 +250,7 @@ def as_entered(medicine: str, order: MedicineOrder) -> MedicationOrder:
         evening_dose=_number(order.evening, order.dose) if order.evening else None,
         route=order.route if order.route and order.route is not implied else "",
         lasting=order.lasting,
-        start=first_day(order.start) if len(order.start) == len("2027-03-31") else None,
+        start=fhir_date_start(order.start) if len(order.start) == len("2027-03-31") else None,
         added_to=order.added_to,
         directions=order.instruction,
         skin_test=order.skin_test,
@@ -264,7 +280,7 @@ def _dose(order: MedicineOrder, first: Dose | None) -> int | Decimal | str | Non
 
 def _number(dose: Dose, first: Dose | None) -> int | Decimal | str:
     """A dose as a number in the unit of the ``first``; in another unit, as words."""
-    return decimal(dose.number) if first and dose.unit is first.unit else str(dose.words())
+    return json_decimal(dose.number) if first and dose.unit is first.unit else str(dose.words())
 
 
 def _weighed(members: Mapping[str, Any]) -> Fraction | None:

@@ -14,9 +14,14 @@ from p2pmed.errors import INPUT_ERRORS
 from p2pmed.medical.countries import countries
 from p2pmed.medical.countries.folders import brand_in
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.dosing.quantities import SWALLOWED, Unit, strength_of, unit_in
+from p2pmed.medical.supply.medicines.dosing.quantities import (
+    SWALLOWED_UNITS,
+    Unit,
+    strength_of,
+    unit_in_medicine_name,
+)
 from p2pmed.medical.supply.medicines.forms import Route
-from p2pmed.medical.supply.medicines.names import named_in, shipped_substances
+from p2pmed.medical.supply.medicines.names import shipped_substances, substances_named_in
 from p2pmed.medical.supply.medicines.orders import MedicineOrder
 
 USUALLY_SWALLOWED: Final = frozenset(
@@ -66,8 +71,8 @@ def names_insulin(name: str) -> bool:
 
 def unit_of_unlisted(name: str, dose_words: str, route: str) -> Unit:
     """Tablets if it is known to be swallowed, else the unit of its dose, else pieces."""
-    named = unit_in(dose_words)
-    if named is not None and named in SWALLOWED:
+    named = unit_in_medicine_name(dose_words)
+    if named is not None and named in SWALLOWED_UNITS:
         return named
     if route in [*Route] and route not in _BY_MOUTH:
         return named or Unit.PIECE
@@ -77,7 +82,7 @@ def unit_of_unlisted(name: str, dose_words: str, route: str) -> Unit:
 
 def _ships_as_tablets(name: str, *, is_by_mouth: bool) -> bool:
     """Whether the starter set has it to swallow, and not also to inject; best in that strength."""
-    named = (named_in(name, starter.substances("", country)) for country in countries())
+    named = (substances_named_in(name, starter.substances("", country)) for country in countries())
     codes = {each.code for each in next(filter(None, named), ())}
     rows = [e for e in starter.medicines_by_code().values() if {*e.ingredients} == codes]
     with suppress(*INPUT_ERRORS):  # a number that can be read in two ways
@@ -86,4 +91,4 @@ def _ships_as_tablets(name: str, *, is_by_mouth: bool) -> bool:
     units = {each.unit for each in rows}
     if not units:
         return bool(codes) and codes <= USUALLY_SWALLOWED
-    return (is_by_mouth or Unit.AMPOULE not in units) and not units.isdisjoint(SWALLOWED)
+    return (is_by_mouth or Unit.AMPOULE not in units) and not units.isdisjoint(SWALLOWED_UNITS)

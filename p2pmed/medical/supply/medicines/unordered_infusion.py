@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.medical.supply.medicines.checks import CheckedOrder
 from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
-from p2pmed.medical.supply.medicines.patient_facts import PatientFacts, Taken
+from p2pmed.medical.supply.medicines.patient_facts import PatientFacts, PatientMedicine
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -27,7 +27,7 @@ def with_infusion(
     bag = named(name)[1]
     if any(each.words[0] in bag.words for each in known[0].taken):
         return known, ()
-    taken = Taken(words=bag.words, substances=bag.substances, days=None, is_beside=True)
+    taken = PatientMedicine(words=bag.words, substances=bag.substances, days=None, is_beside=True)
     whole, shared = (replace(each, taken=(*each.taken, taken)) for each in known)
     why = say(
         "{0} is not recorded: enter it too, or it will not be deducted from the stock",

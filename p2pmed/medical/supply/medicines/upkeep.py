@@ -17,7 +17,7 @@ from p2pmed.ledger.author_log import logs_beside
 from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.medical.record.access.shared_rows import send_rows
 from p2pmed.medical.supply import stockbook
-from p2pmed.medical.supply.drugs import full_months, lots_on, shelf_of
+from p2pmed.medical.supply.drugs import devices_sharing_shelf, full_months, lots_on
 from p2pmed.medical.supply.shops import is_shop, store_place
 from p2pmed.medical.supply.stockbook import (
     BACK,
@@ -121,7 +121,7 @@ def keeps_stock(desk: Desk) -> bool:
     # A shop's book begins when the clinic sends it goods: it may sell before anybody presses.
     if first_days(desk, store_place(desk), shelved=not is_shop(desk.state(), desk.key)):
         return True
-    return any(lots_on(desk, shelf_of(desk.state(), desk.key)))
+    return any(lots_on(desk, devices_sharing_shelf(desk.state(), desk.key)))
 
 
 async def note_undeducted(node: MedicinesContext, days: tuple[int, int] | None = None) -> None:

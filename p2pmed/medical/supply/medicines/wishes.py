@@ -17,12 +17,12 @@ from p2pmed.medical.supply.medicines.dosing.quantities import (
     FORMS,
     MASSES,
     NO_TABLET,
-    SWALLOWED,
+    SWALLOWED_UNITS,
     Unit,
-    exact,
     in_symbols,
+    parse_exact_number,
     strength_of,
-    unit_in,
+    unit_in_medicine_name,
 )
 from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms as PrescriptionTerms
 from p2pmed.medical.supply.medicines.orders import Frequency, interval_of
@@ -271,8 +271,8 @@ def parts_of(line: str) -> tuple[str, str, str]:
     head = re.sub(r", \d(?:[^,]|,(?=\d))*", "", line)
     if not much and (volume := re.search(rf"{_NUMBER} ?ml\b", named, re.IGNORECASE)):
         much, head = volume[0].replace(" ", "").casefold(), head.replace(volume[0], "")
-    unit, other = unit_in(_STRENGTH.sub("", in_symbols(head))), NO_TABLET.search(head)
-    form = other[0].casefold() if other else "" if unit in SWALLOWED else unit
+    unit, other = unit_in_medicine_name(_STRENGTH.sub("", in_symbols(head))), NO_TABLET.search(head)
+    form = other[0].casefold() if other else "" if unit in SWALLOWED_UNITS else unit
     bare = _without_form(named) if head == line else bare_name(head)
     return much, NO_TABLET.sub("", bare, 1).strip(", ") or head, form or ""
 
@@ -302,7 +302,10 @@ def _without(text: str, found: re.Match[str], start: int) -> str:
 def _is_small(number: str, unit: str) -> bool:
     with suppress(*INPUT_ERRORS):
         is_mass = re.fullmatch(MASSES, unit, re.IGNORECASE)
-        return bool(is_mass) or exact(number, "dose") <= _AT_ONCE_MAX[unit.lower() == "ml"]
+        return (
+            bool(is_mass)
+            or parse_exact_number(number, "dose") <= _AT_ONCE_MAX[unit.lower() == "ml"]
+        )
     return False
 
 

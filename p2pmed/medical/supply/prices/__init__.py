@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import GOODS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import GOODS_DEVICE_ROLES, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.prices.history import PRICES_SET, has_price_from, price_at
@@ -51,7 +51,7 @@ __all__ = [
     "unit_gtin",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="price",
@@ -59,7 +59,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.prices.service:Prices",
     attribute="prices",
     public=True,
-    places=GOODS,
+    places=GOODS_DEVICE_ROLES,
     kinds=("p2pmed.medical.supply.prices.rules",),
     views=("p2pmed.medical.supply.prices.history:PRICES_SET",),
     pages=("p2pmed.medical.supply.prices.pages:add_prices",),

@@ -10,7 +10,7 @@ from p2pmed.app.web.pages.rights import is_of_here, may_write, members_with
 from p2pmed.functions.columns import money_text
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.catalogue import ConceptRow
-from p2pmed.medical.pages.form_page import Fields
+from p2pmed.medical.pages.form_page import TypedFormFields
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import (
     ButtonResult,
@@ -86,7 +86,7 @@ async def _set(site: Site, typed: StoreroomForm) -> ButtonResult:
     test = node.codes.catalogue().named(name, _SERVICES)
     if test and not node.medicines.row_of(name):
         code = FEE_CODE if _is_fee(test) else _test_price(site, test, name)[0]
-        typed = Fields(typed, medicine=unit_gtin(code))
+        typed = TypedFormFields(typed, medicine=unit_gtin(code))
     return await OperationButton("price.set").press(site, typed)
 
 

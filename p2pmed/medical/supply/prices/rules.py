@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import Family, transaction, well_formed
 from p2pmed.kinds.entry_ids import EntryId, UndoneEntryId
 from p2pmed.kinds.fields import (
@@ -35,7 +35,7 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.successors import acts_as_device
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 PRICES_MAX: Final = 500
 """In one transaction."""
@@ -260,7 +260,7 @@ def _loose_rows(view: Readable, codes: Iterable[str]) -> list[_LooseRow]:
 
 def unit_gtin(code: str) -> str:
     """The key in ``price.list`` of one unit of a medicine: a GTIN of GS1's range for local use."""
-    first = f"029{int.from_bytes(digest('stock', code.encode()), 'big') % 10**10:010}"
+    first = f"029{int.from_bytes(labelled_digest('stock', code.encode()), 'big') % 10**10:010}"
     return first + gtin_check_digit(first)
 
 
@@ -364,7 +364,7 @@ def _before_paid(body: PaidPrice, state: Readable) -> tuple[bytes, ...]:
     _check_paid,
     follows=_before_paid,
     roles=CARE_ROLES | OVERSEER_ROLES | role_texts(Role.MANUFACTURER),
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _paid(act: Act[PaidPrice], view: View) -> None:
     """Refused `not_the_party` where somebody else has said what was paid."""

@@ -8,7 +8,7 @@ from typing import Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.answers import Written
-from p2pmed.functions.as_of import OWN, AsOf
+from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.columns import (
     column_lines,
     device_text,
@@ -19,14 +19,14 @@ from p2pmed.functions.columns import (
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import in_transactions, write_table
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, STOCK_ROLES
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.sheet_tables import LIST_CHARS_MAX
 from p2pmed.functions.table_files import IgnoredContent, left_out_lines
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.countries import country_of
-from p2pmed.medical.supply.drugs import look_up_pack, pack_thing, pedigree, read_code
+from p2pmed.medical.supply.drugs import look_up_pack, pack_thing, parse_scanned_pack, pedigree
 from p2pmed.medical.supply.medicines import (
     ROWS_MAX,
     Medicine,
@@ -71,8 +71,8 @@ from p2pmed.medical.supply.prices.rules import (
 from p2pmed.medical.supply.prices.services import FEE_CODE, service_code
 from p2pmed.medical.supply.prices.table_file import SHEET, loose_gtin, named_in, read_prices
 from p2pmed.medical.supply.products import product_of
-from p2pmed.mesh.membership import MEMBERS
-from p2pmed.mesh.questions import Lookup
+from p2pmed.mesh.membership import MEMBER_TABLE
+from p2pmed.mesh.questions import QuestionState
 from p2pmed.sentences import say, say_amount, say_check, say_count
 from p2pmed.values import Moment, Value, replace
 from p2pmed.wire.codec import Wire
@@ -167,17 +167,17 @@ class Chain(Value, kw_only=True):
     serial: str
     links: tuple[Link, ...]
     record_incomplete: bool = False
-    as_of: AsOf = OWN
+    as_of: AsOf = AS_OF_OWN_VIEW
     """Whose word this is, and of which date."""
 
 
 def prices_shown(desk: Desk, gtin: str, serial: str = "") -> Thing:
     """A pack's prices as the county is asked about them."""
-    code = read_code(desk, gtin, serial=serial, needed=("serial",))
+    code = parse_scanned_pack(desk, gtin, serial=serial, needed=("serial",))
     return replace(pack_thing(desk, code), topic="prices")
 
 
-def look_up_prices(lookup: Lookup, arguments: Sequence[bytes]) -> None:
+def look_up_prices(lookup: QuestionState, arguments: Sequence[bytes]) -> None:
     """At a county: a pack by GTIN and serial, and what was paid at each of its steps."""
     look_up_pack(lookup, arguments)
     gtin, serial = (each.decode() for each in arguments)
@@ -296,7 +296,7 @@ class Prices:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(ADMINISTRATOR, example="prices.csv", words=_published)
+    @act(ADMIN_ROLES, example="prices.csv", words=_published)
     async def publish(
         self,
         table: Annotated[
@@ -314,7 +314,7 @@ class Prices:
         For a medicine of the list in place of a GTIN, it is the price of one tablet or other unit,
         or of as many as the column ``per_units`` says.
         """
-        paths = [row.place.split("/") for _, row in MEMBERS.scan(self._desk.state())]
+        paths = [row.place.split("/") for _, row in MEMBER_TABLE.scan(self._desk.state())]
         places = {"/".join(parts[:end]) for parts in paths for end in range(len(parts) + 1)}
         self._desk.days.must_be_sure()
         products = decided()
@@ -361,7 +361,7 @@ class Prices:
             *shared_answers.bodies_of(self._desk, products.answers),
         ]
 
-    @act(ADMINISTRATOR, example=f"{PACK} 250.00", does="Save", words=_set_lines)
+    @act(ADMIN_ROLES, example=f"{PACK} 250.00", does="Save", words=_set_lines)
     async def set(
         self,
         medicine: Named,
@@ -458,7 +458,7 @@ class Prices:
 
         It holds for all packs of the product that came together.
         """
-        code = read_code(self._desk, gtin, serial=serial or "", needed=("serial",))
+        code = parse_scanned_pack(self._desk, gtin, serial=serial or "", needed=("serial",))
         steps = pedigree(self._desk.state(), code.gtin, code.serial)
         if not steps:
             raise NotFound("this pack is unknown here", hint="receive the pack into stock first")
@@ -480,7 +480,7 @@ class Prices:
         serial: Annotated[str, Says(help="the pack's serial number, unless the scan has it")] = "",
     ) -> Chain:
         """Show what a pack cost at each step from its maker to the patient."""
-        code = read_code(self._desk, gtin, serial=serial, needed=("serial",))
+        code = parse_scanned_pack(self._desk, gtin, serial=serial, needed=("serial",))
         with self._desk.asking.reading(prices_shown(self._desk, code.gtin, code.serial)) as as_of:
             steps = pedigree(self._desk.state(), code.gtin, code.serial)
             links = tuple(self._link(code.gtin, step) for step in steps)
@@ -505,7 +505,7 @@ class Prices:
                 "per",
                 "the number must be 1 or more, and can be used only for a medicine on the list",
             )
-        return read_code(self._desk, loose_gtin(row) if row else text).gtin, row
+        return parse_scanned_pack(self._desk, loose_gtin(row) if row else text).gtin, row
 
     def _listed(self, gtin: str, row: Medicine | None) -> ListPrice | LoosePrice | None:
         """Today's price of a pack, or of a named medicine."""

@@ -14,17 +14,17 @@ from p2pmed.errors import Denied, Invalid
 from p2pmed.functions.columns import DECIMALS
 from p2pmed.functions.desk import Days, Desk
 from p2pmed.functions.importing.cells import RowCells, read_each
-from p2pmed.functions.importing.column_mapping import TITLE, MappedSheet, Row
+from p2pmed.functions.importing.column_mapping import TITLE, MappedSheet, SheetRow
 from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
 from p2pmed.functions.table_files import IgnoredContent
-from p2pmed.functions.typed_lookups import calendar_day
+from p2pmed.functions.typed_lookups import parse_clinic_date
 from p2pmed.functions.typed_numbers import decimal_meanings
 from p2pmed.medical.supply.medicines import (
     NAME_CHARS_MAX,
     Medicine,
     must_be_of_its_form,
     refuse_unread_packs,
-    unit_in,
+    unit_in_medicine_name,
 )
 from p2pmed.medical.supply.medicines.formulary import MedicineIndex, without_twins
 from p2pmed.medical.supply.medicines.table_import.known_products import KnownProducts
@@ -73,7 +73,7 @@ def _must_set_prices(desk: Desk) -> None:
         )
 
 
-def _is_heading(table: MappedSheet, known: KnownProducts, row: Row) -> bool:
+def _is_heading(table: MappedSheet, known: KnownProducts, row: SheetRow) -> bool:
     """A section's title stands alone in its line, and names no product or strength."""
     own = (e for key, e in zip(table.keys, row.cells, strict=False) if not key.endswith("/all"))
     text, *others = [*dict.fromkeys(filter(None, own))] or [""]
@@ -128,7 +128,7 @@ def _fine_exponents(cells: Iterable[str]) -> set[int]:
 
 def _ask_about_repeats(table: MappedSheet) -> None:
     """Ask which price counts, if a product has several for one place and day."""
-    first, repeats = dict[tuple[str, ...], Row](), list[tuple[Row, str]]()
+    first, repeats = dict[tuple[str, ...], SheetRow](), list[tuple[SheetRow, str]]()
     for row in table.rows:
         earlier = first.setdefault(key := _priced(table, row), row)
         if key[0] and _per_unit(table, earlier) != _per_unit(table, row):
@@ -150,13 +150,13 @@ def _keep_one_price(table: MappedSheet, choose: Callable[[Iterable[Decimal]], De
     table.drop(lambda row: row.number in gone, say("you have left it out"))
 
 
-def _priced(table: MappedSheet, row: Row) -> tuple[str, ...]:
+def _priced(table: MappedSheet, row: SheetRow) -> tuple[str, ...]:
     """A line's product, place and first day."""
     product = table.cell(row, "gtin") or table.cell(row, "name").casefold()
     return product, table.cell(row, "place"), table.cell(row, "from")
 
 
-def _per_unit(table: MappedSheet, row: Row) -> object:
+def _per_unit(table: MappedSheet, row: SheetRow) -> object:
     """What a line's price is compared by: two packs of one product may cost the same a tablet."""
     cell, per = table.cell(row, "amount"), table.cell(row, "per_units") or "1"
     meant = decimal_meanings(cell)
@@ -188,7 +188,7 @@ def loose_gtin(row: Medicine) -> str:
 def named_in(listed: MedicineIndex, text: str, where: str) -> Medicine | None:
     """The medicine that ``text`` names in words. Raises ``Invalid`` if several fit."""
     named = without_twins(listed.meant(text)) if any(map(str.isalpha, text)) else []
-    named = [each for each in named if each.unit is unit_in(text)] or named
+    named = [each for each in named if each.unit is unit_in_medicine_name(text)] or named
     if len(named) == 1:
         must_be_of_its_form(text, named[0])
     if len(named) > 1:
@@ -266,8 +266,8 @@ def _medicine_of(listed: MedicineIndex, line: RowCells) -> Medicine | None:
 
 
 def _period(days: Days, line: RowCells) -> tuple[int, int]:
-    since = calendar_day(days, line["from"], "from") if line["from"] else days.this_day()
-    return since, calendar_day(days, line["until"], "until") + 1 if line["until"] else 0
+    since = parse_clinic_date(days, line["from"], "from") if line["from"] else days.this_day()
+    return since, parse_clinic_date(days, line["until"], "until") + 1 if line["until"] else 0
 
 
 def _exactly(line: RowCells, fine: Collection[int]) -> tuple[int, int]:

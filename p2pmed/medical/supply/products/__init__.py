@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import GOODS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import GOODS_DEVICE_ROLES, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.products.rows import (
@@ -27,7 +27,7 @@ if TYPE_CHECKING:  # what other functions may import
         keeping_of,
         product_of,
         products,
-        singular,
+        singular_unit,
     )
     from p2pmed.medical.supply.products.rules import DescribeProducts
     from p2pmed.medical.supply.products.stability import Band, Degrees, hundredths
@@ -50,10 +50,10 @@ __all__ = [
     "keeping_of",
     "product_of",
     "products",
-    "singular",
+    "singular_unit",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="product",
@@ -61,6 +61,6 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.products.service:Products",
     attribute="products",
     public=True,
-    places=GOODS,
+    places=GOODS_DEVICE_ROLES,
     kinds=("p2pmed.medical.supply.products.rules",),
 )

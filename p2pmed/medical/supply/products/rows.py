@@ -137,7 +137,7 @@ PRODUCTS: Final = _Products("product_of_gtin", ProductRow, b"gt", _is_own)
 """Key: GTIN (14)."""
 
 
-def singular(unit: str) -> str:
+def singular_unit(unit: str) -> str:
     """``tablet`` of ``tablets``, as people write a unit into a table."""
     word = re.fullmatch(r"(\w+(?:x|ch|ss))es|(\w+[^su])s", unit)
     return word[1] or word[2] if word else unit

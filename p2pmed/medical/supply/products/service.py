@@ -12,11 +12,11 @@ from p2pmed.functions.columns import column_lines, verdict_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import in_transactions, write_table
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.functions.sheet_tables import LIST_CHARS_MAX
 from p2pmed.functions.table_files import IgnoredContent, left_out_lines
 from p2pmed.kinds.roles import OVERSEER_ROLES, Role
-from p2pmed.medical.supply.products.rows import Product, makers_of, products, singular
+from p2pmed.medical.supply.products.rows import Product, makers_of, products, singular_unit
 from p2pmed.medical.supply.products.rules import PRODUCTS_MAX, DescribeProducts
 from p2pmed.medical.supply.products.stability import band_text
 from p2pmed.medical.supply.products.table_file import SHEET, read_products
@@ -78,7 +78,7 @@ def _listed(answer: Mapping[str, Any]) -> list[str]:
         (
             row["gtin"],
             row["name"],
-            say_count(row["units"], singular(row["unit"])),
+            say_count(row["units"], singular_unit(row["unit"])),
             join_sentences(" ", (*row["keeping"], *row["stability"])),
             say("outside the cold chain for {0}", say_count(row["outside_days"], "day"))
             if row["outside_days"]
@@ -101,7 +101,7 @@ class Products:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(ADMINISTRATOR, example="products.csv", words=_described)
+    @act(ADMIN_ROLES, example="products.csv", words=_described)
     async def publish(
         self,
         table: Annotated[

@@ -17,7 +17,7 @@ from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.kinds.fields import check_gtin
 from p2pmed.medical.countries import national_pack
-from p2pmed.medical.supply.products.rows import KEEPING, Product, keeping_of, singular
+from p2pmed.medical.supply.products.rows import KEEPING, Product, keeping_of, singular_unit
 from p2pmed.medical.supply.products.stability import read_bands
 from p2pmed.sentences import say
 from p2pmed.wire.keyboards import ascii_form
@@ -63,7 +63,7 @@ def _product(where: str, cells: RowCells, maker: str) -> Product:
     product = Product(
         gtin=gtin_in(cells["gtin"], where),
         name=" ".join(cells["name"].split()),
-        unit=singular(cells["unit"].lower()),
+        unit=singular_unit(cells["unit"].lower()),
         units=units,
         maker=cells["maker"] or maker,
         keeping=keeping_of(_keeping_words(cells["keeping"]), where),

@@ -9,16 +9,17 @@ Another function uses it so:
 
 * ``await record(desk, Asked(goods=..., quantity=..., source=..., target=...))`` writes one down and
   answers with what is left and what to look at. ``End(place, Kept.TEAM, "A")`` is an end.
-* ``moves_of(state, item=..., lot=..., quantity=..., source=..., target=..., reason=...)`` makes
-  the movements of a quantity, one for each gift in it.
+* ``moves_per_donation(state, item=..., lot=..., quantity=..., source=..., target=..., reason=...)``
+  makes the movements of a quantity, one for each gift in it.
 * ``StockMove(day=..., moves=..., told=(), first=False)`` is the transaction. To move goods together
   with a record, write both by one ``node.submit_all``; ``StockUndo(moved=id, reason=...)`` takes
   all of it back.
 * A type of its own can carry movements: its ``apply`` calls ``book``, its ``check`` ``keeps_all``.
-* ``balance``, ``shelves``, ``history`` and ``item_of`` ask the state; ``counted`` says a quantity
-  in the item's own words. A team spends only what was moved to it.
+* ``balance``, ``shelves``, ``stock_history`` and ``stock_item_of`` ask the state; ``counted`` says
+  a quantity in the item's own words. A team spends only what was moved to it.
 * ``usable_stock`` says what may be given today, and ``Orders`` what to order.
-* ``norm`` and ``norms_under`` have the numbers that an authority publishes, such as tolerances.
+* ``stock_norm_value`` and ``norms_under`` have the numbers that an authority publishes, such as
+  tolerances.
 
 ``rules.py`` has the types of transactions and their tables.
 """
@@ -27,8 +28,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import GOODS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import GOODS_DEVICE_ROLES, Function
 from p2pmed.functions.typed_lookups import own_place
 
 if TYPE_CHECKING:  # what other functions may import
@@ -39,8 +40,8 @@ if TYPE_CHECKING:  # what other functions may import
         is_held,
         kept_cold,
         lots_to_give,
-        unfit,
         which_lot,
+        why_lot_unfit,
     )
     from p2pmed.medical.supply.stockbook.count_rules import newest_count
     from p2pmed.medical.supply.stockbook.counts import (
@@ -90,7 +91,7 @@ if TYPE_CHECKING:  # what other functions may import
         ways_of,
     )
     from p2pmed.medical.supply.stockbook.lot_account import LotAccounts
-    from p2pmed.medical.supply.stockbook.lot_allocation import moves_of
+    from p2pmed.medical.supply.stockbook.lot_allocation import moves_per_donation
     from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER, lot_number
     from p2pmed.medical.supply.stockbook.lot_packs import LotPacks, item_meant, lot_item
     from p2pmed.medical.supply.stockbook.movement_entry import (
@@ -101,13 +102,18 @@ if TYPE_CHECKING:  # what other functions may import
         record,
         without_redating,
     )
-    from p2pmed.medical.supply.stockbook.norms import CLASSES, is_published, norm, norms_under
+    from p2pmed.medical.supply.stockbook.norms import (
+        CLASSES,
+        is_published,
+        norms_under,
+        stock_norm_value,
+    )
     from p2pmed.medical.supply.stockbook.orders import Orders
     from p2pmed.medical.supply.stockbook.own_packs import (
-        item_at,
         items_used_here,
         own_size,
         packs_named,
+        stock_item_at,
     )
     from p2pmed.medical.supply.stockbook.packs import in_lot_packs, name_item, pack_of
     from p2pmed.medical.supply.stockbook.patients import (
@@ -116,7 +122,7 @@ if TYPE_CHECKING:  # what other functions may import
         seal_for_place,
         sealed_patient,
     )
-    from p2pmed.medical.supply.stockbook.published_norms import write
+    from p2pmed.medical.supply.stockbook.published_norms import submit_stock_body
     from p2pmed.medical.supply.stockbook.quantities import (
         in_unit,
         is_pack_unit,
@@ -129,13 +135,13 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.stockbook.queries import (
         LotOnShelf,
         balance,
-        expiry_of,
-        history,
-        item_of,
         least_of,
         level_name,
+        lot_expiry_day,
         rows_by_item,
         shelves,
+        stock_history,
+        stock_item_of,
         stock_items,
     )
     from p2pmed.medical.supply.stockbook.reasons import (
@@ -154,11 +160,11 @@ if TYPE_CHECKING:  # what other functions may import
         wasted_rest,
     )
     from p2pmed.medical.supply.stockbook.rules import (
-        COUNTS,
-        KEEPERS,
         LOT_PACKS,
-        MOVED,
-        SHELF_ENDS,
+        SHELF_END_KINDS,
+        STOCK_BOOK_TABLE,
+        STOCK_COUNT_TABLE,
+        STOCK_KEEPER_ROLES,
         BookRow,
         Held,
         MovementEnd,
@@ -170,11 +176,11 @@ if TYPE_CHECKING:  # what other functions may import
         StockUndo,
         Unit,
         answers_for,
-        balances_at,
         book,
-        goods_key,
         keeps,
         keeps_all,
+        stock_balance_key,
+        stock_balances_at,
     )
     from p2pmed.medical.supply.stockbook.second_signer import Second, Signed, second_signed, who
     from p2pmed.medical.supply.stockbook.shelf_notes import (
@@ -186,7 +192,12 @@ if TYPE_CHECKING:  # what other functions may import
     )
     from p2pmed.medical.supply.stockbook.short_names import NAME_CHARS_MAX, shortened
     from p2pmed.medical.supply.stockbook.stock_answers import expiring_here
-    from p2pmed.medical.supply.stockbook.stock_lookup import Goods, end_text, find_end, find_goods
+    from p2pmed.medical.supply.stockbook.stock_lookup import (
+        ItemWithLot,
+        end_text,
+        find_end,
+        find_goods,
+    )
     from p2pmed.medical.supply.stockbook.undeducted_medicines import (
         SUPPLIED,
         copy_recorded,
@@ -222,14 +233,11 @@ __all__ = [
     "BOOK",
     "BROUGHT_ALONG",
     "CLASSES",
-    "COUNTS",
     "DISPENSE_TIMES",
     "DOSE_BYTES",
     "EXTRA_DOSE",
     "FUNCTION",
-    "KEEPERS",
     "LOT_PACKS",
-    "MOVED",
     "NAME_CHARS_MAX",
     "NO_NUMBER",
     "NO_STOCK",
@@ -237,14 +245,17 @@ __all__ = [
     "RARE",
     "REFUNDED",
     "SCANNED",
-    "SHELF_ENDS",
+    "SHELF_END_KINDS",
+    "STOCK_BOOK_TABLE",
+    "STOCK_COUNT_TABLE",
+    "STOCK_KEEPER_ROLES",
     "SUPPLIED",
     "UNBOOKED",
     "BookRow",
     "DispensedAt",
     "Dispensing",
-    "Goods",
     "Held",
+    "ItemWithLot",
     "LotAccounts",
     "LotOnShelf",
     "LotPacks",
@@ -275,7 +286,6 @@ __all__ = [
     "answers_for",
     "ask_about_amount",
     "balance",
-    "balances_at",
     "book",
     "bookings",
     "boxed_products",
@@ -291,15 +301,12 @@ __all__ = [
     "entries_of_lot",
     "entries_since",
     "expiring_here",
-    "expiry_of",
     "find_end",
     "find_goods",
     "first_days",
-    "goods_key",
     "had_before",
     "handed_at",
     "has_timed_counts",
-    "history",
     "in_lot_packs",
     "in_store",
     "in_unit",
@@ -308,9 +315,7 @@ __all__ = [
     "is_pack_unit",
     "is_published",
     "is_written_off",
-    "item_at",
     "item_meant",
-    "item_of",
     "items_used_here",
     "keeps",
     "keeps_all",
@@ -320,6 +325,7 @@ __all__ = [
     "last_days",
     "least_of",
     "level_name",
+    "lot_expiry_day",
     "lot_item",
     "lot_number",
     "lots_after",
@@ -330,13 +336,12 @@ __all__ = [
     "measures",
     "medicine_changes",
     "moved_lines",
-    "moves_of",
     "moves_of_gift",
     "moves_of_lot",
+    "moves_per_donation",
     "name_item",
     "new_rest",
     "newest_count",
-    "norm",
     "norms_under",
     "notes_for",
     "notify_new_readers",
@@ -367,28 +372,34 @@ __all__ = [
     "shelves",
     "shelves_now",
     "shortened",
+    "stock_balance_key",
+    "stock_balances_at",
     "stock_changes",
+    "stock_history",
+    "stock_item_at",
+    "stock_item_of",
     "stock_items",
+    "stock_norm_value",
     "stock_quantity_text",
+    "submit_stock_body",
     "supplied_row",
     "times_by_item",
     "to_undo",
     "unbooked",
     "unbooked_moves",
-    "unfit",
     "usable_stock",
     "warm_percent",
     "wasted_rest",
     "ways_of",
     "which_lot",
     "who",
+    "why_lot_unfit",
     "with_joined",
     "without_opened",
     "without_redating",
-    "write",
 ]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="stock",
@@ -397,7 +408,7 @@ FUNCTION: Final = Function(
     attribute="stockbook",
     aliases=("stock",),
     public=True,
-    places=GOODS,
+    places=GOODS_DEVICE_ROLES,
     context="records",
     needs=("medicines",),
     kinds=(

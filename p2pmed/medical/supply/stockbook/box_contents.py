@@ -10,8 +10,8 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.supply.medicines import Medicine
 from p2pmed.medical.supply.medicines import Unit as MedicineUnit
-from p2pmed.medical.supply.stockbook.own_packs import item_at, own_size, with_packs
-from p2pmed.medical.supply.stockbook.published_norms import write
+from p2pmed.medical.supply.stockbook.own_packs import own_size, stock_item_at, with_packs
+from p2pmed.medical.supply.stockbook.published_norms import submit_stock_body
 from p2pmed.medical.supply.stockbook.rules import Unit
 from p2pmed.sentences import say
 
@@ -54,7 +54,7 @@ def read_box(desk: Desk, text: str, row: Medicine | None, *, is_box: bool) -> Un
 
 async def name_vials(desk: Desk, code: str, contents: UnitsInBox) -> None:
     """Let a liquid that came in boxes of vials be counted and sold by the vial too."""
-    item = item_at(desk, code)
+    item = stock_item_at(desk, code)
     if item and contents.vial not in (0, own_size(desk, code, "vial")):
         packs = Unit("vial", "vials", contents.vial), Unit("box", "boxes", contents.units)
-        await write(desk, with_packs(item, packs))
+        await submit_stock_body(desk, with_packs(item, packs))

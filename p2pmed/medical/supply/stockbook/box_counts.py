@@ -11,7 +11,7 @@ from p2pmed.functions.function import Says
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.counts import timed
 from p2pmed.medical.supply.stockbook.current_shelf import shelves_now
-from p2pmed.medical.supply.stockbook.lot_allocation import moves_of
+from p2pmed.medical.supply.stockbook.lot_allocation import moves_per_donation
 from p2pmed.medical.supply.stockbook.queries import LotOnShelf
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import Counted, MovementEnd, MovementEndKind, StockCount
@@ -102,7 +102,7 @@ class PackLoss:
                 await self._desk.submit(self._count(lot, found, missing - found))
 
     def _count(self, lot: LotOnShelf, found: int, missing: int) -> StockCount:
-        moves = moves_of(
+        moves = moves_per_donation(
             self._desk.state(),
             item=lot.item,
             lot=lot.lot,

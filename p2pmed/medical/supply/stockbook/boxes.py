@@ -39,7 +39,7 @@ def boxed_products(desk: Desk, place: str, gtins: Iterable[str]) -> dict[str, Bo
     from p2pmed.medical.supply.medicines import is_counted_in, is_word_of, units_in_pack
     from p2pmed.medical.supply.medicines.formulary import medicines_at
     from p2pmed.medical.supply.products import product_of
-    from p2pmed.medical.supply.stockbook.queries import item_of
+    from p2pmed.medical.supply.stockbook.queries import stock_item_of
 
     state, found, wanted = desk.state(), dict[str, BoxedProduct](), {*gtins}
     rows = medicines_at(state, place).values() if wanted else ()
@@ -47,7 +47,7 @@ def boxed_products(desk: Desk, place: str, gtins: Iterable[str]) -> dict[str, Bo
         for gtin in (e for e in row.gtins if e in wanted and not is_device(state, e)):
             product = product_of(state, gtin)
             is_alike = product is None or is_word_of(product.unit or row.unit, row.unit)
-            is_countable = is_alike and is_counted_in(item_of(state, row.code), row.unit)
+            is_countable = is_alike and is_counted_in(stock_item_of(state, row.code), row.unit)
             units = units_in_pack(desk, gtin, place) if is_countable else 0
             found.setdefault(gtin, BoxedProduct(row.code, units, is_countable))
     return found

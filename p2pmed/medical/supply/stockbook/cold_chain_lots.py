@@ -17,9 +17,9 @@ from p2pmed.medical.supply.stockbook.current_shelf import lots_at, lots_on
 from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, warm_percent
 from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
 from p2pmed.medical.supply.stockbook.movement_effects import passed
-from p2pmed.medical.supply.stockbook.queries import expiry_of, history, shelves
-from p2pmed.medical.supply.stockbook.rules import SHELF_ENDS, MovementEnd, MovementEndKind
-from p2pmed.medical.supply.stockbook.stock_lookup import Goods as Typed
+from p2pmed.medical.supply.stockbook.queries import lot_expiry_day, shelves, stock_history
+from p2pmed.medical.supply.stockbook.rules import SHELF_END_KINDS, MovementEnd, MovementEndKind
+from p2pmed.medical.supply.stockbook.stock_lookup import ItemWithLot as Typed
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
 from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import error_text, say, say_check
@@ -49,7 +49,7 @@ def _on_the_way(desk: Desk, place: str, first: int, last: int) -> dict[Goods, Be
     """Items and lots that had been sent here by the last day, and not come before the first."""
     state, way = desk.state(), MovementEnd(place=place, kind=MovementEndKind.WAY)
     awaited = {(each.item, each.lot) for each in shelves(state, place) if each.end == way}
-    for _, row in history(state, place, first):
+    for _, row in stock_history(state, place, first):
         awaited |= {(e.item, e.lot) for e in row.moves if e.source == way and not row.undone}
     return {
         (item, lot): (first, last)
@@ -64,8 +64,8 @@ def _lay(desk: Desk, place: str, first: int, last: int) -> dict[Goods, Between]:
     before, after, days = Counter[Goods](), Counter[Goods](), dict[Goods, list[int]]()
     state = desk.state()
     for each in shelves(state, place):
-        before[each.item, each.lot] += each.quantity if each.end.kind in SHELF_ENDS else 0
-    for _, row in history(state, place, first):
+        before[each.item, each.lot] += each.quantity if each.end.kind in SHELF_END_KINDS else 0
+    for _, row in stock_history(state, place, first):
         for move in () if row.undone else row.moves:
             goods, (came, went) = (move.item, move.lot), passed(move, place)
             if came and not went and move.source.kind is MovementEndKind.LOSS:
@@ -102,7 +102,7 @@ def is_held(desk: Desk, code: str, lot: str, place: str, recalls: Recalls | None
     return ""
 
 
-def unfit(desk: Desk, code: str, lot: str, day: int | None = None) -> str:
+def why_lot_unfit(desk: Desk, code: str, lot: str, day: int | None = None) -> str:
     """Why a lot that lies here should not be used on ``day``, or today; empty if it may be."""
     if held := is_held(desk, code, lot, store_place(desk)):
         return error_text(say_check("This lot is set aside ({0}): do not use it.", say(held)))
@@ -117,7 +117,7 @@ def unfit(desk: Desk, code: str, lot: str, day: int | None = None) -> str:
 
 def _last_day(desk: Desk, code: str, lot: str) -> int:
     """A lot's expiry date by the book, or else by its scanned boxes; 0 if it has none."""
-    if booked := expiry_of(desk.state(), code, lot):
+    if booked := lot_expiry_day(desk.state(), code, lot):
         return booked
     boxes = boxed_lots(desk, store_place(desk), code).get((code, lot), ()) if lot else ()
     return min((each.expiry for each in boxes), default=0)
@@ -130,7 +130,7 @@ def lots_to_give(desk: Desk, code: str, typed: str = "") -> list[str]:
     store = MovementEnd(place=store_place(desk), kind=MovementEndKind.STORE)
     left = [name for name, each in lots_at(desk, store, code).items() if each.is_left]
     lots = _in_order(desk, code, left or lots_on(desk, store, code), store.place)
-    return [each for each in lots if not unfit(desk, code, each)] or lots[:1]
+    return [each for each in lots if not why_lot_unfit(desk, code, each)] or lots[:1]
 
 
 def _in_order(desk: Desk, code: str, lots: list[str], place: str) -> list[str]:
@@ -155,7 +155,7 @@ def _only_lot(desk: Desk, goods: Typed, source: MovementEnd) -> str:
     lots = lots_on(desk, source, goods.code)
     if len(lots) > 1:
         first = _in_order(desk, goods.code, lots, source.place)
-        usable = [lot for lot in first if not unfit(desk, goods.code, lot)]
+        usable = [lot for lot in first if not why_lot_unfit(desk, goods.code, lot)]
         raise Invalid.of(
             "lot",
             "which one? There are {0}",

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId
 from p2pmed.kinds.fields import CodeText, Day
@@ -17,8 +17,8 @@ from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.stockbook.rules import (
-    KEEPERS,
-    MOVED,
+    STOCK_BOOK_TABLE,
+    STOCK_KEEPER_ROLES,
     AnyLot,
     Hlc,
     MovementEnd,
@@ -27,10 +27,10 @@ from p2pmed.medical.supply.stockbook.rules import (
     book,
     book_count,
     check_count,
-    goods_key,
     keeps,
     keeps_all,
     line_id,
+    stock_balance_key,
     take_back,
 )
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
@@ -71,17 +71,21 @@ class _Settled(NewestWinsRow):
 
 LOT_COUNTS: Final = Table("stock_lot_count", LotCount, b"kC")
 """Key: as a balance, with the count's id in place of the gift."""
-SETTLED: Final = Table("stock_settled", _Settled, b"kS")
+SETTLED_COUNT_TABLE: Final = Table("stock_settled", _Settled, b"kS")
 """Key: as ``LOT_COUNTS``."""
-_transaction: Final = Family(roles=KEEPERS, since=11, traits=(EffectOnReads.ADDS,))
+_transaction: Final = Family(roles=STOCK_KEEPER_ROLES, since=11, traits=(EffectOnReads.ADDS,))
 
 
 def newest_count(state: Readable, shelf: MovementEnd, item: str, lot: str) -> LotCount | None:
     """The latest timed count of a lot that was not taken back."""
-    counts = (row for _, row in LOT_COUNTS.scan(state, goods_key(shelf, item, lot)))
+    counts = (row for _, row in LOT_COUNTS.scan(state, stock_balance_key(shelf, item, lot)))
     for each in sorted(counts, key=lambda each: (each.moment, each.id), reverse=True):
-        entry = MOVED.get(state, each.id)
-        if entry and not entry.undone and not MOVED.get(state, line_id(each.id, item, lot)):
+        entry = STOCK_BOOK_TABLE.get(state, each.id)
+        if (
+            entry
+            and not entry.undone
+            and not STOCK_BOOK_TABLE.get(state, line_id(each.id, item, lot))
+        ):
             return each
     return None
 
@@ -93,7 +97,7 @@ def newest_count(state: Readable, shelf: MovementEnd, item: str, lot: str) -> Lo
     version=2,
     ordered=False,
     prunable=True,
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _count(act: Act[TimedCount], view: View) -> None:
     """As version 1, and it keeps each number with its time."""
@@ -102,7 +106,7 @@ def _count(act: Act[TimedCount], view: View) -> None:
     moment = min(body.moment or entry.envelope.hlc, entry.envelope.hlc)
     for each in body.counted:
         row = LotCount(entry.id, body.day, moment, each.quantity)
-        LOT_COUNTS.put(view, row, goods_key(body.at, each.item, each.lot, entry.id))
+        LOT_COUNTS.put(view, row, stock_balance_key(body.at, each.item, each.lot, entry.id))
 
 
 def _check_settle(act: Act[StockSettle], view: View) -> Checked:
@@ -114,18 +118,25 @@ def _check_settle(act: Act[StockSettle], view: View) -> Checked:
 
 
 @_transaction(
-    "stock.settle", StockSettle, _check_settle, ordered=False, prunable=True, concerns=INVOLVED
+    "stock.settle",
+    StockSettle,
+    _check_settle,
+    ordered=False,
+    prunable=True,
+    concerns=CONCERNS_INVOLVED,
 )
 def _settle(act: Act[StockSettle], view: View) -> None:
     """Refused `not_the_party` unless the author answers for the shelf. Of several for one count and
     lot, the newest holds.
     """
     body, entry = act.body, act.entry
-    key = goods_key(body.at, body.item, body.lot, body.count)
+    key = stock_balance_key(body.at, body.item, body.lot, body.count)
     book(act, view, body.moves, body.day)
-    rows = filter(None, (SETTLED.get(view, key), _Settled(hlc=entry.envelope.hlc, id=entry.id)))
+    rows = filter(
+        None, (SETTLED_COUNT_TABLE.get(view, key), _Settled(hlc=entry.envelope.hlc, id=entry.id))
+    )
     *older, newest = sorted(rows, key=lambda each: (each.hlc, each.id))
-    SETTLED.put(view, newest, key)
+    SETTLED_COUNT_TABLE.put(view, newest, key)
     for each in older:
         take_back(view, each.id, by=each.id)  # its own id is the same in any order
 

@@ -17,16 +17,16 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.count_rules import (
     LOT_COUNTS,
-    SETTLED,
+    SETTLED_COUNT_TABLE,
     LotCount,
     StockSettle,
     newest_count,
 )
-from p2pmed.medical.supply.stockbook.lot_allocation import moves_of
+from p2pmed.medical.supply.stockbook.lot_allocation import moves_per_donation
 from p2pmed.medical.supply.stockbook.reasons import IN_PACKS, MovementReason
 from p2pmed.medical.supply.stockbook.rules import (
-    COUNTS,
-    MOVED,
+    STOCK_BOOK_TABLE,
+    STOCK_COUNT_TABLE,
     Counted,
     Hlc,
     MovementEnd,
@@ -34,9 +34,9 @@ from p2pmed.medical.supply.stockbook.rules import (
     StockCount,
     StockMovement,
     TimedCount,
-    goods_key,
     lot_balance,
     read_goods,
+    stock_balance_key,
 )
 from p2pmed.medical.supply.stockbook.views import changes_after
 from p2pmed.wire import codec
@@ -105,7 +105,7 @@ def timed(
 
 def _below_zero(state: Readable, goods: LotAt, count: LotCount) -> int:
     """How much had been given by name from a lot's boxes when it was counted."""
-    entry = MOVED.get(state, count.id) if count.id and not count.quantity else None
+    entry = STOCK_BOOK_TABLE.get(state, count.id) if count.id and not count.quantity else None
     marks = (each for each in (entry.moves if entry else ()) if each.reason == IN_PACKS)
     return sum(each.quantity for each in marks if (each.item, each.lot) == goods[1:])
 
@@ -114,9 +114,9 @@ def book_by(
     desk: Desk, goods: LotAt, count: LotCount, waiting: Iterable[WaitingMove]
 ) -> int | None:
     """The balance that the book must have by a count; ``None`` if a time is not known here."""
-    state, key = desk.state(), goods_key(*goods)
+    state, key = desk.state(), stock_balance_key(*goods)
     total = count.quantity - _below_zero(state, goods, count)
-    differences = {row.id for _, row in SETTLED.scan(state, key)}
+    differences = {row.id for _, row in SETTLED_COUNT_TABLE.scan(state, key)}
     for entry, number, change in changes_after(desk, key, count.day, count.moment):
         if number:
             if (dispensed := handed_at(desk, number)) is None:
@@ -144,7 +144,9 @@ def by_lot(waiting: Iterable[WaitingMove]) -> defaultdict[LotAt, list[WaitingMov
 def _counted_lots(desk: Desk, item: str = "") -> Iterator[tuple[LotAt, int]]:
     """This place's lots whose last count is timed, each with its day. Others keep their amounts."""
     state, place = desk.state(), f"{store_place(desk)}\0".encode()
-    for key, last in (each for each in COUNTS.scan(state, place) if item.encode() in each[0]):
+    for key, last in (
+        each for each in STOCK_COUNT_TABLE.scan(state, place) if item.encode() in each[0]
+    ):
         goods = read_goods(place + key)[:3]
         if item in ("", goods[1]) and LOT_COUNTS.get(state, place, key, last.id):
             yield goods, last.day
@@ -164,7 +166,7 @@ def _excess(desk: Desk, goods: LotAt, waiting: Sequence[WaitingMove]) -> dict[Lo
     """What the book has too much of one lot, by the count whose settlement must change."""
     state = desk.state()
     if (count := newest_count(state, *goods)) is None:  # all were taken back
-        counts = LOT_COUNTS.scan(state, goods_key(*goods))
+        counts = LOT_COUNTS.scan(state, stock_balance_key(*goods))
         return {each: _settled(state, goods, each) for _, each in counts}
     due = book_by(desk, goods, count, waiting)
     return {} if due is None else {count: lot_balance(state, *goods) - due}
@@ -172,8 +174,8 @@ def _excess(desk: Desk, goods: LotAt, waiting: Sequence[WaitingMove]) -> dict[Lo
 
 def _settled(state: Readable, goods: LotAt, count: LotCount) -> int:
     """What a count's settlement has added to the shelf."""
-    newest = SETTLED.get(state, goods_key(*goods, count.id))
-    row = MOVED.get(state, newest.id) if newest else None
+    newest = SETTLED_COUNT_TABLE.get(state, stock_balance_key(*goods, count.id))
+    row = STOCK_BOOK_TABLE.get(state, newest.id) if newest else None
     moves = row.moves if row and not row.undone else ()
     return sum(each.quantity if each.target == goods[0] else -each.quantity for each in moves)
 
@@ -200,11 +202,11 @@ def settlements(
 
 def _settlement(state: Readable, goods: LotAt, count: LotCount, change: int) -> StockSettle:
     """What a count has called used, as of gloves, is corrected as use and not as a loss."""
-    (shelf, item, lot), entry = goods, MOVED.get(state, count.id)
+    (shelf, item, lot), entry = goods, STOCK_BOOK_TABLE.get(state, count.id)
     is_use = entry and any(each.reason == MovementReason.USED for each in entry.moves)
     other = MovementEnd(shelf.place, MovementEndKind.PATIENT if is_use else MovementEndKind.LOSS)
     source, target = (other, shelf) if change > 0 else (shelf, other)
-    moves = moves_of(
+    moves = moves_per_donation(
         state,
         item=item,
         lot=lot,

@@ -37,9 +37,9 @@ from p2pmed.medical.supply.stockbook.lot_allocation import there
 from p2pmed.medical.supply.stockbook.queries import Box, LotOnShelf, balance, empty_shelf, shelves
 from p2pmed.medical.supply.stockbook.rests import rest_excess
 from p2pmed.medical.supply.stockbook.rules import (
-    COUNTS,
-    MOVED,
-    SHELF_ENDS,
+    SHELF_END_KINDS,
+    STOCK_BOOK_TABLE,
+    STOCK_COUNT_TABLE,
     AnyLot,
     BookRow,
     CountRow,
@@ -47,7 +47,7 @@ from p2pmed.medical.supply.stockbook.rules import (
     MovementEndKind,
     Quantity,
     StockMovement,
-    goods_key,
+    stock_balance_key,
 )
 from p2pmed.medical.supply.stockbook.views import (
     booked_twice,
@@ -60,7 +60,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import OptionalId, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 UNBOOKED: Final = LocalTable(b"med.out", erased="never")
 BACK: Final = LocalTable(b"med.back", erased="never")
@@ -126,7 +126,7 @@ def counted_ms(state: Readable, move: StockMovement) -> int:
 
 def _untimed_count(state: Readable, shelf: MovementEnd, item: str, lot: str) -> CountRow | None:
     """A lot's last count, if that is only a difference, as before edition 11."""
-    count = COUNTS.get(state, key := goods_key(shelf, item, lot))
+    count = STOCK_COUNT_TABLE.get(state, key := stock_balance_key(shelf, item, lot))
     return count if count and not LOT_COUNTS.get(state, key, count.id) else None
 
 
@@ -205,7 +205,7 @@ def _repeated_cancellations(desk: Desk, since: int, item: str) -> dict[bytes, Bo
         for key, number, code, lot in rows
         if firsts.setdefault((number, code, lot), key) != key or is_taken_back(number)
     )
-    return {key: row for key in repeated if (row := MOVED.get(desk.state(), key))}
+    return {key: row for key in repeated if (row := STOCK_BOOK_TABLE.get(desk.state(), key))}
 
 
 def returns(desk: Desk) -> list[tuple[bytes, Return]]:
@@ -217,7 +217,7 @@ def returns(desk: Desk) -> list[tuple[bytes, Return]]:
 
 def last_count(state: Readable, shelf: MovementEnd, item: str, lot: str) -> bytes:
     """The id of the newest count of a lot on a shelf; empty if it was never counted."""
-    count = COUNTS.get(state, goods_key(shelf, item, lot))
+    count = STOCK_COUNT_TABLE.get(state, stock_balance_key(shelf, item, lot))
     return count.id if count else b""
 
 
@@ -238,7 +238,7 @@ def _reversed(entry: BookRow) -> Iterator[WaitingMove]:
     for move in entry.moves:
         number = number_of(move)
         for end, quantity in ((move.source, -move.quantity), (move.target, move.quantity)):
-            if end.kind in SHELF_ENDS:
+            if end.kind in SHELF_END_KINDS:
                 goods = end, move.item, move.lot
                 yield WaitingMove(entry.day, goods, quantity, number, 0 if number else entry.hlc)
 
@@ -251,7 +251,7 @@ def _returned_entries(desk: Desk) -> dict[bytes, BookRow]:
 
 def to_undo(state: Readable, back: Return, entries: Iterable[bytes]) -> dict[bytes, BookRow]:
     """Those of a return's entries in the book whose goods the shelf's balance still lacks."""
-    rows = ((each, MOVED.get(state, each)) for each in entries)
+    rows = ((each, STOCK_BOOK_TABLE.get(state, each)) for each in entries)
     current = ((each, row) for each, row in rows if row and not row.undone)
     return {each: row for each, row in current if not back.is_counted(state, row.moves)}
 
@@ -274,7 +274,7 @@ def lots_at(desk: Desk, shelf: MovementEnd, item: str) -> dict[str, LotOnShelf]:
 
 def amount_on(desk: Desk, shelf: MovementEnd, item: str, lot: str) -> int:
     """How much of one lot lies on a shelf now, loose or in boxes."""
-    if shelf.kind not in SHELF_ENDS:
+    if shelf.kind not in SHELF_END_KINDS:
         return balance(desk.state(), shelf, item, lot)
     found = lots_at(desk, shelf, item).get(lot)
     return found.quantity + found.boxed if found else 0
@@ -333,7 +333,7 @@ def _boxed(
 
 def recount_key(count: bytes, shelf: MovementEnd, item: str, lot: str) -> bytes:
     """The key of the shared row which says that a count of a lot is in doubt."""
-    return RECOUNT + digest("name", goods_key(shelf, item, lot, count))
+    return RECOUNT + labelled_digest("name", stock_balance_key(shelf, item, lot, count))
 
 
 def lots_to_recount(desk: Desk, item: str = "") -> set[tuple[MovementEnd, str, str]]:

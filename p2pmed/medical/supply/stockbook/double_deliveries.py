@@ -9,20 +9,20 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import is_on_page
 from p2pmed.medical.record.access.shared_rows import SHARED_ROWS, share_row
 from p2pmed.medical.supply.drugs import pack_stays
-from p2pmed.medical.supply.medicines import compared_lot
+from p2pmed.medical.supply.medicines import normalised_lot
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.boxes import boxed_lots, boxed_products
 from p2pmed.medical.supply.stockbook.current_shelf import shelves_now
-from p2pmed.medical.supply.stockbook.lot_allocation import moves_of
+from p2pmed.medical.supply.stockbook.lot_allocation import moves_per_donation
 from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.medical.supply.stockbook.quantities import stock_quantity_text
-from p2pmed.medical.supply.stockbook.queries import LotOnShelf, item_of
+from p2pmed.medical.supply.stockbook.queries import LotOnShelf, stock_item_of
 from p2pmed.medical.supply.stockbook.reasons import SCANNED
 from p2pmed.medical.supply.stockbook.rules import MovementEnd, MovementEndKind, StockMove
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Value
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 APART_DAYS: Final = 14
 """The same lot after a longer time is a further delivery."""
@@ -44,10 +44,10 @@ class EnteredTwice(Value, kw_only=True):
 def entered_twice(desk: Desk, item: str = "") -> Iterator[EnteredTwice]:
     """Yield the lots that nobody has answered for, or counted since; of one medicine, or all."""
     place = store_place(desk)
-    if not (boxed := {(e, compared_lot(lot)) for e, lot in boxed_lots(desk, place, item)}):
+    if not (boxed := {(e, normalised_lot(lot)) for e, lot in boxed_lots(desk, place, item)}):
         return
     for lot in shelves_now(desk, place, item=item):
-        is_boxed = (lot.item, compared_lot(lot_number(lot.lot))) in boxed
+        is_boxed = (lot.item, normalised_lot(lot_number(lot.lot))) in boxed
         if is_boxed and lot.end.kind is MovementEndKind.STORE and (found := _doubt(desk, lot)):
             yield found
 
@@ -75,7 +75,7 @@ def _doubt(desk: Desk, lot: LotOnShelf) -> EnteredTwice | None:
     scanned, last = _scanned(desk, lot, day)
     if (units := min(typed, scanned) - joined) <= 0 or (lot.counted or 0) > max(day, last):
         return None
-    item = item_of(desk.state(), lot.item)
+    item = stock_item_of(desk.state(), lot.item)
     question = say(
         "Lot {0} of {1} was typed in, and its packs were scanned too. "
         "If that was one delivery, the stock has {2} too many.",
@@ -88,10 +88,10 @@ def _doubt(desk: Desk, lot: LotOnShelf) -> EnteredTwice | None:
 
 def _scanned(desk: Desk, lot: LotOnShelf, day: int) -> tuple[int, int]:
     """The units that were scanned in near a day, and the day of the last scan."""
-    number, place = compared_lot(lot_number(lot.lot)), lot.end.place
+    number, place = normalised_lot(lot_number(lot.lot)), lot.end.place
     stays = pack_stays(desk, day - APART_DAYS, place)
     near = [
-        e for e in stays if compared_lot(e.lot) == number and abs(e.stay.came - day) <= APART_DAYS
+        e for e in stays if normalised_lot(e.lot) == number and abs(e.stay.came - day) <= APART_DAYS
     ]
     products = boxed_products(desk, place, (each.gtin for each in near))
     own = [e for e in near if e.gtin in products and products[e.gtin].code == lot.item]
@@ -99,7 +99,7 @@ def _scanned(desk: Desk, lot: LotOnShelf, day: int) -> tuple[int, int]:
 
 
 def _key(lot: LotOnShelf, day: int) -> bytes:
-    return ANSWERED + digest("name", f"{lot.item}\0{lot.lot}\0{day}".encode())
+    return ANSWERED + labelled_digest("name", f"{lot.item}\0{lot.lot}\0{day}".encode())
 
 
 async def answer_twice(desk: Desk, twice: EnteredTwice, *, is_one: bool) -> None:
@@ -108,7 +108,7 @@ async def answer_twice(desk: Desk, twice: EnteredTwice, *, is_one: bool) -> None
     if not is_one:
         share_row(desk, _key(lot, twice.day), b"")
         return
-    moves = moves_of(
+    moves = moves_per_donation(
         desk.state(),
         item=lot.item,
         lot=lot.lot,

@@ -32,9 +32,13 @@ from p2pmed.medical.supply.stockbook.count_rules import newest_count
 from p2pmed.medical.supply.stockbook.counts import book_excess
 from p2pmed.medical.supply.stockbook.current_shelf import unbooked_moves
 from p2pmed.medical.supply.stockbook.movement_effects import CARRIED
-from p2pmed.medical.supply.stockbook.queries import expiry_of, item_of
+from p2pmed.medical.supply.stockbook.queries import lot_expiry_day, stock_item_of
 from p2pmed.medical.supply.stockbook.rests import rest_changes
-from p2pmed.medical.supply.stockbook.rules import SHELF_ENDS, MovementEndKind, balances_at
+from p2pmed.medical.supply.stockbook.rules import (
+    SHELF_END_KINDS,
+    MovementEndKind,
+    stock_balances_at,
+)
 from p2pmed.medical.supply.stockbook.views import first_days, joins_since, moves_since
 from p2pmed.mesh.colleagues import facility_places
 from p2pmed.values import Value, replace
@@ -253,7 +257,7 @@ def _by_code(named: Iterable[Named], last: int) -> tuple[dict[str, list[Change]]
 
 
 def _name(state: Readable, place: str, code: str) -> str:
-    item = item_of(state, code)
+    item = stock_item_of(state, code)
     if item is None and (row := medicines_at(state, place).get(code)):
         item = as_item(row)  # it has only come in scanned boxes
     return f"{item.name} ({item.units[0].one})" if item else code
@@ -306,7 +310,7 @@ def loose_changes(
         if (code, lot) not in lots:
             lots[code, lot] = (
                 _name(state, place, code),
-                expiry_of(state, code, lot),
+                lot_expiry_day(state, code, lot),
                 bool(is_held(desk, code, lot, place)),
             )
         name, expiry, barred = lots[code, lot]
@@ -327,8 +331,12 @@ def _joined_empty(desk: Desk, place: str) -> Iterator[tuple[str, tuple[str, int]
     state = desk.state()
     rows = medicines_at(state, place)
     for old, new in ((e.code, rows[joined_to(e)]) for e in rows.values() if joined_to(e) in rows):
-        held = (e for e in balances_at(state, place) if e.item == old and e.end.kind in SHELF_ENDS)
-        if is_counted_in(item_of(state, old), new.unit) and not any(e.quantity for e in held):
+        held = (
+            e
+            for e in stock_balances_at(state, place)
+            if e.item == old and e.end.kind in SHELF_END_KINDS
+        )
+        if is_counted_in(stock_item_of(state, old), new.unit) and not any(e.quantity for e in held):
             yield old, (stock_code(state, new), 1)
 
 

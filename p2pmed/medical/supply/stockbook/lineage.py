@@ -16,9 +16,9 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.coldchain import ColdItem, HoldRow, Stage, lot_holds, used_of
 from p2pmed.medical.supply.shops import facility_of
 from p2pmed.medical.supply.stockbook.movement_effects import passed
-from p2pmed.medical.supply.stockbook.queries import item_of
+from p2pmed.medical.supply.stockbook.queries import stock_item_of
 from p2pmed.medical.supply.stockbook.rules import (
-    SHELF_ENDS,
+    SHELF_END_KINDS,
     MovementEnd,
     MovementEndKind,
     StockMove,
@@ -106,7 +106,7 @@ def _deliveries(desk: Desk, item: ColdItem, place: str, last: int) -> list[_Deli
                     _Delivery(row.day, move.source.place, (name,)),
                 ]
             elif came and not went:
-                origin = move.source.place if move.source.kind in SHELF_ENDS else ""
+                origin = move.source.place if move.source.kind in SHELF_END_KINDS else ""
                 new = sent if move.source == way else [_Delivery(row.day, origin, ())]
                 new = [each._replace(entries=(*each.entries, name)) for each in new]
                 found = [*(found if lying > 0 else ()), *new]
@@ -131,7 +131,7 @@ def carried_holds(desk: Desk, item: ColdItem, place: str) -> Iterator[HoldRow]:
 
 def coded(state: Readable, code: str, lot: str) -> Iterator[ColdItem]:
     """A lot as the cold chain names it, by each GTIN of its item."""
-    item = item_of(state, code)
+    item = stock_item_of(state, code)
     for name in dict.fromkeys((code, *(item.gtins if item else ()))):
         digits = len(name) == GTIN_DIGITS and name.isascii() and name.isdecimal()
         if lot and digits and gtin_check_digit(name[:13]) == name[13]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.identity.release import version_order
-from p2pmed.medical.supply.stockbook.rules import COUNTS
+from p2pmed.medical.supply.stockbook.rules import STOCK_COUNT_TABLE
 from p2pmed.mesh.health import last_report
 from p2pmed.mesh.membership import all_revocations, is_distrusted, member, revocation_of
 
@@ -25,7 +25,7 @@ def may_lack_deductions(desk: NodeDesk, place: str) -> bool:
             continue
         revocation = desk.find(revocation_of(state, device))
         if revocation and () < (version_order(report.health.version) or ()) < BOOKS_AT_ONCE:
-            counts = COUNTS.scan(state, place.encode() + b"\0")
+            counts = STOCK_COUNT_TABLE.scan(state, place.encode() + b"\0")
             if all(row.hlc < revocation.envelope.hlc for _, row in counts):
                 return True
     return False

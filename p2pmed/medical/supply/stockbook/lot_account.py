@@ -11,9 +11,9 @@ from p2pmed.functions.typed_lookups import clinic_day_at, day_text
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.supply.drugs import (
     LOT_UNITS,
-    OPENED,
-    PARTS,
-    UNITS,
+    OPENED_PACK_TABLE,
+    PACK_PART_TABLE,
+    PACK_TABLE,
     LotAccount,
     PackState,
     SoldOnDay,
@@ -34,14 +34,14 @@ from p2pmed.medical.supply.stockbook.current_shelf import (
     unbooked_moves,
 )
 from p2pmed.medical.supply.stockbook.movement_effects import CARRIED, measured
-from p2pmed.medical.supply.stockbook.queries import item_of
+from p2pmed.medical.supply.stockbook.queries import stock_item_of
 from p2pmed.medical.supply.stockbook.reasons import REFUNDED
 from p2pmed.medical.supply.stockbook.rests import rest_changes
 from p2pmed.medical.supply.stockbook.rules import (
-    SHELF_ENDS,
+    SHELF_END_KINDS,
     MovementEndKind,
     StockMovement,
-    balances_at,
+    stock_balances_at,
 )
 from p2pmed.medical.supply.stockbook.views import entries_of_lot, is_dose, number_of
 
@@ -74,7 +74,7 @@ class LotAccounts:
         self._recalls, self._is_named = Recalls(desk), is_named
         self._waiting = dispensings(desk)
         self._back = {entry for _, row in returns(desk) for entry in row.entries}
-        booked = ((each.item, each.lot) for each in balances_at(self._state, self._place))
+        booked = ((each.item, each.lot) for each in stock_balances_at(self._state, self._place))
         given = ((row.item, part.lot) for _, row in self._waiting for part in row.parts)
         self.lots = [*dict.fromkeys((*booked, *given))]
         """Code and name of each lot that the stock book has had here."""
@@ -97,7 +97,7 @@ class LotAccounts:
         return tuple(_account(unit, some) for unit, some in by_unit.items())
 
     def _unit(self, code: str) -> str:
-        if item := item_of(self._state, code):
+        if item := stock_item_of(self._state, code):
             return item.units[0].one
         row = medicines_at(self._state, self._place).get(code)
         return row.unit.value if row else "piece"
@@ -105,7 +105,7 @@ class LotAccounts:
     def _loose(self, code: str, lot: str, named: Counter[tuple[int, int]]) -> Iterator[_Part]:
         unit = self._unit(code)
         for each in shelves_now(self._desk, self._place, item=code):
-            if each.lot == lot and each.end.kind in SHELF_ENDS:
+            if each.lot == lot and each.end.kind in SHELF_END_KINDS:
                 yield _Part(unit, "here", each.quantity - each.unpacked)
         for day, is_told, whole, quantity in self._given(code, lot):
             is_prescribed = not is_told and named[day, whole] > 0
@@ -154,12 +154,12 @@ class LotAccounts:
     def _of_pack(self, gtin: str, serial: str, size: int) -> Iterator[tuple[str, int, int]]:
         """Without a ``size`` it counts as one, which goes where its last part goes."""
         key = pack_key(gtin, serial)
-        row, opened = UNITS.get(self._state, key), OPENED.get(self._state, key)
+        row, opened = PACK_TABLE.get(self._state, key), OPENED_PACK_TABLE.get(self._state, key)
         if row is None or not self._was_here(gtin, serial, row.holder):
             return
         full = size or 1
         yield "came", full, 0
-        parts = [*PARTS.scan(self._state, key, b"\x00")] if size else []
+        parts = [*PACK_PART_TABLE.scan(self._state, key, b"\x00")] if size else []
         for entry, part in parts:
             yield self._dispensed_row(entry, part.quantity)
         left = opened.left if opened and size else full

@@ -10,7 +10,12 @@ from collections.abc import Iterable
 
 from p2pmed.kinds.fields import Day
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.supply.stockbook.rules import Held, MovementEnd, StockMovement, balances_at
+from p2pmed.medical.supply.stockbook.rules import (
+    Held,
+    MovementEnd,
+    StockMovement,
+    stock_balances_at,
+)
 
 
 def shares(held: Iterable[tuple[bytes, int]], wanted: int) -> dict[bytes, int]:
@@ -28,10 +33,12 @@ def shares(held: Iterable[tuple[bytes, int]], wanted: int) -> dict[bytes, int]:
 
 def there(state: Readable, end: MovementEnd, item: str) -> list[Held]:
     """What lies at one end of an item, by lot and gift."""
-    return [each for each in balances_at(state, end.place) if (each.end, each.item) == (end, item)]
+    return [
+        each for each in stock_balances_at(state, end.place) if (each.end, each.item) == (end, item)
+    ]
 
 
-def moves_of(
+def moves_per_donation(
     state: Readable,
     *,
     item: str,

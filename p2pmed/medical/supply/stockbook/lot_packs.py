@@ -17,7 +17,12 @@ from p2pmed.functions.importing.published_loads import in_transactions
 from p2pmed.medical.supply.shops import facility_of, store_place
 from p2pmed.medical.supply.stockbook.boxes import boxed_lots, boxed_products
 from p2pmed.medical.supply.stockbook.current_shelf import shelves_now, unbooked
-from p2pmed.medical.supply.stockbook.own_packs import has_own_packs, item_at, own_packs, with_packs
+from p2pmed.medical.supply.stockbook.own_packs import (
+    has_own_packs,
+    own_packs,
+    stock_item_at,
+    with_packs,
+)
 from p2pmed.medical.supply.stockbook.quantities import (
     pack_in,
     packs_and_singles,
@@ -28,7 +33,7 @@ from p2pmed.medical.supply.stockbook.rules import (
     LOT_PACKS,
     LOT_PACKS_MAX,
     MOVES_MAX,
-    SHELF_ENDS,
+    SHELF_END_KINDS,
     MovementEnd,
     MovementEndKind,
     PackedLot,
@@ -49,7 +54,7 @@ LotPacks: TypeAlias = Mapping[tuple[str, str], Sequence[Unit]]
 
 def lot_item(desk: Desk, code: str, lot: str, place: str = "") -> StockItem | None:
     """An item with the packs of one lot. A pack whose size is in doubt is left out."""
-    if (item := item_at(desk, code, place)) is None:
+    if (item := stock_item_at(desk, code, place)) is None:
         return None
     item = with_senders_packs(desk, item, [lot], place)
     found = ((e, _sizes(desk, item, e, lot, place or store_place(desk))) for e in item.units[1:])
@@ -106,7 +111,9 @@ def with_senders_packs(
 def packs_on_shelves(desk: Desk) -> LotPacks:
     """The certain packs of each lot that lies here."""
     lots = (
-        (e.item, e.lot) for e in shelves_now(desk, store_place(desk)) if e.end.kind in SHELF_ENDS
+        (e.item, e.lot)
+        for e in shelves_now(desk, store_place(desk))
+        if e.end.kind in SHELF_END_KINDS
     )
     return {each: item.units[1:] for each in lots if (item := lot_item(desk, *each))}
 
@@ -142,7 +149,7 @@ def _is_left(desk: Desk, code: str, lot: str) -> bool:
 
 
 def _packs_so_far(desk: Desk, code: str, lot: str) -> Iterator[Unit]:
-    if item := item_at(desk, code):
+    if item := stock_item_at(desk, code):
         for pack in item.units[1:]:
             sizes = _sizes(desk, item, pack, lot, store_place(desk))
             yield from (replace(pack, size=each) for each in sizes)

@@ -9,7 +9,7 @@ from aiohttp import web
 
 from p2pmed.functions.calendars import DAY_ZERO, month_days, month_of
 from p2pmed.functions.importing.vocabulary import vocabulary
-from p2pmed.functions.typed_lookups import calendar_day, day_text
+from p2pmed.functions.typed_lookups import day_text, parse_clinic_date
 from p2pmed.medical.pages.downloads import download
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.supply.medicines import with_container
@@ -22,7 +22,7 @@ async def month_file(site: Site, request: web.Request) -> web.StreamResponse:
     """Each item's figures in the month of the day ``?month=``, or in this one so far."""
     desk, typed = site.node.desk, request.query.get("month", "")
     days, language = desk.days, site.file_language(request)
-    day = DAY_ZERO + timedelta(calendar_day(days, typed, "date") if typed else days.this_day())
+    day = DAY_ZERO + timedelta(parse_clinic_date(days, typed, "date") if typed else days.this_day())
     span = month_days(*month_of(day, days.calendar), days.calendar)
     first, last = (span[0] - DAY_ZERO).days, min((span[1] - DAY_ZERO).days, days.this_day())
     await desk.catch_up()

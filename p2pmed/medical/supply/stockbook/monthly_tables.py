@@ -26,16 +26,16 @@ from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.roles import STOCK_ROLES
 from p2pmed.functions.sheet_tables import LIST_CHARS_MAX, Sheet
 from p2pmed.functions.table_files import IgnoredContent, left_out_lines
-from p2pmed.functions.typed_lookups import day_text, moment_ms, validated_body
+from p2pmed.functions.typed_lookups import day_text, parse_clinic_time, validated_body
 from p2pmed.functions.wide_parameters import TextOrDate
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import join_parts
-from p2pmed.medical.supply.medicines import compared_lot, may_say_packs
+from p2pmed.medical.supply.medicines import may_say_packs, normalised_lot
 from p2pmed.medical.supply.medicines.table_import.table_products import Decided, TableOf, decided
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.box_counts import Compared, WithPacks, compared_with
 from p2pmed.medical.supply.stockbook.box_history import contents_on, stays_by_lot
-from p2pmed.medical.supply.stockbook.cold_chain_lots import unfit
+from p2pmed.medical.supply.stockbook.cold_chain_lots import why_lot_unfit
 from p2pmed.medical.supply.stockbook.count_rules import LotCount, newest_count
 from p2pmed.medical.supply.stockbook.counts import book_by, by_lot, has_timed_counts, timed
 from p2pmed.medical.supply.stockbook.current_shelf import shelves_now, unbooked, unbooked_moves
@@ -44,12 +44,12 @@ from p2pmed.medical.supply.stockbook.far_counts import (
     ask_about_far_lots,
     is_far_from_book,
 )
-from p2pmed.medical.supply.stockbook.lot_allocation import moves_of, shares
+from p2pmed.medical.supply.stockbook.lot_allocation import moves_per_donation, shares
 from p2pmed.medical.supply.stockbook.lot_names import lot_apart, lot_number
 from p2pmed.medical.supply.stockbook.lot_packs import item_meant, lot_item
 from p2pmed.medical.supply.stockbook.movement_entry import ExpiryInDoubt, date_doubts, kept_apart
 from p2pmed.medical.supply.stockbook.quantities import packs_in, read_quantity, stock_quantity_text
-from p2pmed.medical.supply.stockbook.queries import LotOnShelf, expiry_of
+from p2pmed.medical.supply.stockbook.queries import LotOnShelf, lot_expiry_day
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import (
     QUANTITY_MAX,
@@ -60,8 +60,8 @@ from p2pmed.medical.supply.stockbook.rules import (
     StockItem,
     StockMove,
     StockMovement,
-    balances_at,
     lot_balance,
+    stock_balances_at,
 )
 from p2pmed.medical.supply.stockbook.sent_goods import came_without_note, on_its_way, was_sent
 from p2pmed.medical.supply.stockbook.table_lines import StockTableLine, StockTableLines, stock_sheet
@@ -197,7 +197,7 @@ class _Lots:
         return self._packed.get(goods) or lot_item(self._desk, *goods) or self.items[goods[0]]
 
     def _date(self, item: str, lot: str) -> int:
-        return self.dates.get((item, lot)) or expiry_of(self._desk.state(), item, lot)
+        return self.dates.get((item, lot)) or lot_expiry_day(self._desk.state(), item, lot)
 
     def _lot(self, line: StockTableLine) -> str:
         """The book keeps one date for a lot, so another date makes another lot."""
@@ -226,7 +226,7 @@ class _Lots:
             same = [lot for lot, quantity in coming.items() if quantity == line.quantity]
             return same[0] if len(same) == 1 and self.may_be_sent else None
         for lot in (*coming, *self.lying[code]):
-            is_named = compared_lot(lot_number(lot)) == compared_lot(line.number)
+            is_named = normalised_lot(lot_number(lot)) == normalised_lot(line.number)
             months = {day_text(e)[:7] for e in (self._date(code, lot), line.expiry) if e}
             if is_named and len(months) <= 1 and was_sent(self._desk, code, lot):
                 return lot
@@ -235,8 +235,8 @@ class _Lots:
     def _counted_lot(self, line: StockTableLine) -> str | None:
         """The lot in the store that a count's line means; ``None`` if it is a further one."""
         code, lying = line.item.item, self.lying[line.item.item]
-        wanted = compared_lot(line.number)
-        lots = [e for e in lying if not wanted or compared_lot(lot_number(e)) == wanted]
+        wanted = normalised_lot(line.number)
+        lots = [e for e in lying if not wanted or normalised_lot(lot_number(e)) == wanted]
         lots = [each for each in lots if self._date(code, each) == line.expiry] or lots
         if line.number in lying and (line.number in lots or not lots):
             return line.number
@@ -373,7 +373,7 @@ def _received(desk: Desk, lots: _Lots, goods: _Goods, note: str) -> Iterator[Sto
         (MovementEndKind.OUTSIDE, lots.amounts[goods] - sent),
     ):
         if quantity:
-            yield from moves_of(
+            yield from moves_per_donation(
                 desk.state(),
                 item=goods[0],
                 lot=goods[1],
@@ -390,7 +390,7 @@ def _received(desk: Desk, lots: _Lots, goods: _Goods, note: str) -> Iterator[Sto
 def _when_counted(desk: Desk, text: str) -> tuple[int, int]:
     """The day of a stock-take and its hybrid clock, which is 0 for now. A date means its end."""
     now, today = desk.now_ms(), desk.days.this_day()
-    at = moment_ms(desk.days, text, "counted", end_of_day=True) - 1 if text else now
+    at = parse_clinic_time(desk.days, text, "counted", end_of_day=True) - 1 if text else now
     if not 0 < at < desk.days.begins_ms(today + 1) and text:
         raise Invalid.of("counted", "the time of the count cannot be in the future")
     if at >= now:
@@ -435,7 +435,7 @@ def _counts(
         MovementEnd(place=lots.store.place, kind=MovementEndKind.LOSS),
         defaultdict[_Goods, Counter[bytes]](Counter),
     )
-    for each in balances_at(desk.state(), loss.place):
+    for each in stock_balances_at(desk.state(), loss.place):
         held[each.item, each.lot][each.gift] += each.quantity * (each.end == lots.store)
 
     def moves(goods: _Goods) -> Iterator[StockMovement]:
@@ -611,7 +611,7 @@ class MonthlyTables:
             items=len(lots.lines.new_items),
             lots=len(new),
             known=tuple(map(lots.named, known)),
-            unfit=tuple(lots.named(each) for each in lots.amounts if unfit(desk, *each)),
+            unfit=tuple(lots.named(each) for each in lots.amounts if why_lot_unfit(desk, *each)),
             left_out=left_out,
             warnings=apart,
         )

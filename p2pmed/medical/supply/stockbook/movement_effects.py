@@ -14,7 +14,7 @@ from p2pmed.medical.supply.stockbook.reasons import (
     SCANNED,
     MovementReason,
 )
-from p2pmed.medical.supply.stockbook.rules import SHELF_ENDS, MovementEndKind, StockMovement
+from p2pmed.medical.supply.stockbook.rules import SHELF_END_KINDS, MovementEndKind, StockMovement
 
 CARRIED: Final = "carried"
 """What was on the shelf already, in another book or under another code, and is now in this row."""
@@ -24,7 +24,7 @@ _MEASURE: Final = {MovementEndKind.PATIENT: "used", MovementEndKind.WASTE: "disc
 def passed(move: StockMovement, place: str) -> tuple[bool, bool]:
     """Whether goods came to a shelf of a place, and whether they left one."""
     came, went = (
-        end.place == place and end.kind in SHELF_ENDS for end in (move.target, move.source)
+        end.place == place and end.kind in SHELF_END_KINDS for end in (move.target, move.source)
     )
     return came, went
 

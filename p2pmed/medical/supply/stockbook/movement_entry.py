@@ -11,26 +11,26 @@ from p2pmed.functions.typed_lookups import day_text, validated_body
 from p2pmed.medical.fhir.display import parts
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.answers import Moved
-from p2pmed.medical.supply.stockbook.cold_chain_lots import unfit, which_lot
+from p2pmed.medical.supply.stockbook.cold_chain_lots import which_lot, why_lot_unfit
 from p2pmed.medical.supply.stockbook.current_shelf import amount_on
 from p2pmed.medical.supply.stockbook.formatters import end_name
 from p2pmed.medical.supply.stockbook.lineage import cite_deliveries, cite_new_date
-from p2pmed.medical.supply.stockbook.lot_allocation import moves_of
+from p2pmed.medical.supply.stockbook.lot_allocation import moves_per_donation
 from p2pmed.medical.supply.stockbook.lot_names import dated_lot, lot_apart
 from p2pmed.medical.supply.stockbook.patients import had_before, seal_for_place
-from p2pmed.medical.supply.stockbook.published_norms import write
+from p2pmed.medical.supply.stockbook.published_norms import submit_stock_body
 from p2pmed.medical.supply.stockbook.quantities import stock_quantity_text
-from p2pmed.medical.supply.stockbook.queries import balance, expiry_of
+from p2pmed.medical.supply.stockbook.queries import balance, lot_expiry_day
 from p2pmed.medical.supply.stockbook.reasons import MovementReason, usual_reason
 from p2pmed.medical.supply.stockbook.rules import (
-    SHELF_ENDS,
+    SHELF_END_KINDS,
     MovementEnd,
     MovementEndKind,
     StockItem,
     StockMove,
 )
 from p2pmed.medical.supply.stockbook.sent_goods import came_by_note, note_with
-from p2pmed.medical.supply.stockbook.stock_lookup import Goods, end_text
+from p2pmed.medical.supply.stockbook.stock_lookup import ItemWithLot, end_text
 from p2pmed.medical.supply.stockbook.unnumbered_goods import by_expiry
 from p2pmed.sentences import say, say_check
 from p2pmed.values import Redacted, replace
@@ -39,7 +39,7 @@ from p2pmed.values import Redacted, replace
 class MovementArguments(Redacted, kw_only=True):
     """What is to be written down."""
 
-    goods: Goods
+    goods: ItemWithLot
     quantity: int
     source: MovementEnd
     target: MovementEnd
@@ -76,7 +76,12 @@ def ask_if_too_many(desk: Desk, arguments: MovementArguments) -> None:
     """Raise ``Conflict`` before more leaves a shelf than it has: it may be a slip."""
     goods, shelf = arguments.goods, arguments.source
     is_fact = arguments.happened or arguments.day not in (None, desk.days.this_day())
-    if is_fact or arguments.patient or shelf.kind not in SHELF_ENDS or shelf == arguments.target:
+    if (
+        is_fact
+        or arguments.patient
+        or shelf.kind not in SHELF_END_KINDS
+        or shelf == arguments.target
+    ):
         return
     lots = by_expiry(desk, goods, shelf, is_for_use=True)
     there = (
@@ -100,26 +105,26 @@ def ask_about_amount(
         )
 
 
-def in_dated_lot(desk: Desk, goods: Goods) -> Goods:
+def in_dated_lot(desk: Desk, goods: ItemWithLot) -> ItemWithLot:
     """Assign a delivery to the lot that the stock book keeps apart for its expiry date, if any."""
     state, dated = desk.state(), dated_lot(goods.lot, goods.expiry)
-    is_other = goods.expiry not in (0, expiry_of(state, goods.code, goods.lot))
-    is_kept = is_other and expiry_of(state, goods.code, dated) == goods.expiry
+    is_other = goods.expiry not in (0, lot_expiry_day(state, goods.code, goods.lot))
+    is_kept = is_other and lot_expiry_day(state, goods.code, dated) == goods.expiry
     return replace(goods, lot=dated) if is_kept else goods
 
 
-def apart_by_date(desk: Desk, goods: Goods) -> Goods:
+def apart_by_date(desk: Desk, goods: ItemWithLot) -> ItemWithLot:
     """Give a delivery without a lot number a lot of its own, if earlier goods have another date."""
-    known = expiry_of(desk.state(), goods.code, "")
+    known = lot_expiry_day(desk.state(), goods.code, "")
     # New goods without a date must not be expired on arrival.
     is_other = goods.expiry != known if goods.expiry else known < desk.days.this_day()
     is_apart = known and is_other and not goods.lot
     return replace(goods, lot=dated_lot("", goods.expiry)) if is_apart else goods
 
 
-def without_redating(desk: Desk, goods: Goods) -> tuple[Goods, tuple[str, ...]]:
+def without_redating(desk: Desk, goods: ItemWithLot) -> tuple[ItemWithLot, tuple[str, ...]]:
     """Keep goods apart whose date is not their lot's, with a warning that says so."""
-    known = expiry_of(desk.state(), goods.code, goods.lot)
+    known = lot_expiry_day(desk.state(), goods.code, goods.lot)
     if not known or goods.expiry in (0, known):
         return goods, ()
     lot = lot_apart(goods.lot, goods.expiry)
@@ -137,8 +142,8 @@ def kept_apart(known: int, lot: str) -> str:
 
 
 def checked_dates(
-    desk: Desk, goods: Goods, day: int | None, *, sure: bool, is_fact: bool
-) -> tuple[Goods, tuple[str, ...]]:
+    desk: Desk, goods: ItemWithLot, day: int | None, *, sure: bool, is_fact: bool
+) -> tuple[ItemWithLot, tuple[str, ...]]:
     """A delivery's goods, and the warnings about their date. Raises ``ExpiryInDoubt``."""
     goods, apart = without_redating(desk, goods) if is_fact and not sure else (goods, ())
     doubts = tuple(_expiry_doubts(desk, goods, day))
@@ -148,10 +153,10 @@ def checked_dates(
     return goods, (*apart, *doubts)
 
 
-def _expiry_doubts(desk: Desk, goods: Goods, day: int | None) -> Iterator[str]:
+def _expiry_doubts(desk: Desk, goods: ItemWithLot, day: int | None) -> Iterator[str]:
     """What to look at before goods are received on a day. The book keeps one date for a lot."""
     state, store = desk.state(), MovementEnd(place=store_place(desk), kind=MovementEndKind.STORE)
-    known = expiry_of(state, goods.code, goods.lot)
+    known = lot_expiry_day(state, goods.code, goods.lot)
     is_shared = goods.lot or balance(state, store, goods.code, "") > 0
     day = desk.days.this_day() if day is None else day
     return date_doubts(known if is_shared else 0, goods.expiry, day, redates=True)
@@ -182,7 +187,7 @@ def _stated_expiry(desk: Desk, arguments: MovementArguments, lot: str) -> int:
     """A shipment states its lot's date, since its receiver gets no other movement of this place."""
     if arguments.goods.expiry or arguments.target.kind is not MovementEndKind.WAY:
         return arguments.goods.expiry
-    return expiry_of(desk.state(), arguments.goods.code, lot)
+    return lot_expiry_day(desk.state(), arguments.goods.code, lot)
 
 
 async def record(desk: Desk, arguments: MovementArguments) -> Moved:
@@ -212,8 +217,8 @@ async def record(desk: Desk, arguments: MovementArguments) -> Moved:
 async def _write_and_cite(desk: Desk, body: StockMove) -> Receipt:
     """Write a movement of one lot, and see that other places get what they need of it."""
     move = body.moves[0]
-    is_new_date = move.expiry not in (0, expiry_of(desk.state(), move.item, move.lot))
-    receipt = await write(desk, body)
+    is_new_date = move.expiry not in (0, lot_expiry_day(desk.state(), move.item, move.lot))
+    receipt = await submit_stock_body(desk, body)
     await cite_deliveries(desk, body)
     if is_new_date:
         await cite_new_date(desk, move, receipt.id)
@@ -263,7 +268,7 @@ def _written(desk: Desk, arguments: MovementArguments) -> StockMove:
     if arguments.day is not None and arguments.day > today:
         raise Invalid.of("day", "the date is in the future")
     lot = fit_lot(desk, arguments)
-    moves = moves_of(
+    moves = moves_per_donation(
         desk.state(),
         item=arguments.goods.code,
         lot=lot,
@@ -293,7 +298,7 @@ def _movement_result(desk: Desk, arguments: MovementArguments, receipt: Receipt)
     body = desk.body(entry) if (entry := desk.find(receipt.id)) else None
     lot = body.moves[0].lot if isinstance(body, StockMove) else goods.lot
     left = amount_on(desk, arguments.source, goods.code, lot)
-    shelf = arguments.source.kind in SHELF_ENDS
+    shelf = arguments.source.kind in SHELF_END_KINDS
     return Moved(
         receipt=receipt,
         item=goods.name,
@@ -322,7 +327,7 @@ def _lot(desk: Desk, arguments: MovementArguments) -> str:
 
 def _warnings(desk: Desk, arguments: MovementArguments, lot: str, left: int) -> Iterator[str]:
     at = end_name(end_text(arguments.source, store_place(desk)))
-    if left < 0 and arguments.source.kind in SHELF_ENDS:
+    if left < 0 and arguments.source.kind in SHELF_END_KINDS:
         more = stock_quantity_text(arguments.goods.item, -left)
         yield say(
             "This is {0} more than the stock book shows at {1}. Your entry is saved; count the "
@@ -356,4 +361,4 @@ def _unfit(desk: Desk, arguments: MovementArguments, lot: str) -> str:
         MovementEndKind.TEAM,
     )
     is_used |= bool(arguments.target.name)  # no hold follows them to an adopted village
-    return unfit(desk, arguments.goods.code, lot) if is_used else ""
+    return why_lot_unfit(desk, arguments.goods.code, lot) if is_used else ""

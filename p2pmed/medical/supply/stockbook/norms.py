@@ -70,7 +70,7 @@ def _start() -> Mapping[str, Norm]:
     return {each.name: each for each in read_norms(shipped_json(__package__, "norms.json")).norms}
 
 
-def norm(state: Readable, name: str) -> int:
+def stock_norm_value(state: Readable, name: str) -> int:
     """A number; 0 if there is none."""
     row = _NORMS.get(state, name.encode())
     known = row.norm if row else _start().get(name)

@@ -26,15 +26,15 @@ from p2pmed.functions.typed_lookups import day_text, validated_body
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.supply.medicines.table_import.table_products import Decided, TableOf, decided
 from p2pmed.medical.supply.shops import store_place
-from p2pmed.medical.supply.stockbook.lot_allocation import moves_of
+from p2pmed.medical.supply.stockbook.lot_allocation import moves_per_donation
 from p2pmed.medical.supply.stockbook.lot_names import DATED_NUMBER_MAX, dated_lot
 from p2pmed.medical.supply.stockbook.movement_entry import kept_apart
 from p2pmed.medical.supply.stockbook.own_packs import packs_before
 from p2pmed.medical.supply.stockbook.quantities import stock_quantity_text
-from p2pmed.medical.supply.stockbook.queries import expiry_of
+from p2pmed.medical.supply.stockbook.queries import lot_expiry_day
 from p2pmed.medical.supply.stockbook.reasons import OPENING_STOCK, MovementReason, usual_reason
 from p2pmed.medical.supply.stockbook.rules import (
-    MOVED,
+    STOCK_BOOK_TABLE,
     MovementEnd,
     MovementEndKind,
     StockMove,
@@ -107,7 +107,7 @@ def _plan(desk: Desk, text: str, products: Decided) -> _Plan:
                 ),
                 hint="add the quantities together on one line, with the earlier expiry date",
             )
-        known = expiry_of(state, item.item, number) or min(dates, default=0)
+        known = lot_expiry_day(state, item.item, number) or min(dates, default=0)
         dates.add(expiry)
         if is_booked:
             plan.known.append(f"{item.name} {lot}".strip())
@@ -115,7 +115,7 @@ def _plan(desk: Desk, text: str, products: Decided) -> _Plan:
         elif quantity:
             lines.note_packs(line, lot)
             plan.apart.extend(_apart(number, lot, known))
-            moved = moves_of(
+            moved = moves_per_donation(
                 state,
                 item=item.item,
                 lot=lot,
@@ -186,7 +186,9 @@ def _book_lot(
     if expiry in plain or (plain and is_first):
         return number, True
     # Its date would also hold for other places' goods of this lot, or without a number.
-    is_apart = not is_first or _contradicts(expiry_of(desk.state(), item, number), number, expiry)
+    is_apart = not is_first or _contradicts(
+        lot_expiry_day(desk.state(), item, number), number, expiry
+    )
     return dated if is_apart else number, False
 
 
@@ -251,7 +253,7 @@ class OpeningStock:
         moved = (
             e
             for e in written_by(desk, load)
-            if (row := MOVED.get(desk.state(), e)) and not row.undone
+            if (row := STOCK_BOOK_TABLE.get(desk.state(), e)) and not row.undone
         )
         done = [await desk.submit(StockUndo(moved=each, reason="mistake")) for each in moved]
         for refused in (each for each in done if not each.verdict.applied):

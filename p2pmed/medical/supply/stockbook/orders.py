@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.drugs import OrderLine, full_months, to_order
 from p2pmed.medical.supply.medicines import Medicine, pack_name
-from p2pmed.medical.supply.products import product_of, singular
+from p2pmed.medical.supply.products import product_of, singular_unit
 from p2pmed.medical.supply.shops import facility_of, store_place
 from p2pmed.medical.supply.stockbook.boxes import boxed_products
 from p2pmed.medical.supply.stockbook.flows import (
@@ -26,8 +26,8 @@ from p2pmed.medical.supply.stockbook.flows import (
     shelf_changes,
     with_joined,
 )
-from p2pmed.medical.supply.stockbook.own_packs import item_at
-from p2pmed.medical.supply.stockbook.queries import item_of
+from p2pmed.medical.supply.stockbook.own_packs import stock_item_at
+from p2pmed.medical.supply.stockbook.queries import stock_item_of
 from p2pmed.medical.supply.stockbook.undeducted_medicines import last_days
 from p2pmed.medical.supply.stockbook.usable import NO_STOCK, usable_stock
 from p2pmed.medical.supply.stockbook.views import first_days
@@ -135,7 +135,7 @@ class Orders:
 
     def _box(self, code: str) -> int:
         """How much is in the largest unit of a loose item; 0 if it has only one unit."""
-        item = item_at(self._desk, code) if code else None
+        item = stock_item_at(self._desk, code) if code else None
         size = max(each.size for each in item.units) if item else 1
         return size if size > 1 else 0
 
@@ -144,7 +144,7 @@ class Orders:
         return recent_need(changes, self._since, self._until - 1, max(days, default=None))
 
     def _of_item(self, code: str) -> OrderLine:
-        item, row = item_of(self._desk.state(), code), self._rows.get(code)
+        item, row = stock_item_of(self._desk.state(), code), self._rows.get(code)
         return self._line(
             code=code,
             gtin=next(iter(row.gtins), "") if row else "",
@@ -154,7 +154,7 @@ class Orders:
         )
 
     def _unit(self, code: str) -> str:
-        item, row = item_of(self._desk.state(), code), self._rows.get(code)
+        item, row = stock_item_of(self._desk.state(), code), self._rows.get(code)
         return item.units[0].one if item else row.unit.value if row else "piece"
 
     def _of_product(self, gtin: str) -> OrderLine:
@@ -207,7 +207,7 @@ def unit_of(line: OrderLine) -> str:
 
     Packs of unknown size add up only within one GTIN.
     """
-    return singular(line.unit) or line.gtin
+    return singular_unit(line.unit) or line.gtin
 
 
 def _with_order(line: OrderLine, use: Fraction | None, size: int) -> OrderLine:

@@ -15,10 +15,10 @@ from p2pmed.functions.typed_lookups import own_place
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.medicines import starter, written_row
 from p2pmed.medical.supply.shops import facility_of, store_place
-from p2pmed.medical.supply.stockbook.queries import item_of
+from p2pmed.medical.supply.stockbook.queries import stock_item_of
 from p2pmed.medical.supply.stockbook.rules import StockItem, Unit
 from p2pmed.medical.supply.stockbook.views import NAMED, first_days
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.values import replace
 from p2pmed.wire import codec
 
@@ -26,10 +26,10 @@ PACKS_MAX: Final = 4
 _OF_MEDICINES: Final = ("tablet", "capsule", "sachet", "ampoule", "ml", "片", "粒")
 
 
-def item_at(desk: Desk, code: str, place: str = "") -> StockItem | None:
+def stock_item_at(desk: Desk, code: str, place: str = "") -> StockItem | None:
     """What a code means, with the packs of this place, or of ``place``."""
     state, place = desk.state(), place or own_place(desk)
-    item = item_of(state, code)
+    item = stock_item_of(state, code)
     if item is None:
         return None
     if has_own_packs(state, item, place):
@@ -51,7 +51,7 @@ def packs_before(desk: Desk, written: Collection[bytes]) -> Iterator[StockItem]:
     """The items that some entries have named, each with this place's earlier packs."""
     bodies = (desk.body(each) for each in map(desk.find, written) if each)
     codes = dict.fromkeys(each.item for each in bodies if isinstance(each, StockItem))
-    for item in filter(None, (item_of(desk.state(), code) for code in codes)):
+    for item in filter(None, (stock_item_of(desk.state(), code) for code in codes)):
         if (units := _units_before(desk, item, written)) is not None:
             yield replace(item, units=units)
 
@@ -89,7 +89,7 @@ def with_packs(item: StockItem, packs: Sequence[Unit]) -> StockItem:
 
 def own_size(desk: Desk, code: str, pack: str = "") -> int:
     """How many units are in this place's pack of that name, or in its last one; 0 if none."""
-    item = item_at(desk, code)
+    item = stock_item_at(desk, code)
     packs = item.units[1:] if item else ()
     return next((each.size for each in reversed(packs) if pack in ("", each.one)), 0)
 
@@ -105,7 +105,7 @@ def has_own_packs(state: Readable, item: StockItem, place: str) -> bool:
 def items_used_here(desk: Desk) -> set[str]:
     """The codes of the items that this place has named or moved."""
     place = own_place(desk)
-    devices = {key for key, row in MEMBERS.scan(desk.state()) if row.place == place}
+    devices = {key for key, row in MEMBER_TABLE.scan(desk.state()) if row.place == place}
     named = desk.views.query(NAMED, "SELECT DISTINCT item, author FROM stock_named")
     return {
         *first_days(desk, store_place(desk), shelved=False),

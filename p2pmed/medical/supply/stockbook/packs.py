@@ -13,16 +13,16 @@ from p2pmed.medical.supply.stockbook.cold_chain_lots import which_lot
 from p2pmed.medical.supply.stockbook.lot_names import is_unnumbered
 from p2pmed.medical.supply.stockbook.lot_packs import item_meant, lot_item, pack_entries
 from p2pmed.medical.supply.stockbook.own_packs import own_size, with_packs
-from p2pmed.medical.supply.stockbook.published_norms import write
+from p2pmed.medical.supply.stockbook.published_norms import submit_stock_body
 from p2pmed.medical.supply.stockbook.quantities import (
     pack_in,
     packs_in,
     read_quantity,
     stock_quantity_text,
 )
-from p2pmed.medical.supply.stockbook.queries import item_of, stock_items
+from p2pmed.medical.supply.stockbook.queries import stock_item_of, stock_items
 from p2pmed.medical.supply.stockbook.rules import MovementEnd, MovementEndKind, StockItem, Unit
-from p2pmed.medical.supply.stockbook.stock_lookup import Goods
+from p2pmed.medical.supply.stockbook.stock_lookup import ItemWithLot
 from p2pmed.medical.supply.stockbook.unnumbered_goods import by_expiry
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
 from p2pmed.sentences import say
@@ -38,7 +38,9 @@ def pack_of(desk: Desk, code: str, country: str) -> int:
 async def name_item(desk: Desk, code: str, row: Medicine, box: int = 0) -> None:
     """Name a listed medicine in the book, with the size of its ``box``, unless it has a name."""
     if item := _new_item(desk, code, row):
-        await write(desk, with_packs(item, [Unit("box", "boxes", box)] if box > 1 else []))
+        await submit_stock_body(
+            desk, with_packs(item, [Unit("box", "boxes", box)] if box > 1 else [])
+        )
 
 
 def ask_for_first_size(desk: Desk, code: str, row: Medicine, quantity: str) -> None:
@@ -50,14 +52,14 @@ def ask_for_first_size(desk: Desk, code: str, row: Medicine, quantity: str) -> N
 def _new_item(desk: Desk, code: str, row: Medicine) -> StockItem | None:
     """The item that a listed medicine would become; ``None`` if the book has it already."""
     state = desk.state()
-    if item_of(state, code) is not None:
+    if stock_item_of(state, code) is not None:
         return None
     listed = medicines_at(state, own_place(desk)).values()
     item = as_item(row, (*(each.name for each in listed), *(e.name for e in stock_items(state))))
     return replace(item, item=code)
 
 
-async def with_pack(desk: Desk, goods: Goods, quantity: str, size: int) -> Goods:
+async def with_pack(desk: Desk, goods: ItemWithLot, quantity: str, size: int) -> ItemWithLot:
     """The goods with the pack in which ``quantity`` counts.
 
     The book remembers the size for this place. Raises ``Invalid`` if nobody here has said it.
@@ -75,25 +77,25 @@ async def with_pack(desk: Desk, goods: Goods, quantity: str, size: int) -> Goods
     read_quantity(quantity, item)  # raises before anything is written
     await store_packs(desk, replace(goods, item=item), quantity)
     if many != known:
-        await write(desk, item)
+        await submit_stock_body(desk, item)
     return replace(goods, item=item)
 
 
-async def store_packs(desk: Desk, goods: Goods, quantity: str) -> None:
+async def store_packs(desk: Desk, goods: ItemWithLot, quantity: str) -> None:
     """Store the packs in which ``quantity`` counts a delivery as those of its lot."""
     if goods.item and read_quantity(quantity, goods.item):
         for body in pack_entries(desk, {(goods.code, goods.lot): packs_in(quantity, goods.item)}):
-            await write(desk, body)
+            await submit_stock_body(desk, body)
 
 
-def has_known_packs(desk: Desk, goods: Goods, quantity: str) -> bool:
+def has_known_packs(desk: Desk, goods: ItemWithLot, quantity: str) -> bool:
     """Whether ``quantity`` counts packs of a numbered lot that has come before, in one size."""
     item = None if is_unnumbered(goods.lot) else lot_item(desk, goods.code, goods.lot)
     is_sized = item and packs_in(quantity, item)
     return bool(is_sized and moves_of_lot(desk, store_place(desk), goods.lot, goods.code))
 
 
-def in_lot_packs(desk: Desk, goods: Goods, quantity: str, at: MovementEnd) -> Goods:
+def in_lot_packs(desk: Desk, goods: ItemWithLot, quantity: str, at: MovementEnd) -> ItemWithLot:
     """The goods with the packs of the lot that is meant at one end: see ``item_meant``."""
     if goods.item is None:
         return goods

@@ -17,7 +17,7 @@ from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.columns import money_text
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text, own_place
-from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.person import open_patient_for_page
 from p2pmed.medical.pages.recalls import recall_doubts, recalled_to_call
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import (
@@ -43,7 +43,7 @@ from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
 from p2pmed.medical.supply.stockbook.lot_packs import lot_item
 from p2pmed.medical.supply.stockbook.month_pages import month_file
 from p2pmed.medical.supply.stockbook.quantities import in_unit, is_outer_pack, stock_quantity_text
-from p2pmed.medical.supply.stockbook.queries import item_of
+from p2pmed.medical.supply.stockbook.queries import stock_item_of
 from p2pmed.medical.supply.stockbook.sent_goods import fate_of
 from p2pmed.medical.supply.stockbook.sheet_pages import (
     DELIVERY_LINES,
@@ -59,7 +59,7 @@ from p2pmed.medical.supply.stockbook.stock_value import stock_value
 from p2pmed.medical.supply.stockbook.table import StockLine, stock_table
 from p2pmed.sentences import say
 from p2pmed.values import replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 STEPS: Final = 12
 CODE_CHARS: Final = 40
@@ -73,7 +73,9 @@ def add_supplies(site: Site) -> None:
             return await table_shown(site, request)
         return {
             "template": "give-supplies.html",
-            "person": await person_of(site.node, site.handles.patient(handle), handle, strip=True),
+            "person": await open_patient_for_page(
+                site.node, site.handles.patient(handle), handle, strip=True
+            ),
             "lines": stock_table(site.node, site.language(request)),
             "medicines": site.node.medicines.rows(),
             "end_name": partial(end_name, name_of=partial(place_named, site.node)),
@@ -249,7 +251,7 @@ async def _item_shown(site: Site, request: web.Request) -> dict[str, Any]:
     line = next((each for each in lines if code in (each.code, *each.gtins)), None)
     if line is None:
         # Its only entry was taken back, or its last pack has gone.
-        if item_of(node.state(), code) or request.method == "POST":
+        if stock_item_of(node.state(), code) or request.method == "POST":
             return {"template": "stock.html", **await table_shown(site, request)}
         if code:
             raise NotFound("The stock book is still empty.")
@@ -286,7 +288,7 @@ def _used(site: Site, line: StockLine) -> list[str]:
     changes = medicine_changes(desk, site.node.medicines.loose.pending(), last, day)[0]
     own = changes.get(line.code, ())
     spans = (day, day), (this, day), (last, this - 1)
-    item = item_of(desk.state(), line.code)
+    item = stock_item_of(desk.state(), line.code)
     item = item and replace(item, units=item.units[:1])  # its lots' boxes may differ
     return [stock_quantity_text(item, measures(own, *e)["used"] or 0) for e in spans]
 
@@ -297,7 +299,7 @@ def _movements(site: Site, code: str) -> list[Step]:
     steps = site.node.stock.book(code, steps=STEPS).steps
     for each in unbooked_moves(desk, code):
         sums[each.day, end_text(each.goods[0], store_place(desk)), each.goods[2]] += each.quantity
-    item = item_of(desk.state(), code)
+    item = stock_item_of(desk.state(), code)
     waiting = (
         Step(
             id=b"",
@@ -455,7 +457,8 @@ async def _name(site: Site, typed: StoreroomForm) -> ButtonResult:
         raise Invalid("the item's name is missing")
     latin = "".join(each if each.isascii() and each.isalnum() else " " for each in name.lower())
     answer = await site.node.stock.item(
-        "-".join(latin.split())[:CODE_CHARS] or f"item-{digest('stock', name.encode()).hex()[:8]}",
+        "-".join(latin.split())[:CODE_CHARS]
+        or f"item-{labelled_digest('stock', name.encode()).hex()[:8]}",
         name,
         unit=typed["unit"] or "piece",
         packs=packs,

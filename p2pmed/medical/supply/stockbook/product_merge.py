@@ -21,7 +21,7 @@ from p2pmed.functions.roles import STOCK_ROLES
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.medical.supply.medicines import JOINED as JOINED_TO
 from p2pmed.medical.supply.medicines import (
-    OTHER,
+    OTHER_MEDICINE_CODE,
     Medicine,
     MedicineList,
     formulary,
@@ -36,23 +36,23 @@ from p2pmed.medical.supply.stockbook.cold_chain_lots import is_held
 from p2pmed.medical.supply.stockbook.current_shelf import unbooked
 from p2pmed.medical.supply.stockbook.lot_names import DATED_NUMBER_MAX, dated_lot, lot_number
 from p2pmed.medical.supply.stockbook.lot_packs import lot_item, pack_entries
-from p2pmed.medical.supply.stockbook.own_packs import item_at, with_packs
+from p2pmed.medical.supply.stockbook.own_packs import stock_item_at, with_packs
 from p2pmed.medical.supply.stockbook.quantities import pack_in, read_quantity, stock_quantity_text
-from p2pmed.medical.supply.stockbook.queries import expiry_of
+from p2pmed.medical.supply.stockbook.queries import lot_expiry_day
 from p2pmed.medical.supply.stockbook.reasons import JOINED
 from p2pmed.medical.supply.stockbook.rules import (
     MOVES_MAX,
-    SHELF_ENDS,
+    SHELF_END_KINDS,
     Held,
     MovementEnd,
     MovementEndKind,
     StockItem,
     StockMove,
     StockMovement,
-    balances_at,
+    stock_balances_at,
 )
 from p2pmed.medical.supply.stockbook.rules import Unit as PackUnit
-from p2pmed.medical.supply.stockbook.stock_lookup import Goods, find_goods
+from p2pmed.medical.supply.stockbook.stock_lookup import ItemWithLot, find_goods
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
@@ -123,7 +123,7 @@ class Joins:
         await self._node.medicines.loose.settle(old.code)
         held = _on_shelves(desk, old.code)
         new = _with_old_pack(new, old.item, size)
-        bodies: list[Wire] = [new] if item_at(desk, new.item) != new else []
+        bodies: list[Wire] = [new] if stock_item_at(desk, new.item) != new else []
         bodies += pack_entries(desk, dict(_lot_packs(desk, held, new.item, size)))
         bodies += _movements(desk, held, new.item, size)
         bodies += _withdrawal(old, own, row)
@@ -141,7 +141,7 @@ class Joins:
 
 def _item_of(desk: Desk, row: Medicine, known: KnownProducts) -> StockItem:
     code, names = formulary.stock_code(desk.state(), row), (e.name for e in known.rows.values())
-    return item_at(desk, code) or replace(formulary.as_item(row, names), item=code)
+    return stock_item_at(desk, code) or replace(formulary.as_item(row, names), item=code)
 
 
 def _with_old_pack(new: StockItem, old: StockItem | None, size: int) -> StockItem:
@@ -171,7 +171,11 @@ def after_join(
 ) -> tuple[str, str]:
     """The item and quantity that are meant by the name or code of a joined product."""
     meant = formulary.meant(rows.values(), text)
-    old = item_at(desk, meant[0].code) if len(meant) == 1 and joined_to(meant[0]) in rows else None
+    old = (
+        stock_item_at(desk, meant[0].code)
+        if len(meant) == 1 and joined_to(meant[0]) in rows
+        else None
+    )
     if old is None or any(each.quantity for each in _on_shelves(desk, old.item)):
         return text, quantity  # another facility has joined it, and this one has not
     row, word = rows[joined_to(meant[0])], old.units[0].one
@@ -184,7 +188,7 @@ def _counts_singles(word: str, row: Medicine) -> bool:
     return not is_outer_pack(word) and is_word_of(word, row.unit)
 
 
-def _size(old: Goods, row: Medicine) -> int:
+def _size(old: ItemWithLot, row: Medicine) -> int:
     word = old.item.units[0].one if old.item else ""
     if not _counts_singles(word, row):
         hint = "give the number that the pack shows (--pack)"
@@ -197,7 +201,7 @@ def _must_be_same(known: KnownProducts, old: Medicine | None, row: Medicine) -> 
     if old is None:
         return
     own = known.finder.describe(f"{old.name} {old.strength}")
-    its = {*row.ingredients} - {OTHER}
+    its = {*row.ingredients} - {OTHER_MEDICINE_CODE}
     if (own.substances and its and own.substances != its) or not known.finder.may_be(own, row):
         raise Conflict(
             say(
@@ -220,8 +224,8 @@ def _must_keep_holds(desk: Desk, old: str, new: str) -> None:
 def _on_shelves(desk: Desk, code: str) -> list[Held]:
     """Without what colleagues have handed out today, which they will book under this code."""
     waiting, found = +unbooked(desk, code), []
-    for each in balances_at(desk.state(), store_place(desk)):
-        if each.item == code and each.end.kind in SHELF_ENDS:
+    for each in stock_balances_at(desk.state(), store_place(desk)):
+        if each.item == code and each.end.kind in SHELF_END_KINDS:
             gone = min(waiting[each.end, code, each.lot], max(0, each.quantity))
             waiting[each.end, code, each.lot] -= gone
             found.append(replace(each, quantity=each.quantity - gone))
@@ -238,8 +242,8 @@ def _movements(desk: Desk, held: Sequence[Held], code: str, size: int) -> Iterat
 def _pair(desk: Desk, held: Held, code: str, size: int) -> tuple[StockMovement, StockMovement]:
     """A balance below zero is carried over too: it is a delivery that is still to be entered."""
     state, outside = desk.state(), MovementEnd(place=held.end.place, kind=MovementEndKind.OUTSIDE)
-    expiry, lot = expiry_of(state, held.item, held.lot), held.lot
-    known = expiry_of(state, code, lot)
+    expiry, lot = lot_expiry_day(state, held.item, held.lot), held.lot
+    known = lot_expiry_day(state, code, lot)
     if expiry and known not in (0, expiry):  # the book keeps one date for a lot
         is_short = len(lot_number(lot)) <= DATED_NUMBER_MAX
         lot, expiry = (
@@ -254,7 +258,7 @@ def _pair(desk: Desk, held: Held, code: str, size: int) -> tuple[StockMovement, 
     )
 
 
-def _withdrawal(old: Goods, own: Medicine | None, row: Medicine) -> list[MedicineList]:
+def _withdrawal(old: ItemWithLot, own: Medicine | None, row: Medicine) -> list[MedicineList]:
     """None if only the listed row's own code was counted in boxes."""
     if old.code == row.code:
         return []

@@ -12,7 +12,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.functions.sheet_tables import Lines, Sheet, read_sheet
 from p2pmed.functions.table_files import IgnoredContent, left_out_lines
 from p2pmed.functions.typed_lookups import validated_body
@@ -22,7 +22,7 @@ from p2pmed.sentences import join_sentences, say, say_as, say_instead, say_key
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 
-__all__ = ["NormLine", "Norms", "PublishedNorms", "StockNorms", "write"]
+__all__ = ["NormLine", "Norms", "PublishedNorms", "StockNorms", "submit_stock_body"]
 
 MEANINGS: Final = {
     "device.faulty-days": say("days after which a fault counts as long"),
@@ -122,7 +122,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
     return [*column_lines(rows, empty=say("nothing")), *unsure]
 
 
-async def write(desk: Desk, body: Wire) -> Receipt:
+async def submit_stock_body(desk: Desk, body: Wire) -> Receipt:
     """Submit it. Raises ``ConfigError`` where the ledger's rules do not know it yet."""
     return await desk.submit(body)
 
@@ -146,7 +146,7 @@ class StockNorms:
         """
         return (await self.publish_file(table)).receipt
 
-    @act(ADMINISTRATOR, name="publish", example="norms.xlsx", words=published)
+    @act(ADMIN_ROLES, name="publish", example="norms.xlsx", words=published)
     async def publish_file(
         self,
         table: Annotated[

@@ -15,7 +15,7 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.importing.vocabulary import LANGUAGES, vocabulary
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.supply.medicines import container_of
-from p2pmed.medical.supply.products import singular
+from p2pmed.medical.supply.products import singular_unit
 from p2pmed.medical.supply.stockbook.rules import QUANTITY_MAX, StockItem, Unit
 from p2pmed.sentences import join_sentences, say, say_amount, say_as, say_instead
 
@@ -122,7 +122,7 @@ def _meant(word: str, units: Sequence[Unit], goods: str) -> Unit | None:
     """A piece of medicine also goes by the name of its container, as pages show it."""
     named = {name.casefold(): each for each in units for name in (each.one, each.many)}
     means = (word, *_MEANS.get(word, ()))
-    own = ["piece"] if word and container_of(goods) in (singular(word), *means) else []
+    own = ["piece"] if word and container_of(goods) in (singular_unit(word), *means) else []
     # A translated table's units are read as English ones, also a syringe's own 支.
     written = (vocabulary("opening", each).cell("unit", word) for each in LANGUAGES)
     return next(filter(None, map(named.get, chain(means, own, written))), None)
@@ -145,13 +145,13 @@ def packs_in(text: str, item: StockItem) -> list[Unit]:
 
 def is_outer_pack(text: str) -> bool:
     """Whether a unit such as ``box`` holds several of any medicine, unlike a bottle."""
-    words = map(singular, re.findall(r"[^\W\d]+", text.casefold()))
+    words = map(singular_unit, re.findall(r"[^\W\d]+", text.casefold()))
     return any(word in _OUTER_PACKS or _MEANS.get(word) == ("box",) for word in words)
 
 
 def is_pack_unit(text: str) -> bool:
     """Whether a unit such as ``Box of 10`` names a pack of several tablets or millilitres."""
-    words = map(singular, re.findall(r"[^\W\d]+", text.casefold()))
+    words = map(singular_unit, re.findall(r"[^\W\d]+", text.casefold()))
     return any(word in ("pack", *_OUTER_PACKS) or pack_in(f"1 {word}", None) for word in words)
 
 
@@ -175,12 +175,12 @@ def read_unit(text: str) -> Unit:
 
 def plural(unit: str) -> str:
     """``boxes`` of ``box``. A word of another script stays as it is."""
-    if singular(unit) != unit or not unit[-1:].isascii():
+    if singular_unit(unit) != unit or not unit[-1:].isascii():
         return unit
     return unit + ("es" if unit.endswith(_HISSING) else "s")
 
 
 def in_unit(quantity: int, unit: str) -> str:
     """So much of a product, in the unit that was published for it; else in packs."""
-    one = singular(unit) or "pack"
+    one = singular_unit(unit) or "pack"
     return say_amount(quantity, one if quantity == 1 or one == "ml" else plural(one))

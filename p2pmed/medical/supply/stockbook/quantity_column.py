@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from p2pmed.functions.importing.column_mapping import MappedSheet
-from p2pmed.functions.importing.fields import SKIP, fits, folded_name
+from p2pmed.functions.importing.fields import SKIP_COLUMN, fits, folded_name
 from p2pmed.functions.importing.spellings import read_thousands
 from p2pmed.functions.table_files import LOOSE_UNITS, WHOLE_PACKS
 from p2pmed.medical.supply.medicines import is_pack_size
@@ -45,7 +45,7 @@ _SUM: Final = "packs-and-loose"
 def ask_for_quantity(table: MappedSheet, *, is_delivery: bool) -> None:
     """Ask which column counts the goods, if another one may. Add loose units to whole packs."""
     choices, own = table.choices, table.places["quantity"][0]
-    rivals = {table.keys[at]: at for at in table.places[SKIP] if _may_count(table, at, own)}
+    rivals = {table.keys[at]: at for at in table.places[SKIP_COLUMN] if _may_count(table, at, own)}
     pair = _packs_and_loose(table, own, [*rivals.values()])
     is_sum = pair is not None and len(rivals) == 1 and _is_plain_sum(table, *pair)
     if not (is_sum or _needs_answer(table, own, [*rivals.values()], is_delivery=is_delivery)):
@@ -111,8 +111,8 @@ def _add_loose(table: MappedSheet, own: int, packs: int, loose: int) -> None:
     """Write each quantity as ``2 + 60``; the line's pack size turns that into units."""
     if packs != own:
         _swap(table, own, packs)
-    table.places[SKIP].remove(loose)
-    read = {f"{table.keys[loose]}={SKIP}": say("Added to the whole packs")}
+    table.places[SKIP_COLUMN].remove(loose)
+    read = {f"{table.keys[loose]}={SKIP_COLUMN}": say("Added to the whole packs")}
     table.choices.labels = {**table.choices.labels, **read}
     for row in table.rows:
         whole, more = (row.cells[at].strip("-– ") and row.cells[at] for at in (packs, loose))
@@ -122,9 +122,9 @@ def _add_loose(table: MappedSheet, own: int, packs: int, loose: int) -> None:
 
 def _swap(table: MappedSheet, own: int, other: int) -> None:
     made, key = table.choices.made, folded_name(table.keys[own])
-    table.places[SKIP].append(table.places["quantity"].pop())
-    made[key] = replace(made[key], answer=SKIP)
-    table.choices.learn(key, SKIP)
+    table.places[SKIP_COLUMN].append(table.places["quantity"].pop())
+    made[key] = replace(made[key], answer=SKIP_COLUMN)
+    table.choices.learn(key, SKIP_COLUMN)
     table.place(other, "quantity")
     read_thousands(table, ("quantity",))
 
@@ -158,7 +158,7 @@ def _is_amount(head: str) -> bool:
 
 def _is_in_units(table: MappedSheet, at: int, own: int) -> bool:
     """Whether a column only repeats the whole packs, multiplied by their size."""
-    size = next((e for e in table.places[SKIP] if is_pack_size(table.keys[e])), None)
+    size = next((e for e in table.places[SKIP_COLUMN] if is_pack_size(table.keys[e])), None)
     if size is None or not _OF_PACKS.search(_head(table, own)):
         return False
     lines = [[row.cells[e] for e in (own, size, at)] for row in table.rows if row.cells[at]]

@@ -10,12 +10,12 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.shops import facility_of
 from p2pmed.medical.supply.stockbook.count_rules import LOT_COUNTS
 from p2pmed.medical.supply.stockbook.rules import (
-    COUNTS,
     ITEMS,
     LEVELS,
     LOTS,
-    MOVED,
-    SHELF_ENDS,
+    SHELF_END_KINDS,
+    STOCK_BOOK_TABLE,
+    STOCK_COUNT_TABLE,
     BookRow,
     CountRow,
     Held,
@@ -23,10 +23,10 @@ from p2pmed.medical.supply.stockbook.rules import (
     MovementEndKind,
     StockItem,
     StockMovement,
-    balances_at,
     days_of,
-    goods_key,
     line_id,
+    stock_balance_key,
+    stock_balances_at,
 )
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
@@ -96,7 +96,9 @@ class LotOnShelf(Value, kw_only=True):
 
 def balance(state: Readable, end: MovementEnd, item: str, lot: str | None = None) -> int:
     """How much of an item lies at one end, by the book."""
-    held = (each for each in balances_at(state, end.place) if (each.end, each.item) == (end, item))
+    held = (
+        each for each in stock_balances_at(state, end.place) if (each.end, each.item) == (end, item)
+    )
     return sum(each.quantity for each in held if lot in (None, each.lot))
 
 
@@ -105,7 +107,7 @@ def refund_sign(move: StockMovement) -> int:
     return -1 if move.target.kind is MovementEndKind.PATIENT else 1
 
 
-def expiry_of(state: Readable, item: str, lot: str) -> int:
+def lot_expiry_day(state: Readable, item: str, lot: str) -> int:
     """The last day of use of a lot, in days since 1970; 0 if nobody said."""
     row = LOTS.get(state, f"{item}\0{lot}".encode())
     return row.expiry if row else 0
@@ -117,7 +119,7 @@ def stock_items(state: Readable) -> Iterator[StockItem]:
         yield row.item
 
 
-def item_of(state: Readable, code: str) -> StockItem | None:
+def stock_item_of(state: Readable, code: str) -> StockItem | None:
     """What a code means."""
     row = ITEMS.get(state, code.encode())
     return row.item if row else None
@@ -140,10 +142,10 @@ def level_name(place: str, item: str) -> str:
     return item if place == facility_of(place) else _OF_SHOP + item
 
 
-def history(state: Readable, place: str, since: int = 0) -> Iterator[tuple[bytes, BookRow]]:
+def stock_history(state: Readable, place: str, since: int = 0) -> Iterator[tuple[bytes, BookRow]]:
     """The book of a place by day: ids, and what moved."""
     for _, entry_id in days_of(state, place, since):
-        if (row := MOVED.get(state, entry_id)) is not None:
+        if (row := STOCK_BOOK_TABLE.get(state, entry_id)) is not None:
             yield entry_id, row
 
 
@@ -152,8 +154,8 @@ def shelves(
 ) -> list[LotOnShelf]:
     """What lies at a place, and what is on its way there: each lot with its gifts."""
     found: dict[tuple[MovementEnd, str, str], list[Held]] = {}
-    for each in balances_at(state, place, below=below, item=item):
-        if each.end.kind in (*SHELF_ENDS, MovementEndKind.WAY):
+    for each in stock_balances_at(state, place, below=below, item=item):
+        if each.end.kind in (*SHELF_END_KINDS, MovementEndKind.WAY):
             found.setdefault((each.end, each.item, each.lot), []).append(each)
     late = {
         goods
@@ -170,19 +172,21 @@ def empty_shelf(state: Readable, end: MovementEnd, item: str, lot: str) -> LotOn
 
 def _shelf(state: Readable, held: list[Held], late: set[bytes]) -> LotOnShelf:
     first, total = held[0], sum(each.quantity for each in held)
-    key = goods_key(first.end, first.item, first.lot)
-    count = COUNTS.get(state, key)
-    entry = MOVED.get(state, count.id) if count else None
+    key = stock_balance_key(first.end, first.item, first.lot)
+    count = STOCK_COUNT_TABLE.get(state, key)
+    entry = STOCK_BOOK_TABLE.get(state, count.id) if count else None
     if entry is None or entry.undone:
         count = None
-    if count and MOVED.get(state, line_id(count.id, first.item, first.lot)):  # taken back alone
+    if count and STOCK_BOOK_TABLE.get(
+        state, line_id(count.id, first.item, first.lot)
+    ):  # taken back alone
         count = None
     return LotOnShelf(
         end=first.end,
         item=first.item,
         lot=first.lot,
         quantity=total,
-        expiry=expiry_of(state, first.item, first.lot),
+        expiry=lot_expiry_day(state, first.item, first.lot),
         gifts=tuple((each.gift, each.quantity) for each in held if each.gift),
         counted=count.day if count else None,
         to_count="negative" if total < 0 else "late" if key in late else "",
@@ -192,7 +196,7 @@ def _shelf(state: Readable, held: list[Held], late: set[bytes]) -> LotOnShelf:
 def _late(state: Readable, place: str, item: str) -> Iterator[bytes]:
     """Goods of which something was entered after a count, and had happened before it."""
     start = f"{place}\0".encode()
-    rows = (each for each in COUNTS.scan(state, start) if item.encode() in each[0])
+    rows = (each for each in STOCK_COUNT_TABLE.scan(state, start) if item.encode() in each[0])
     # A timed count already has what happened before it, whenever that is entered.
     counts = {k: e for k, e in rows if not LOT_COUNTS.get(state, start, k, e.id)}
     first = min((row.hlc for row in counts.values()), default=None)
@@ -204,12 +208,12 @@ def _entered_late(
     state: Readable, place: str, counts: dict[bytes, CountRow], first: int
 ) -> Iterator[bytes]:
     since = max(0, max(row.day for row in counts.values()) - LATE_DAYS)
-    for entry_id, row in history(state, place, since):
+    for entry_id, row in stock_history(state, place, since):
         if row.hlc <= first or row.undone:
             continue
         for move in row.moves:
             for end in (move.source, move.target):
-                key = goods_key(end, move.item, move.lot)
+                key = stock_balance_key(end, move.item, move.lot)
                 count = counts.get(key.removeprefix(f"{place}\0".encode()))
                 if count and entry_id != count.id and row.hlc > count.hlc and row.day < count.day:
                     yield key

@@ -15,18 +15,18 @@ from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.count_rules import newest_count
 from p2pmed.medical.supply.stockbook.counts import RECENT_DAYS, LotAt, WaitingMove
-from p2pmed.medical.supply.stockbook.lot_allocation import moves_of
+from p2pmed.medical.supply.stockbook.lot_allocation import moves_per_donation
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import (
-    MOVED,
-    SHELF_ENDS,
+    SHELF_END_KINDS,
+    STOCK_BOOK_TABLE,
     BookRow,
     MovementEnd,
     MovementEndKind,
     StockMove,
     StockMovement,
     StockUndo,
-    goods_key,
+    stock_balance_key,
 )
 from p2pmed.medical.supply.stockbook.views import CHANGES, REST, is_dose
 
@@ -65,7 +65,7 @@ def doses_from(desk: Desk, goods: LotAt, name: bytes, waiting: Sequence[WaitingM
     sql = """SELECT coalesce(sum(change), 0) FROM stock_change
         WHERE goods = ? AND day >= ? AND length(number) > 12 AND substr(number, 1, 4) = ?"""
     since = desk.days.this_day() - 2 * RECENT_DAYS
-    [(booked,)] = desk.views.query(CHANGES, sql, (goods_key(*goods), since, name))
+    [(booked,)] = desk.views.query(CHANGES, sql, (stock_balance_key(*goods), since, name))
     return sum(each.quantity for each in _of_vial(waiting, goods, name)) - int(booked)
 
 
@@ -86,7 +86,7 @@ def new_rest(
 
 def _entry(desk: Desk, rest: Rest, day: int, quantity: int, whole: int) -> StockMove:
     (shelf, item, lot), is_extra = rest.goods, quantity < 0
-    moves = moves_of(
+    moves = moves_per_donation(
         desk.state(),
         item=item,
         lot=lot,
@@ -105,7 +105,7 @@ def _written(desk: Desk, item: str) -> dict[Rest, list[_Written]]:
     requested = store_place(desk), desk.days.this_day() - RECENT_DAYS, item
     found = defaultdict[Rest, list[_Written]](list)
     for (key,) in desk.views.query(CHANGES, sql, requested):
-        row = MOVED.get(desk.state(), key)
+        row = STOCK_BOOK_TABLE.get(desk.state(), key)
         if row and row.moves and (named := REST.fullmatch(row.moves[0].evidence)):
             rest, sign = _rest_of(row.moves[0], bytes.fromhex(named[1]))
             quantity = sign * sum(each.quantity for each in row.moves)
@@ -161,7 +161,7 @@ def rest_excess(
         due = _due(desk, rest, entries, waiting)
         for end, sign in ((rest.goods[0], 1), (rest.target, -1)):
             goods = (end, *rest.goods[1:])
-            later = _since_count(desk, goods, entries) if end.kind in SHELF_ENDS else []
+            later = _since_count(desk, goods, entries) if end.kind in SHELF_END_KINDS else []
             change = (due if entries[0] in later else 0) - sum(each.quantity for each in later)
             if change:
                 yield goods, sign * change

@@ -15,7 +15,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.credentials import place_covers
-from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED, Concerns, EntryReach
 from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import OptionalNamedEntryId, UndoneEntryId
 from p2pmed.kinds.fields import CodeText, Day
@@ -33,7 +33,7 @@ from p2pmed.medical.supply.shops import facility_of
 from p2pmed.medical.supply.stockbook.norms import KINDS as NORM_KINDS
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, OptionalId, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 # --- what is written of stock: movements, counts, and what an item is counted in --------------
 # Everybody reads quantities and places. A patient is an end of a movement without a name: who it
@@ -71,7 +71,7 @@ class MovementEndKind(IntEnum):
     """On its way to a place, which has not received it yet."""
 
 
-SHELF_ENDS: Final = (MovementEndKind.STORE, MovementEndKind.TEAM, MovementEndKind.WARD)
+SHELF_END_KINDS: Final = (MovementEndKind.STORE, MovementEndKind.TEAM, MovementEndKind.WARD)
 """Where goods lie and can be counted."""
 
 
@@ -151,7 +151,7 @@ class StockCount(Wire):
     @property
     def fault(self) -> str:
         """Only shelves are counted."""
-        if self.at.kind not in SHELF_ENDS:
+        if self.at.kind not in SHELF_END_KINDS:
             return "at: nothing can be counted there"
         return _first_fault(self.moves)
 
@@ -306,18 +306,20 @@ class LevelRow(NewestWinsRow):
 
 
 def _is_own(author: Member, key: bytes) -> bool:
-    return not KEEPERS.isdisjoint(author.roles) and key.startswith(f"{author.place}\0".encode())
+    return not STOCK_KEEPER_ROLES.isdisjoint(author.roles) and key.startswith(
+        f"{author.place}\0".encode()
+    )
 
 
 _BALANCES: Final = Table("stock_balance", _Balance, b"kb")
 """Key: place 00 kind (1) name 00 item 00 lot 00 gift; no row is a balance of zero."""
-MOVED: Final = Table("stock_book", BookRow, b"kn")
+STOCK_BOOK_TABLE: Final = Table("stock_book", BookRow, b"kn")
 """Key: id of the entry (32)."""
 _LINES: Final = Table("stock_undone_line", _UndoneLine, b"kN")
 """Key: id of the entry (32) + ``line_id`` (32)."""
 _DAYS: Final = Table("stock_day", _Mark, b"kd")
 """Key: place 00 day (4) + id of the entry (32)."""
-COUNTS: Final = Table("stock_count", CountRow, b"kc")
+STOCK_COUNT_TABLE: Final = Table("stock_count", CountRow, b"kc")
 """Key: as a balance, without the gift."""
 LOTS: Final = Table("stock_lot", LotRow, b"kt")
 """Key: item 00 lot."""
@@ -339,21 +341,21 @@ class Held(Value):
     quantity: int
 
 
-def goods_key(end: MovementEnd, item: str, lot: str, gift: bytes | None = None) -> bytes:
+def stock_balance_key(end: MovementEnd, item: str, lot: str, gift: bytes | None = None) -> bytes:
     """Of a balance; without the gift, what all of them begin with."""
     text = f"{end.place}\0{chr(end.kind)}{end.name}\0{item}\0{lot}\0"
     return text.encode() + (gift or b"")
 
 
 def read_goods(key: bytes) -> tuple[MovementEnd, str, str, bytes]:
-    """Inverse of ``goods_key``."""
+    """Inverse of ``stock_balance_key``."""
     place, rest = key.split(b"\0", 1)
     name, item, lot, gift = rest[1:].split(b"\0", 3)
     end = MovementEnd(place=place.decode(), kind=MovementEndKind(rest[0]), name=name.decode())
     return end, item.decode(), lot.decode(), gift
 
 
-def balances_at(
+def stock_balances_at(
     state: Readable, place: str = "", *, below: bool = False, item: str = ""
 ) -> Iterator[Held]:
     """All balances of a place; also of those below it, as a county's. ``""`` with ``below``: all.
@@ -372,21 +374,21 @@ def balances_at(
 
 def is_donated(state: Readable, end: MovementEnd, item: str, lot: str) -> bool:
     """Whether all that the book has of a lot at one end came as gifts."""
-    rows = _BALANCES.scan(state, goods_key(end, item, lot))
+    rows = _BALANCES.scan(state, stock_balance_key(end, item, lot))
     gifts = [gift for gift, row in rows if row.quantity > 0]
     return bool(gifts) and all(gifts)
 
 
 def lot_balance(state: Readable, end: MovementEnd, item: str, lot: str) -> int:
     """What the book has of one lot at one end, of all gifts together."""
-    return sum(row.quantity for _, row in _BALANCES.scan(state, goods_key(end, item, lot)))
+    return sum(row.quantity for _, row in _BALANCES.scan(state, stock_balance_key(end, item, lot)))
 
 
 def add(view: View, entry_id: bytes, row: BookRow) -> None:
     """Enter it into the book, once."""
-    if MOVED.get(view, entry_id) is not None:
+    if STOCK_BOOK_TABLE.get(view, entry_id) is not None:
         return
-    MOVED.put(view, row, entry_id)
+    STOCK_BOOK_TABLE.put(view, row, entry_id)
     for place in dict.fromkeys(end.place for move in row.moves for end in _ends(move)):
         day = row.day.to_bytes(4, "big")
         _DAYS.put(view, _Mark(moves=len(row.moves)), f"{place}\0".encode(), day, entry_id)
@@ -395,30 +397,30 @@ def add(view: View, entry_id: bytes, row: BookRow) -> None:
 
 def take_back(view: View, entry_id: bytes, by: bytes) -> None:
     """All of an entry goes back; a second time changes no sum."""
-    row = MOVED.get(view, entry_id)
+    row = STOCK_BOOK_TABLE.get(view, entry_id)
     if row is None:
         return
     if not row.undone:
         _sum(view, row.moves, -1)
     undone = min(row.undone or by, by)  # alike in any order
-    MOVED.put(view, msgspec.structs.replace(row, undone=undone), entry_id)
+    STOCK_BOOK_TABLE.put(view, msgspec.structs.replace(row, undone=undone), entry_id)
 
 
 def line_id(entry_id: bytes, item: str, lot: str) -> bytes:
     """The key in the book of a lot that was taken back out of an entry."""
-    return digest("stock", entry_id + f"{item}\0{lot}".encode())
+    return labelled_digest("stock", entry_id + f"{item}\0{lot}".encode())
 
 
 def _split_off(view: View, body: StockLineUndo) -> bytes:
     """Give one lot of an entry a row of its own, so that readers need not know of half entries."""
-    key, row = line_id(body.moved, body.item, body.lot), MOVED.get(view, body.moved)
+    key, row = line_id(body.moved, body.item, body.lot), STOCK_BOOK_TABLE.get(view, body.moved)
     assert row is not None
     own = tuple(each for each in row.moves if (each.item, each.lot) == (body.item, body.lot))
     if not own:  # it was split off before
         return key
     _LINES.put(view, _UndoneLine(moves=own), body.moved, key)
     rest = tuple(each for each in row.moves if each not in own)
-    MOVED.put(view, msgspec.structs.replace(row, moves=rest), body.moved)
+    STOCK_BOOK_TABLE.put(view, msgspec.structs.replace(row, moves=rest), body.moved)
     if not row.undone:
         _sum(view, own, -1)
     add(view, key, msgspec.structs.replace(row, moves=own, undone=b""))
@@ -444,7 +446,7 @@ def _starts(since: int) -> list[bytes]:
 def _sum(view: View, moves: tuple[StockMovement, ...], sign: int) -> None:
     for move in moves:
         for end, quantity in ((move.source, -move.quantity), (move.target, move.quantity)):
-            key = goods_key(end, move.item, move.lot, move.gift)
+            key = stock_balance_key(end, move.item, move.lot, move.gift)
             row = _BALANCES.get(view, key)
             total = (row.quantity if row else 0) + sign * quantity
             if total:
@@ -459,9 +461,9 @@ def _ends(move: StockMovement) -> tuple[MovementEnd, MovementEnd]:
 
 # --- the rules --------------------------------------------------------------------------------
 
-KEEPERS: Final[frozenset[str]] = STAFF | SUPERVISOR_ROLES | role_texts(Role.MANUFACTURER)
+STOCK_KEEPER_ROLES: Final[frozenset[str]] = STAFF | SUPERVISOR_ROLES | role_texts(Role.MANUFACTURER)
 """Who keeps stock."""
-_transaction: Final = Family(roles=KEEPERS, since=5, traits=(EffectOnReads.ADDS,))
+_transaction: Final = Family(roles=STOCK_KEEPER_ROLES, since=5, traits=(EffectOnReads.ADDS,))
 
 
 def answers_for(author: Member, place: str) -> bool:
@@ -577,7 +579,7 @@ def check_count(act: Act[Any], view: View) -> Checked:
     ordered=False,
     prunable=True,
     title="count of the stock",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _count(act: Act[StockCount], view: View) -> None:
     """Refused `not_the_party` unless the author answers for the shelf."""
@@ -590,10 +592,10 @@ def book_count(act: Act[Any], view: View) -> None:
     book(act, view, body.moves, body.day)
     row = CountRow(day=body.day, hlc=entry.envelope.hlc, id=entry.id)
     for each in body.counted:
-        key = goods_key(body.at, each.item, each.lot)
-        known = COUNTS.get(view, key)
+        key = stock_balance_key(body.at, each.item, each.lot)
+        known = STOCK_COUNT_TABLE.get(view, key)
         if known is None or (known.day, known.hlc, known.id) < (row.day, row.hlc, row.id):
-            COUNTS.put(view, row, key)
+            STOCK_COUNT_TABLE.put(view, row, key)
 
 
 def _undone(body: StockUndo | StockLineUndo, state: Readable) -> Iterator[bytes]:
@@ -602,7 +604,7 @@ def _undone(body: StockUndo | StockLineUndo, state: Readable) -> Iterator[bytes]
 
 
 def _check_undo(act: Act[StockUndo], view: View) -> Checked:
-    row = MOVED.get(view, act.body.moved)
+    row = STOCK_BOOK_TABLE.get(view, act.body.moved)
     if row is None:
         return Rejection.REFERENCE_MISSING
     # Its lines that were taken back count too, so that the verdict is alike in any order.
@@ -617,7 +619,7 @@ def _check_undo(act: Act[StockUndo], view: View) -> Checked:
     follows=_undone,
     ordered=False,
     prunable=True,
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _undo(act: Act[StockUndo], view: View) -> None:
     """Refused `reference_missing` if there is no such entry in the book, `not_the_party` as that
@@ -628,11 +630,11 @@ def _undo(act: Act[StockUndo], view: View) -> None:
 
 def _check_undo_line(act: Act[StockLineUndo], view: View) -> Checked:
     body = act.body
-    row = MOVED.get(view, body.moved)
+    row = STOCK_BOOK_TABLE.get(view, body.moved)
     if row is None:
         return Rejection.REFERENCE_MISSING
     # After a first such entry the lot has its own row, so the verdict is alike in any order.
-    row = MOVED.get(view, line_id(body.moved, body.item, body.lot)) or row
+    row = STOCK_BOOK_TABLE.get(view, line_id(body.moved, body.item, body.lot)) or row
     own = tuple(each for each in row.moves if (each.item, each.lot) == (body.item, body.lot))
     if not own:
         return Rejection.MALFORMED
@@ -647,7 +649,7 @@ def _check_undo_line(act: Act[StockLineUndo], view: View) -> Checked:
     ordered=False,
     prunable=True,
     since=11,
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _undo_line(act: Act[StockLineUndo], view: View) -> None:
     """Refused `reference_missing` without such an entry, `malformed` if it does not move that lot,
@@ -681,14 +683,14 @@ def _item(act: Act[StockItem], view: View) -> None:
     put_newest(ITEMS, view, row, act.body.item.encode())
 
 
-@_transaction("stock.level", StockLevel, ordered=False, concerns=INVOLVED)
+@_transaction("stock.level", StockLevel, ordered=False, concerns=CONCERNS_INVOLVED)
 def _level(act: Act[StockLevel], view: View) -> None:
     """Never refused; it speaks of the author's place."""
     row = LevelRow(hlc=act.entry.envelope.hlc, id=act.entry.id, least=act.body.least)
     put_newest(LEVELS, view, row, f"{act.member.place}\0{act.body.item}".encode())
 
 
-@_transaction("stock.packs", StockPacks, ordered=False, since=11, concerns=INVOLVED)
+@_transaction("stock.packs", StockPacks, ordered=False, since=11, concerns=CONCERNS_INVOLVED)
 def _packs(act: Act[StockPacks], view: View) -> None:
     """Never refused; it speaks of the author's place."""
     for each in act.body.lots:

@@ -18,7 +18,7 @@ from p2pmed.identity.persons import Countersignature, Signer, check_countersigna
 from p2pmed.kinds.registry import Act
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Labelled, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 Signed: TypeAlias = Annotated[tuple[Countersignature, ...], msgspec.Meta(max_length=1)]
 """The second person's signature; empty where the entry's own author is meant."""
@@ -52,4 +52,4 @@ def who(act: Act[Any]) -> bytes | None:
 
 
 def _said(body: Wire) -> bytes:
-    return digest("stock", codec.encode(msgspec.structs.replace(body, signed=())))
+    return labelled_digest("stock", codec.encode(msgspec.structs.replace(body, signed=())))

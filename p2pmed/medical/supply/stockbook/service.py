@@ -17,8 +17,8 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far, saving, undone
 from p2pmed.functions.receipts import Receipt
-from p2pmed.functions.roles import ADMINISTRATOR, ALL_STAFF, STOCK_ROLES
-from p2pmed.functions.typed_lookups import find_one, own_place, validated_body
+from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, STOCK_ROLES
+from p2pmed.functions.typed_lookups import find_by_id_prefix, own_place, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore, TextOrDate
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.persons import Signer
@@ -27,13 +27,13 @@ from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.records import RECORDS
 from p2pmed.medical.supply.drugs import typed_expiry
 from p2pmed.medical.supply.medicines import (
-    Because,
     MedicationOrder,
     Medicine,
-    Second,
+    OverrideReason,
+    SecondSigners,
     must_be_of_its_form,
     names_a_pack,
-    unit_in,
+    unit_in_medicine_name,
 )
 from p2pmed.medical.supply.medicines.formulary import name_like, stock_code
 from p2pmed.medical.supply.medicines.table_import.known_products import ADOPT_FIRST, KnownProducts
@@ -50,7 +50,7 @@ from p2pmed.medical.supply.stockbook.double_deliveries import warnings_of
 from p2pmed.medical.supply.stockbook.far_counts import SureOfCount, ask_if_far
 from p2pmed.medical.supply.stockbook.line_undo import line_undo
 from p2pmed.medical.supply.stockbook.lost_deductions import may_lack_deductions
-from p2pmed.medical.supply.stockbook.lot_allocation import moves_of
+from p2pmed.medical.supply.stockbook.lot_allocation import moves_per_donation
 from p2pmed.medical.supply.stockbook.monthly_tables import MonthlyTables
 from p2pmed.medical.supply.stockbook.movement_entry import (
     MovementArguments,
@@ -73,7 +73,7 @@ from p2pmed.medical.supply.stockbook.packs import (
     with_pack,
 )
 from p2pmed.medical.supply.stockbook.product_merge import Joins, after_join
-from p2pmed.medical.supply.stockbook.published_norms import StockNorms, write
+from p2pmed.medical.supply.stockbook.published_norms import StockNorms, submit_stock_body
 from p2pmed.medical.supply.stockbook.quantities import (
     packs_in,
     read_quantity,
@@ -81,11 +81,11 @@ from p2pmed.medical.supply.stockbook.quantities import (
     stock_quantity_text,
     units_text,
 )
-from p2pmed.medical.supply.stockbook.queries import item_of, level_name, stock_items
+from p2pmed.medical.supply.stockbook.queries import level_name, stock_item_of, stock_items
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import (
-    MOVED,
-    SHELF_ENDS,
+    SHELF_END_KINDS,
+    STOCK_BOOK_TABLE,
     Counted,
     MovementEnd,
     MovementEndKind,
@@ -94,8 +94,8 @@ from p2pmed.medical.supply.stockbook.rules import (
     StockLevel,
     StockRefusal,
     StockUndo,
-    balances_at,
     days_of,
+    stock_balances_at,
 )
 from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings
 from p2pmed.medical.supply.stockbook.stock_answers import (
@@ -106,7 +106,7 @@ from p2pmed.medical.supply.stockbook.stock_answers import (
     not_counted_at,
 )
 from p2pmed.medical.supply.stockbook.stock_lookup import (
-    Goods,
+    ItemWithLot,
     end_text,
     find_end,
     find_goods,
@@ -114,7 +114,7 @@ from p2pmed.medical.supply.stockbook.stock_lookup import (
     refuse_hibcc,
 )
 from p2pmed.medical.supply.stockbook.unnumbered_goods import by_expiry, spread
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -144,21 +144,21 @@ Evidence = Annotated[
 
 
 def _gift(desk: Desk, text: str) -> bytes:
-    held = dict.fromkeys(each.gift for each in balances_at(desk.state(), store_place(desk)))
-    return find_one(filter(None, held), text, "gift", "see `p2pmed supplies gifts`")
+    held = dict.fromkeys(each.gift for each in stock_balances_at(desk.state(), store_place(desk)))
+    return find_by_id_prefix(filter(None, held), text, "gift", "see `p2pmed supplies gifts`")
 
 
 def _step(desk: Desk, text: str) -> bytes:
     known = (entry_id for _, entry_id in days_of(desk.state(), store_place(desk)))
     try:
-        return find_one(known, text, "entry", "see `p2pmed stock book`")
+        return find_by_id_prefix(known, text, "entry", "see `p2pmed stock book`")
     except INPUT_ERRORS:
         with suppress(*INPUT_ERRORS):
             return desk.record(text)  # a medicine for a patient is named by its record
         raise
 
 
-def _counted_lots(desk: Desk, goods: Goods, shelf: MovementEnd, there: int) -> dict[str, int]:
+def _counted_lots(desk: Desk, goods: ItemWithLot, shelf: MovementEnd, there: int) -> dict[str, int]:
     """By lot, what was counted. Of goods without lot numbers, the first to expire have gone."""
     last_first = dict(reversed(by_expiry(desk, goods, shelf, is_for_use=True).items()))
     lots = spread(last_first, there) or {goods.lot: there}
@@ -166,14 +166,14 @@ def _counted_lots(desk: Desk, goods: Goods, shelf: MovementEnd, there: int) -> d
 
 
 def _in_book(
-    desk: Desk, goods: Goods, shelf: MovementEnd, there: int, with_packs: bool | None
+    desk: Desk, goods: ItemWithLot, shelf: MovementEnd, there: int, with_packs: bool | None
 ) -> int:
     """What the book has of the lots that a count means."""
     lying, lots = lots_at(desk, shelf, goods.code), _counted_lots(desk, goods, shelf, there)
     return sum(compared_with(lying.get(name), with_packs).book for name in lots)
 
 
-def _unlisted_goods(desk: Desk, text: str, lot: str, expiry: str) -> Goods:
+def _unlisted_goods(desk: Desk, text: str, lot: str, expiry: str) -> ItemWithLot:
     """As ``find_goods``. A medicine of the starter list is adopted, not named by hand."""
     try:
         return find_goods(desk, text, lot, expiry)
@@ -240,12 +240,12 @@ class Stockbook:
             raise Conflict.of(
                 "name", "the item {0} has this name already", named[0], hint="give it another name"
             )
-        known = item_of(self._desk.state(), code)
+        known = stock_item_of(self._desk.state(), code)
         if known and known.units[0].one != units[0].one:
             raise Invalid(
                 StockRefusal.UNIT.meaning, hint=say("it is {0}", stock_quantity_text(known, 1))
             )
-        receipt = await write(self._desk, body)
+        receipt = await submit_stock_body(self._desk, body)
         return Named(receipt=receipt, item=code, name=name, units=units_text(units))
 
     @act(STOCK_ROLES, example="gloves-m 200", reads_to="decide")
@@ -256,9 +256,9 @@ class Stockbook:
         body = validated_body(
             lambda: StockLevel(item=name, least=read_quantity(quantity, goods.item))
         )
-        return await write(self._desk, body)
+        return await submit_stock_body(self._desk, body)
 
-    @act(ADMINISTRATOR, does="Save")
+    @act(ADMIN_ROLES, does="Save")
     async def shop(
         self,
         *,
@@ -286,7 +286,7 @@ class Stockbook:
                 hint="send the goods to the clinic, or enter a stock count of 0 for them",
             )
         desk.must_know([body := StockShop(is_shop=not dispensary)])
-        return await write(desk, body)
+        return await submit_stock_body(desk, body)
 
     @act(STOCK_ROLES, example="gloves-m 300 --lot L1 --expiry 2028-06", words=formatters.moved)
     async def receive(
@@ -352,8 +352,8 @@ class Stockbook:
         return replace(moved, warnings=(*moved.warnings, *doubts, *twice))
 
     async def _as_delivered(
-        self, goods: Goods, quantity: str, pack: int, source: MovementEnd
-    ) -> Goods:
+        self, goods: ItemWithLot, quantity: str, pack: int, source: MovementEnd
+    ) -> ItemWithLot:
         """The goods with the packs in which they came, which are stored for their lot."""
         desk, is_sent = self._desk, source.kind is MovementEndKind.WAY
         named = replace(goods, lot=which_lot(desk, goods, source)) if is_sent else goods
@@ -387,8 +387,8 @@ class Stockbook:
         happened: Annotated[
             bool, Says(help="the goods were already moved: record this despite the warning")
         ] = False,
-        because: Because = "",
-        second: Second = (),
+        because: OverrideReason = "",
+        second: SecondSigners = (),
     ) -> Moved:
         """Record stock going out: to another place, to a patient, or to waste.
 
@@ -404,7 +404,9 @@ class Stockbook:
             else find_end(self._desk, to, place)
         )
         if end.kind is MovementEndKind.WAY and not happened:
-            there = [row for _, row in MEMBERS.scan(self._desk.state()) if row.place == end.place]
+            there = [
+                row for _, row in MEMBER_TABLE.scan(self._desk.state()) if row.place == end.place
+            ]
             if there and all(row.revoked for row in there):
                 raise Invalid.of("to", "{0} is blocked, and receives nothing", end.place)
         goods = in_lot_packs(self._desk, await self._to_move(item, lot), quantity, begin)
@@ -427,7 +429,7 @@ class Stockbook:
         behind = [BEHIND] if moved.left and self._is_behind([goods.code]) else []
         return replace(moved, warnings=(*moved.warnings, *behind))
 
-    async def _to_move(self, text: str, lot: str) -> Goods:
+    async def _to_move(self, text: str, lot: str) -> ItemWithLot:
         """A medicine that has only come in scanned boxes may have no name in the book yet."""
         desk, row = self._desk, self._listed(text)
         if row and boxed_lots(desk, store_place(desk), row.code):
@@ -522,8 +524,8 @@ class Stockbook:
         lot: str = "",
         expiry: str = "",
         unsized: str = "",
-        check_date: Callable[[Goods], object] | None = None,
-    ) -> Goods:
+        check_date: Callable[[ItemWithLot], object] | None = None,
+    ) -> ItemWithLot:
         """As ``find_goods``; a medicine of the list is named in the book when it is first meant.
 
         ``unsized`` is a delivery's quantity without a pack size, which is asked for before that.
@@ -536,21 +538,23 @@ class Stockbook:
         if row is None:
             return _unlisted_goods(self._desk, text, lot, expiry)
         code = stock_code(state, row)
-        is_open = item_of(state, code) is None or code != row.code
+        is_open = stock_item_of(state, code) is None or code != row.code
         # This place goes on with an item of its own. Another place's boxes do not bind it.
         if is_open and (own := self._own_item(text, row.code)):
             return find_goods(self._desk, own, lot, expiry)
         if unsized:
             ask_for_first_size(self._desk, code, row, unsized)
-        if check_date and expiry and item_of(state, code) is None:
-            check_date(Goods(code=code, item=None, expiry=typed_expiry(expiry, self._desk.days)))
+        if check_date and expiry and stock_item_of(state, code) is None:
+            check_date(
+                ItemWithLot(code=code, item=None, expiry=typed_expiry(expiry, self._desk.days))
+            )
         await name_item(self._desk, code, row)
         return find_goods(self._desk, code, lot, expiry)
 
     def _listed(self, text: str) -> Medicine | None:
         """The medicine that ``text`` names. Raises ``Invalid`` if that has another form."""
         medicines = self._node.medicines
-        if row := medicines.row_of(text, unit_in(text)) or medicines.row_of(text):
+        if row := medicines.row_of(text, unit_in_medicine_name(text)) or medicines.row_of(text):
             must_be_of_its_form(text, row)
         return row
 
@@ -610,7 +614,7 @@ class Stockbook:
         desk, place = self._desk, store_place(self._desk)
         item, quantity = after_join(desk, self._node.medicines.rows(), item, quantity)
         end, goods = find_end(desk, at, place), await self._goods(item, lot)
-        if end.kind not in SHELF_ENDS:
+        if end.kind not in SHELF_END_KINDS:
             raise Invalid.of("at", "only a store, a ward or a team can be counted")
         goods = in_lot_packs(desk, goods, quantity, end)
         there = read_quantity(quantity, goods.item)
@@ -633,7 +637,7 @@ class Stockbook:
         moves = tuple(
             move
             for name, many in lots.items()
-            for move in moves_of(
+            for move in moves_per_donation(
                 desk.state(),
                 item=goods.code,
                 lot=name,
@@ -651,7 +655,9 @@ class Stockbook:
             moves=moves,
         )
         return CountedShelf(
-            receipt=await write(self._desk, validated_body(lambda: timed(desk, body, 0, in_packs))),
+            receipt=await submit_stock_body(
+                self._desk, validated_body(lambda: timed(desk, body, 0, in_packs))
+            ),
             item=goods.name,
             lot="" if len(lots) > 1 else next(iter(lots)),
             at=end_text(end, place),
@@ -675,7 +681,7 @@ class Stockbook:
 
         With an item, only that line of a delivery note or stock-take goes back.
         """
-        known = MOVED.get(self._desk.state(), entry)
+        known = STOCK_BOOK_TABLE.get(self._desk.state(), entry)
         if known is None and RECORDS.get(self._desk.state(), entry) is not None:
             return await self._node.medicines.undo(entry)
         if known is None or known.undone:
@@ -686,7 +692,7 @@ class Stockbook:
         body: Wire = StockUndo(moved=entry, reason="mistake")
         if item or lot:
             body = line_undo(self._desk, entry, known, find_goods(self._desk, item).code, lot)
-        receipt = await write(self._desk, body)
+        receipt = await submit_stock_body(self._desk, body)
         for code in dict.fromkeys(each.item for each in known.moves):  # a later count still holds
             await self._node.medicines.loose.settle(code)
         return receipt

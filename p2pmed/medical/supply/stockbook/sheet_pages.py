@@ -13,7 +13,7 @@ from typing import Final, TypeAlias
 from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.sheet_files import csv_of
-from p2pmed.medical.pages.form_page import Fields
+from p2pmed.medical.pages.form_page import TypedFormFields
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import ButtonResult, StoreroomForm, button_result
 from p2pmed.medical.supply.medicines import product_of
@@ -26,7 +26,7 @@ from p2pmed.medical.supply.stockbook.far_counts import ask_if_far
 from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
 from p2pmed.medical.supply.stockbook.lot_packs import item_meant
 from p2pmed.medical.supply.stockbook.monthly_tables import taken
-from p2pmed.medical.supply.stockbook.own_packs import item_at
+from p2pmed.medical.supply.stockbook.own_packs import stock_item_at
 from p2pmed.medical.supply.stockbook.quantities import pack_in, read_quantity
 from p2pmed.medical.supply.stockbook.rules import MovementEnd
 from p2pmed.medical.supply.stockbook.stock_lookup import find_end
@@ -105,7 +105,7 @@ async def receive_all(site: Site, typed: StoreroomForm) -> ButtonResult:
 
     lines = {}
     for at in range(DELIVERY_LINES_MAX):
-        line = Fields({name: typed[f"{name}{at}"] for name in LINE_FIELDS})
+        line = TypedFormFields({name: typed[f"{name}{at}"] for name in LINE_FIELDS})
         if line["item"] or line["quantity"]:
             line["evidence"] = typed["evidence"]
             lines[tuple(f"{name}{at}" for name in LINE_FIELDS)] = partial(receive, line)
@@ -137,7 +137,7 @@ async def count_all(site: Site, typed: StoreroomForm) -> ButtonResult:
             answer = await stock.count(code, typed[name], lot=lot, with_packs=True, sure=sure)
             agreeing.extend([name] * (not answer.difference))
             return button_result(answer, formatters.counted if answer.difference else None)
-        item = item_at(desk, code)
+        item = stock_item_at(desk, code)
         item = item and item_meant(desk, item, typed[name], [lot])
         there = read_quantity(typed[name], item)
         if not sure:  # beside its line, since the table's one question would hold all lines back

@@ -28,7 +28,7 @@ from p2pmed.medical.record.access.colleague_notes import (
 )
 from p2pmed.medical.record.access.parties import are_colleagues
 from p2pmed.medical.record.access.shared_rows import read_rows, share_row
-from p2pmed.medical.record.facility_notes import NOTE
+from p2pmed.medical.record.facility_notes import FACILITY_NOTE_TYPE
 from p2pmed.medical.supply.drugs import (
     DroppedPack,
     PackLine,
@@ -54,9 +54,9 @@ from p2pmed.medical.supply.stockbook.current_shelf import (
 )
 from p2pmed.medical.supply.stockbook.patients import seal_for_place, sealed_patient
 from p2pmed.medical.supply.stockbook.rules import (
-    MOVED,
     MOVES_MAX,
-    SHELF_ENDS,
+    SHELF_END_KINDS,
+    STOCK_BOOK_TABLE,
     AnyLot,
     Hlc,
     MovementEnd,
@@ -66,7 +66,7 @@ from p2pmed.medical.supply.stockbook.rules import (
 )
 from p2pmed.medical.supply.stockbook.undeducted_medicines import SUPPLIED, GivenItem
 from p2pmed.medical.supply.stockbook.views import bookings, has_book
-from p2pmed.mesh.colleagues import is_dropped
+from p2pmed.mesh.colleagues import has_lost_admission
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
@@ -123,7 +123,7 @@ def notes_for(
     Their size follows from the number of entries ``beside`` them that may move stock, which every
     member sees anyway.
     """
-    if not desk.knows(NOTE, 1):
+    if not desk.knows(FACILITY_NOTE_TYPE, 1):
         return []
     whole = _note_of(desk, rows)
     lists = whole.given, whole.returned, whole.packs, whole.undeducted
@@ -171,7 +171,7 @@ def _has_waiting(desk: NodeDesk) -> bool:
 async def notify_new_readers(node: Records) -> None:
     """Write this computer's waiting dispensings again, if its clinic has other keys by now."""
     desk = node.desk
-    if not (_has_waiting(desk) and node.sessions.unlocked and desk.knows(NOTE, 1)):
+    if not (_has_waiting(desk) and node.sessions.unlocked and desk.knows(FACILITY_NOTE_TYPE, 1)):
         return
     if READERS.get(desk.disk) == (readers := b"".join(note_readers(desk))):
         return
@@ -256,9 +256,11 @@ def _copy(desk: NodeDesk, entry: Entry, note: _ShelfNote) -> None:
 def may_lack_dispensings(node: Records, place: str = "") -> bool:
     """Whether another computer may have handed out goods of which this one knows nothing."""
     desk, others = node.desk, other_givers(node.desk, place)
-    if not (others and node.sessions.unlocked and desk.knows(NOTE, 1)):
+    if not (others and node.sessions.unlocked and desk.knows(FACILITY_NOTE_TYPE, 1)):
         return bool(others)
-    others = [each for each in others if not is_dropped(desk.state(), each)]  # after a theft
+    others = [
+        each for each in others if not has_lost_admission(desk.state(), each)
+    ]  # after a theft
     connected = desk.peers_with(desk.own_log, 0)
     is_told = all(each in connected and are_colleagues(desk, desk.key, each) for each in others)
     return not is_told or has_closed_notes(
@@ -269,14 +271,16 @@ def may_lack_dispensings(node: Records, place: str = "") -> bool:
 def absent_givers(node: Records) -> str:
     """Name the colleagues that are not connected, if connecting them completes the shelf."""
     desk, others = node.desk, other_givers(node.desk)
-    if not (desk.knows(NOTE, 1) and all(are_colleagues(desk, desk.key, e) for e in others)):
+    if not (
+        desk.knows(FACILITY_NOTE_TYPE, 1) and all(are_colleagues(desk, desk.key, e) for e in others)
+    ):
         return ""
     connected = desk.peers_with(desk.own_log, 0)
     return ", ".join(desk.describe(e).name or "?" for e in others if e not in connected)
 
 
 def _copy_dispensing(desk: Desk, line: _NotedLine, patient: bytes, entry: Entry) -> None:
-    if handed_at(desk, line.number) or line.kind not in SHELF_ENDS:
+    if handed_at(desk, line.number) or line.kind not in SHELF_END_KINDS:
         return
     state, place, author = desk.state(), own_place(desk), entry.author
     is_of_shop = is_shop(state, author, entry.envelope.hlc)
@@ -301,7 +305,7 @@ def _doubt_near_counts(desk: Desk, shelf: MovementEnd, line: _NotedLine) -> None
         count = newest_count(desk.state(), shelf, line.item, lot)
         if count is None or count.id[:_MARK_BYTES] == known:
             continue
-        entry = MOVED.get(desk.state(), count.id)
+        entry = STOCK_BOOK_TABLE.get(desk.state(), count.id)
         if entry and entry.by == desk.key and abs(count.moment - line.moment) >> 16 < NEAR_MS:
             share_row(desk, recount_key(count.id, shelf, line.item, lot), b"")
 

@@ -18,22 +18,22 @@ from p2pmed.medical.supply.stockbook.current_shelf import Unbooked
 from p2pmed.medical.supply.stockbook.line_undo import has_separate_lines
 from p2pmed.medical.supply.stockbook.lineage import warm_percent
 from p2pmed.medical.supply.stockbook.lot_packs import lot_item
-from p2pmed.medical.supply.stockbook.norms import norm
-from p2pmed.medical.supply.stockbook.own_packs import item_at
+from p2pmed.medical.supply.stockbook.norms import stock_norm_value
+from p2pmed.medical.supply.stockbook.own_packs import stock_item_at
 from p2pmed.medical.supply.stockbook.quantities import stock_quantity_text
 from p2pmed.medical.supply.stockbook.queries import least_of
 from p2pmed.medical.supply.stockbook.reasons import IN_PACKS
 from p2pmed.medical.supply.stockbook.rules import (
-    COUNTS,
-    MOVED,
-    SHELF_ENDS,
+    SHELF_END_KINDS,
+    STOCK_BOOK_TABLE,
+    STOCK_COUNT_TABLE,
     BookRow,
     StockCount,
     StockMove,
     StockMovement,
-    goods_key,
+    stock_balance_key,
 )
-from p2pmed.medical.supply.stockbook.stock_lookup import Goods, end_text
+from p2pmed.medical.supply.stockbook.stock_lookup import ItemWithLot, end_text
 from p2pmed.medical.supply.stockbook.usable import (
     LooseLot,
     UsableStock,
@@ -57,7 +57,7 @@ ID_DIGITS = 8
 def lying_at(
     desk: Desk,
     place: str,
-    goods: Goods | None,
+    goods: ItemWithLot | None,
     unbooked: Unbooked,
     *,
     below: bool = False,
@@ -74,7 +74,7 @@ def lying_at(
 
 
 def in_packs_at(
-    desk: Desk, place: str, goods: Goods | None, unbooked: Unbooked
+    desk: Desk, place: str, goods: ItemWithLot | None, unbooked: Unbooked
 ) -> tuple[Lying, ...]:
     """What a place has in sealed boxes, by lot; of one item or lot where that is asked."""
     lots = current_shelf.shelves_now(desk, place, unbooked, item=goods.code if goods else "")
@@ -115,7 +115,7 @@ def low_at(
         return
     stock = usable_stock(desk, unbooked, "" if place == store_place(desk) else place)
     for code, least in minimums.items():
-        item, row = item_at(desk, code, place), medicines.get(code)
+        item, row = stock_item_at(desk, code, place), medicines.get(code)
         gtins = (*(item.gtins if item else ()), *(row.gtins if row else ()))
         there = in_store(desk, stock, code, item.units[0].one if item else "", gtins)[0] or 0
         there += sum(_in_boxes(desk, stock, each) for each in dict.fromkeys(gtins))
@@ -140,7 +140,9 @@ def book_of(desk: Desk, place: str, code: str, since: int, most: int) -> Book:
     days, earlier = days_backwards(desk, place, since), count_entries(desk, place, since)
     while len(reported) < most and (ids := next(days, None)):
         earlier -= len(ids)
-        rows = [(entry_id, row) for entry_id in ids if (row := MOVED.get(state, entry_id))]
+        rows = [
+            (entry_id, row) for entry_id in ids if (row := STOCK_BOOK_TABLE.get(state, entry_id))
+        ]
         for entry_id, row in sorted(rows, key=_by_clock, reverse=True):
             if len(reported) < most:
                 reported += _steps(desk, place, code, entry_id, row)
@@ -148,7 +150,7 @@ def book_of(desk: Desk, place: str, code: str, since: int, most: int) -> Book:
 
 
 def not_counted_at(
-    desk: NodeDesk, place: str, goods: Goods | None = None, *, below: bool = False
+    desk: NodeDesk, place: str, goods: ItemWithLot | None = None, *, below: bool = False
 ) -> Iterator[Step]:
     """Yield the stock movements that are ignored because they came from a revoked computer.
 
@@ -163,7 +165,9 @@ def not_counted_at(
             continue
         for entry in entries_after_end(state, desk.logs, device, ("stock.move", "stock.count")):
             body = desk.body(entry)
-            if not isinstance(body, StockMove | StockCount) or MOVED.get(state, entry.id):
+            if not isinstance(body, StockMove | StockCount) or STOCK_BOOK_TABLE.get(
+                state, entry.id
+            ):
                 continue
             hlc = (revocation or entry).envelope.hlc
             moves = tuple(
@@ -186,8 +190,11 @@ def not_counted_at(
 
 def _is_counted_since(desk: Desk, move: StockMovement, hlc: int) -> bool:
     """Whether each shelf that a movement touches has had a later count of that lot."""
-    shelves = (end for end in (move.source, move.target) if end.kind in SHELF_ENDS)
-    counts = (COUNTS.get(desk.state(), goods_key(end, move.item, move.lot)) for end in shelves)
+    shelves = (end for end in (move.source, move.target) if end.kind in SHELF_END_KINDS)
+    counts = (
+        STOCK_COUNT_TABLE.get(desk.state(), stock_balance_key(end, move.item, move.lot))
+        for end in shelves
+    )
     return all(each is not None and each.hlc > hlc for each in counts)
 
 
@@ -223,7 +230,7 @@ def _tied_lots(desk: Desk, place: str, row: BookRow) -> dict[tuple[str, str], st
     """The names of an entry's lots, if they can only be taken back together."""
     if len(row.moves) == 1 or has_separate_lines(desk, row):
         return {}
-    items = ((each, item_at(desk, each.item, place)) for each in row.moves)
+    items = ((each, stock_item_at(desk, each.item, place)) for each in row.moves)
     return {
         (e.item, e.lot): f"{item.name if item else e.item} {e.lot}".strip() for e, item in items
     }
@@ -235,7 +242,7 @@ def _lying(desk: Desk, place: str, lot: LooseLot) -> Lying:
     if item is None and (shelf.opened or shelf.boxes):  # it is named once a hand-over is booked
         item = as_item(medicines_at(desk.state(), shelf.end.place)[shelf.item])
     days = shelf.expiry - desk.days.this_day()
-    is_soon = bool(shelf.expiry) and 0 <= days < norm(desk.state(), "stock.soon-days")
+    is_soon = bool(shelf.expiry) and 0 <= days < stock_norm_value(desk.state(), "stock.soon-days")
     return Lying(
         item=item.name if item else shelf.item,
         code=shelf.item,

@@ -12,7 +12,7 @@ from functools import cache, partial
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.functions.importing.column_mapping import NO_VALUE, MappedSheet, Row
+from p2pmed.functions.importing.column_mapping import NO_VALUE, MappedSheet, SheetRow
 from p2pmed.functions.importing.fields import folded_name
 from p2pmed.functions.importing.spellings import respell
 from p2pmed.functions.importing.unread import Fault, ask_about_unread
@@ -71,13 +71,13 @@ def prepare(
     accept_unneeded(table)
 
 
-def _is_signature(table: MappedSheet, row: Row) -> bool:
+def _is_signature(table: MappedSheet, row: SheetRow) -> bool:
     """A line without a quantity that has a label, such as "Received by:"."""
     is_labelled = bool(_LABEL.search(next(filter(None, row.cells), "")))
     return is_labelled and not table.cell(row, "quantity")[:1].isdecimal()
 
 
-def _is_uncounted(table: MappedSheet, of: TableOf, row: Row) -> bool:
+def _is_uncounted(table: MappedSheet, of: TableOf, row: SheetRow) -> bool:
     """A count sheet's line that was left blank, unless an answer says what that means."""
     is_answered = folded_name(f"{table.keys[table.places['quantity'][0]]}@") in table.choices.chosen
     return of is TableOf.COUNT and not table.cell(row, "quantity") and not is_answered
@@ -95,7 +95,7 @@ def _ask_about_mistyped(table: MappedSheet) -> None:
 def _in_base_units(table: MappedSheet, known: KnownProducts, of: TableOf) -> None:
     """Give each medicine's line the code, name and unit of its product."""
 
-    def is_asked(row: Row) -> bool:
+    def is_asked(row: SheetRow) -> bool:
         code = table.cell(row, "item")
         return bool(table.cell(row, "name")) or code in known.items or code in known.rows
 
@@ -271,7 +271,7 @@ def _rename(
 
 def _add_up(table: MappedSheet) -> None:
     """Lines that differ only in their quantity are one lot on several shelves."""
-    at, same = table.places["quantity"][0], defaultdict[tuple[str, ...], list[Row]](list)
+    at, same = table.places["quantity"][0], defaultdict[tuple[str, ...], list[SheetRow]](list)
     others = [name for name in table.fields.fields if name not in ("quantity", "name", "packs")]
     for row in (each for each in table.rows if re.fullmatch(r"\d{1,9}", each.cells[at])):
         cells = (table.cell(row, each) for each in others)

@@ -17,8 +17,8 @@ from p2pmed.medical.supply.medicines import code_for
 from p2pmed.medical.supply.medicines.formulary import medicines_at
 from p2pmed.medical.supply.shops import facility_of, shop_of, shops_at
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY
-from p2pmed.medical.supply.stockbook.own_packs import item_at, items_used_here
-from p2pmed.medical.supply.stockbook.queries import item_of, stock_items
+from p2pmed.medical.supply.stockbook.own_packs import items_used_here, stock_item_at
+from p2pmed.medical.supply.stockbook.queries import stock_item_of, stock_items
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import MovementEnd, MovementEndKind, StockItem
 from p2pmed.medical.supply.stockbook.short_names import NAME_CHARS_MAX
@@ -48,7 +48,7 @@ _END_NAMES: Final = {
 }
 
 
-class Goods(Value, kw_only=True):
+class ItemWithLot(Value, kw_only=True):
     """An item, and what a scan or somebody said of its lot."""
 
     code: str
@@ -64,7 +64,7 @@ class Goods(Value, kw_only=True):
         return self.item.name if self.item else self.code
 
 
-def find_goods(desk: Desk, text: str, lot: str = "", expiry: str = "") -> Goods:
+def find_goods(desk: Desk, text: str, lot: str = "", expiry: str = "") -> ItemWithLot:
     """The item that somebody names or scans.
 
     Raises ``Invalid`` or ``NotFound`` unless it is one.
@@ -72,7 +72,7 @@ def find_goods(desk: Desk, text: str, lot: str = "", expiry: str = "") -> Goods:
     refuse_hibcc(text)
     found = _scanned(desk, text) if _SCAN.match(text.strip()) else _named(desk, text)
     last = typed_expiry(expiry, desk.days) if expiry else found.expiry
-    item = item_at(desk, found.code)
+    item = stock_item_at(desk, found.code)
     return replace(found, item=item, lot=typed_lot_or_serial(lot) or found.lot, expiry=last)
 
 
@@ -86,7 +86,7 @@ def refuse_hibcc(text: str) -> None:
         )
 
 
-def _scanned(desk: Desk, text: str) -> Goods:
+def _scanned(desk: Desk, text: str) -> ItemWithLot:
     readings = pack_readings(text) if national_pack(text) or not text.strip().isdecimal() else ()
     if len(readings) > 1:
         raise Invalid.of(
@@ -109,7 +109,7 @@ def _scanned(desk: Desk, text: str) -> Goods:
             hint="name it first: `p2pmed stock item`",
         )
     code = readings[0] if readings else None
-    return Goods(
+    return ItemWithLot(
         code=known[0].item,
         item=known[0],
         lot=code.lot if code else "",
@@ -118,11 +118,11 @@ def _scanned(desk: Desk, text: str) -> Goods:
     )
 
 
-def _named(desk: Desk, text: str) -> Goods:
+def _named(desk: Desk, text: str) -> ItemWithLot:
     wanted = text.strip().casefold()
-    known = item_of(desk.state(), text.strip())
+    known = stock_item_of(desk.state(), text.strip())
     if known is None and len(wanted) > NAME_CHARS_MAX:  # its name in the book is shortened
-        known = item_of(desk.state(), code_for(" ".join(wanted.split())))
+        known = stock_item_of(desk.state(), code_for(" ".join(wanted.split())))
     if known is None and wanted:
         every = list(stock_items(desk.state()))
         same = [each for each in every if wanted in (each.item.casefold(), each.name.casefold())]
@@ -141,7 +141,7 @@ def _named(desk: Desk, text: str) -> Goods:
             repr(text.strip()[:40]),
             hint="name it first: `p2pmed stock item`",
         )
-    return Goods(code=known.item, item=known)
+    return ItemWithLot(code=known.item, item=known)
 
 
 def _own_of(desk: Desk, namesakes: list[StockItem]) -> list[StockItem]:
@@ -154,7 +154,7 @@ def _translated(desk: Desk, wanted: str) -> StockItem | None:
     """The one medicine in the book that the list calls so in some language."""
     rows = medicines_at(desk.state(), own_place(desk)).values()
     codes = [e.code for e in rows if wanted in (each.name.casefold() for each in e.names)]
-    booked = [item for code in codes if (item := item_of(desk.state(), code))]
+    booked = [item for code in codes if (item := stock_item_of(desk.state(), code))]
     return booked[0] if len(booked) == 1 else None
 
 

@@ -17,9 +17,9 @@ from p2pmed.medical.supply.medicines import Medicine
 from p2pmed.medical.supply.medicines.formulary import name_in
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY, Low, Lying
-from p2pmed.medical.supply.stockbook.norms import norm
+from p2pmed.medical.supply.stockbook.norms import stock_norm_value
 from p2pmed.medical.supply.stockbook.orders import Orders, unit_of
-from p2pmed.medical.supply.stockbook.own_packs import item_at
+from p2pmed.medical.supply.stockbook.own_packs import stock_item_at
 from p2pmed.medical.supply.stockbook.quantities import in_unit, read_unit, stock_quantity_text
 from p2pmed.medical.supply.stockbook.rules import StockItem
 from p2pmed.medical.supply.stockbook.undeducted_medicines import last_days
@@ -90,13 +90,13 @@ def stock_table(node: _TableContext, language: str) -> list[StockLine]:
     for pack in node.drugs.stock().lots:
         packed[pack.gtin].append(pack)
     low, by_name = {each.code: each for each in stocks.low}, {e.name: e for e in rows.values()}
-    soon = day_text(desk.days.this_day() + norm(state, "stock.soon-days"))
+    soon = day_text(desk.days.this_day() + stock_norm_value(state, "stock.soon-days"))
     orders = Orders(desk, rows, node.medicines.loose)
     found, unsure = [], _undeducted_days(desk)
     booked = first_days(desk, store_place(desk), shelved=False)
     for parts in _by_medicine((*orders.packs(), *orders.medicines(), *orders.supplies()), rows):
         code, gtins = parts[0].code or parts[0].gtin, [e.gtin for e in parts if not e.code]
-        item = item_at(desk, code) if parts[0].code else None
+        item = stock_item_at(desk, code) if parts[0].code else None
         each = orders.joined(parts) if parts[1:] else parts[0]
         row = rows.get(each.code) or by_name.get(each.name)
         lots, packs = lying[each.code], [pack for gtin in gtins for pack in packed[gtin]]

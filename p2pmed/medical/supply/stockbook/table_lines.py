@@ -30,9 +30,9 @@ from p2pmed.medical.supply.medicines import (
     Substance,
     formulary,
     refuse_unread_packs,
-    rules_at,
+    safety_rules_at,
     shared_answers,
-    unit_in,
+    unit_in_medicine_name,
 )
 from p2pmed.medical.supply.medicines import Unit as MedicineUnit
 from p2pmed.medical.supply.medicines.earlier import old_items
@@ -45,8 +45,8 @@ from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.medical.supply.stockbook.lot_packs import pack_entries, packs_on_shelves
 from p2pmed.medical.supply.stockbook.own_packs import (
     has_own_packs,
-    item_at,
     items_used_here,
+    stock_item_at,
     with_packs,
 )
 from p2pmed.medical.supply.stockbook.quantities import (
@@ -55,7 +55,7 @@ from p2pmed.medical.supply.stockbook.quantities import (
     read_unit,
     stock_quantity_text,
 )
-from p2pmed.medical.supply.stockbook.queries import item_of, stock_items
+from p2pmed.medical.supply.stockbook.queries import stock_item_of, stock_items
 from p2pmed.medical.supply.stockbook.rules import MovementEndKind, StockItem, StockPacks, Unit
 from p2pmed.medical.supply.stockbook.stock_lists import prepare
 from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
@@ -105,7 +105,7 @@ def _lots_to_count(desk: Desk) -> str:
     state, lines = desk.state(), []
     rows, language = formulary.listed(state, own_place(desk)), country_of(desk).language
     for each in shelves_now(desk, store_place(desk)):
-        item = item_of(state, each.item)
+        item = stock_item_of(state, each.item)
         if item is None and each.item in rows:  # it has only come in scanned boxes
             item = formulary.as_item(rows[each.item])
         if each.end.kind is MovementEndKind.STORE and each.quantity + each.boxed and item:
@@ -204,7 +204,7 @@ class StockTableLines:
 
     def _item(self, code: str) -> StockItem | None:
         """With this place's packs, and what earlier lines have added."""
-        if code not in self._items and (item := item_at(self._desk, code)):
+        if code not in self._items and (item := stock_item_at(self._desk, code)):
             self._items[code] = item
         return self._items.get(code)
 
@@ -275,7 +275,7 @@ class StockTableLines:
 
     @cached_property
     def _tables(self) -> Mapping[str, Substance]:
-        return rules_at(self._state, self._place)
+        return safety_rules_at(self._state, self._place)
 
     def _known(self, item: StockItem, name: str, row: RowCells) -> StockItem:
         packs = _packs(row)
@@ -313,7 +313,7 @@ class StockTableLines:
 
 def _may_be(row: Medicine, name: str) -> bool:
     """A name is looked up without its form, and a capsule is no tablet."""
-    return unit_in(name) in (None, row.unit)
+    return unit_in_medicine_name(name) in (None, row.unit)
 
 
 def _packs(row: Mapping[str, str]) -> list[Unit]:

@@ -17,11 +17,11 @@ from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.drugs import PackHolding, ShelfLot, packs_at
 from p2pmed.medical.supply.medicines import is_counted_in
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
-from p2pmed.medical.supply.products import product_of, singular
+from p2pmed.medical.supply.products import product_of, singular_unit
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.cold_chain_lots import is_held
 from p2pmed.medical.supply.stockbook.current_shelf import Unbooked, shelves_now
-from p2pmed.medical.supply.stockbook.queries import LotOnShelf, item_of
+from p2pmed.medical.supply.stockbook.queries import LotOnShelf, stock_item_of
 from p2pmed.medical.supply.stockbook.rules import MovementEndKind
 from p2pmed.values import Value, replace
 
@@ -187,12 +187,12 @@ def in_store(
     The amount is ``None`` if the store has nothing that is counted so, not even a barred lot.
     """
     amount, packs = stock.loose[code].in_store if code in stock.loose else None, 0
-    if amount and not is_counted_in(item_of(desk.state(), code), unit):
+    if amount and not is_counted_in(stock_item_of(desk.state(), code), unit):
         packs = amount
         amount = None
     for gtin in (each for each in dict.fromkeys(gtins) if each in stock.packs):
         product, there = product_of(desk.state(), gtin), stock.packs[gtin]
-        units = {singular(product.unit), unit} if product and product.units else set()
+        units = {singular_unit(product.unit), unit} if product and product.units else set()
         if len(units) == 1 or (units and units <= _PIECES) or not there.usable:
             amount = (amount or 0) + there.in_store
         else:

@@ -13,15 +13,15 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.supply.shops import facility_of
 from p2pmed.medical.supply.stockbook.movement_effects import joins_in, measured, passed
 from p2pmed.medical.supply.stockbook.rules import (
-    MOVED,
-    SHELF_ENDS,
+    SHELF_END_KINDS,
+    STOCK_BOOK_TABLE,
     BookRow,
     MovementEndKind,
     StockItem,
     StockMovement,
     StockPacks,
-    balances_at,
-    goods_key,
+    stock_balance_key,
+    stock_balances_at,
 )
 from p2pmed.wire import codec
 
@@ -61,7 +61,7 @@ BOOK: Final = View(
         "stock_entry (place, day)",
         "stock_measure (place, day, item, lot, measure, change)",
     ),
-    source=MOVED,
+    source=STOCK_BOOK_TABLE,
     state=_rows,
 )
 """``shelved``: the movement changed what the place has on its shelves. ``stock_entry`` also has
@@ -96,8 +96,8 @@ def cancelling(number: bytes) -> str:
 def _change_rows(desk: Desk, key: bytes, row: BookRow) -> Iterator[Row]:
     for move in () if row.undone else row.moves:
         for end, change in ((move.source, -move.quantity), (move.target, move.quantity)):
-            if end.kind in SHELF_ENDS:
-                goods = goods_key(end, move.item, move.lot)
+            if end.kind in SHELF_END_KINDS:
+                goods = stock_balance_key(end, move.item, move.lot)
                 yield "stock_change", goods, row.day, row.hlc, change, number_of(move)
     for move in row.moves[:1]:
         if number := number_of(move):
@@ -124,7 +124,7 @@ CHANGES: Final = View(
         "stock_cancel (place, day)",
         "stock_booked (place, day, number, item)",
     ),
-    source=MOVED,
+    source=STOCK_BOOK_TABLE,
     state=_change_rows,
 )
 """``stock_booked`` also has the dispensings that were taken back."""
@@ -150,7 +150,7 @@ def bookings(desk: Desk, place: str, numbers: Iterable[bytes]) -> dict[bytes, di
         marks = ",".join("?" * len(some))
         sql = f"SELECT number, key FROM stock_booked WHERE +place = ? AND number IN ({marks})"  # noqa: S608
         for number, key in sorted(desk.views.query(CHANGES, sql, (facility_of(place), *some))):
-            if row := MOVED.get(desk.state(), key):
+            if row := STOCK_BOOK_TABLE.get(desk.state(), key):
                 found[number][key] = row
     return dict(found)
 
@@ -179,7 +179,7 @@ def last_arrival(desk: Desk, goods: bytes) -> bytes:
 
 def has_book(desk: Desk, place: str) -> bool:
     """Whether the book has any balance of a place."""
-    return next(balances_at(desk.state(), place), None) is not None
+    return next(stock_balances_at(desk.state(), place), None) is not None
 
 
 def _named_rows(desk: Desk, entry: Entry) -> Iterator[Row]:
@@ -208,7 +208,7 @@ NAMED: Final = View(
 def _entries(desk: Desk, where: str, *values: Any) -> list[tuple[bytes, BookRow]]:
     sql, state = f"SELECT day, key FROM stock_move WHERE {where}", desk.state()  # noqa: S608
     found = sorted(set(desk.views.query(BOOK, sql, values)))
-    return [(key, row) for _, key in found if (row := MOVED.get(state, key))]
+    return [(key, row) for _, key in found if (row := STOCK_BOOK_TABLE.get(state, key))]
 
 
 def moves_of_lot(desk: Desk, place: str, lot: str, item: str | None = None) -> list[BookRow]:
@@ -273,8 +273,8 @@ def moves_since(
         WHERE place = ? AND day >= ? GROUP BY day, item, lot, measure, change > 0
         ORDER BY day, item, lot, measure, change > 0"""
     changes, before = desk.views.query(BOOK, sql, (place, day)), Counter[tuple[str, str]]()
-    for each in balances_at(desk.state(), place):
-        if each.end.kind in SHELF_ENDS:
+    for each in stock_balances_at(desk.state(), place):
+        if each.end.kind in SHELF_END_KINDS:
             before[each.item, each.lot] += each.quantity
     for _, item, lot, quantity, _ in changes:
         before[item, lot] -= quantity
@@ -305,5 +305,5 @@ def joins_since(desk: Desk, place: str, day: int) -> dict[str, tuple[str, int]]:
 
 def is_taken_back(node: Records, entry: Entry) -> bool:
     """Whether this is an entry of the book that was undone."""
-    row = MOVED.get(node.state(), entry.id)
+    row = STOCK_BOOK_TABLE.get(node.state(), entry.id)
     return row is not None and bool(row.undone)

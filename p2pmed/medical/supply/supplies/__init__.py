@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.exports import on_demand
-from p2pmed.functions.function import GOODS, Function
+from p2pmed.exports import lazy_exports
+from p2pmed.functions.function import GOODS_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 
 if TYPE_CHECKING:  # what other functions may import
@@ -19,7 +19,7 @@ if TYPE_CHECKING:  # what other functions may import
 
 __all__ = ["ALLOCATE_SCOPE", "FUNCTION"]
 if not TYPE_CHECKING:
-    __getattr__ = on_demand(globals())
+    __getattr__ = lazy_exports(globals())
 
 FUNCTION: Final = Function(
     name="supplies",
@@ -27,7 +27,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.supplies.service:Supplies",
     attribute="supplies",
     public=True,
-    places=GOODS,
+    places=GOODS_DEVICE_ROLES,
     kinds=("p2pmed.medical.supply.supplies.rules",),
     views=("p2pmed.medical.supply.supplies.allocations:WRITTEN",),
     pages=("p2pmed.medical.supply.supplies.pages:add_gifts",),

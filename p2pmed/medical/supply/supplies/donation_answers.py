@@ -10,15 +10,15 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.supply.shops import shop_of, store_place
 from p2pmed.medical.supply.stockbook import (
-    SHELF_ENDS,
+    SHELF_END_KINDS,
     MovementEnd,
     MovementEndKind,
     StockItem,
-    balances_at,
     end_text,
-    item_of,
-    norm,
     own_place,
+    stock_balances_at,
+    stock_item_of,
+    stock_norm_value,
     stock_quantity_text,
 )
 from p2pmed.medical.supply.supplies.allocations import Allocation, allocations
@@ -32,7 +32,7 @@ from p2pmed.sentences import join_sentences, say
 def gifts_here(desk: Desk) -> Iterator[Gift]:
     """Those for this place, and those of which it has some, or a quota."""
     place, state = own_place(desk), desk.state()
-    near = {each.gift for each in balances_at(state, store_place(desk))}
+    near = {each.gift for each in stock_balances_at(state, store_place(desk))}
     for gift, row in GIFTS.scan(state):
         is_ours = row.pledge.place == place or gift in near or row.by == desk.key
         if is_ours or any(each.to.place == place for each in allocations(desk, gift)):
@@ -42,8 +42,11 @@ def gifts_here(desk: Desk) -> Iterator[Gift]:
 def against(desk: Desk, pledge: GiftPledge) -> tuple[str, ...]:
     """What speaks against a gift today."""
     state, today = desk.state(), desk.days.this_day()
-    days, weight = norm(state, "gift.days-to-expiry"), norm(state, "gift.carton-kg")
-    known = (item_of(state, line.item) for line in pledge.lines)
+    days, weight = (
+        stock_norm_value(state, "gift.days-to-expiry"),
+        stock_norm_value(state, "gift.carton-kg"),
+    )
+    known = (stock_item_of(state, line.item) for line in pledge.lines)
     names = {item.item: item.name for item in known if item}
     return tuple(findings(pledge, today, days_to_expiry=days, carton_kg=weight, names=names))
 
@@ -57,7 +60,7 @@ def stores_at(place: str) -> tuple[MovementEnd, ...]:
 
 def lots_of_gift(desk: Desk, gift: bytes, item: str, store: MovementEnd) -> Counter[str]:
     """By lot, how much of a gift's item the book has in a store."""
-    held = balances_at(desk.state(), store.place, item=item)
+    held = stock_balances_at(desk.state(), store.place, item=item)
     return Counter({e.lot: e.quantity for e in held if (e.end, e.gift) == (store, gift)})
 
 
@@ -66,7 +69,7 @@ def gift_of(desk: Desk, gift: bytes, row: GiftRow) -> Gift:
     state, pledge = desk.state(), row.pledge
     rows, came, left, given = [], 0, 0, allocations(desk, gift)
     for line in pledge.lines:
-        item = item_of(state, line.item)
+        item = stock_item_of(state, line.item)
         stored = (lots_of_gift(desk, gift, line.item, each) for each in stores_at(pledge.place))
         there = sum(map(Counter.total, stored))
         got = received(state, gift, line.item, pledge.place)
@@ -117,7 +120,7 @@ def _open_requests(desk: Desk, gift: bytes, approved: Container[bytes]) -> Itera
     for request, row in REQUESTS.scan(state):
         said = row.request
         if said.pledge == gift and request not in approved:
-            item = item_of(state, said.item)
+            item = stock_item_of(state, said.item)
             yield Asking(
                 id=request,
                 item=item.name if item else said.item,
@@ -132,16 +135,18 @@ def followed(desk: Desk, gift: bytes, code: str) -> Followed:
     state, row = desk.state(), GIFTS.get(desk.state(), gift)
     if row is None or code not in {line.item for line in row.pledge.lines}:
         raise NotFound.of("item", "this donation does not include that item")
-    item = item_of(state, code)
+    item = stock_item_of(state, code)
     held = [
-        each for each in balances_at(state, below=True) if (each.gift, each.item) == (gift, code)
+        each
+        for each in stock_balances_at(state, below=True)
+        if (each.gift, each.item) == (gift, code)
     ]
     named, reported = used_of(state, gift, code)
-    for group, quantity in merged(named, norm(state, "gift.patients")).items():
+    for group, quantity in merged(named, stock_norm_value(state, "gift.patients")).items():
         reported[group] = reported.get(group, 0) + quantity
     lying: dict[Group, int] = {}
     for each in held:
-        if each.end.kind in (*SHELF_ENDS, MovementEndKind.WAY):
+        if each.end.kind in (*SHELF_END_KINDS, MovementEndKind.WAY):
             group = Group(each.end.place, end_text(each.end, each.end.place))
             lying[group] = lying.get(group, 0) + each.quantity
     gone = Counter[MovementEndKind]()

@@ -15,8 +15,8 @@ from p2pmed.medical.supply.stockbook import (
     MovementEndKind,
     MovementReason,
     StockMovement,
-    balances_at,
-    history,
+    stock_balances_at,
+    stock_history,
 )
 from p2pmed.values import Value
 
@@ -68,11 +68,13 @@ def expired_of(state: Readable, gift: bytes, item: str) -> int:
 def moved(state: Readable, gift: bytes, item: str) -> Iterator[tuple[BookRow, StockMovement]]:
     """Each movement of an item of a gift that was not taken back."""
     held = (
-        each for each in balances_at(state, below=True) if (each.gift, each.item) == (gift, item)
+        each
+        for each in stock_balances_at(state, below=True)
+        if (each.gift, each.item) == (gift, item)
     )
     found: dict[bytes, BookRow] = {}  # what went between two places stands in the book of both
     for place in dict.fromkeys(each.end.place for each in held):
-        found.update(history(state, place))
+        found.update(stock_history(state, place))
     for row in found.values():
         for move in () if row.undone else row.moves:
             if (move.gift, move.item) == (gift, item):

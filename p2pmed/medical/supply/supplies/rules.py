@@ -23,13 +23,13 @@ from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.stockbook import (
-    KEEPERS,
+    STOCK_KEEPER_ROLES,
     MovementEnd,
     MovementEndKind,
     Signed,
     answers_for,
-    balances_at,
-    history,
+    stock_balances_at,
+    stock_history,
     who,
 )
 from p2pmed.mesh.qualifications import qualification_fault
@@ -206,7 +206,7 @@ def allocated(state: Readable, gift: bytes, item: str) -> list[tuple[bytes, Allo
 def received(state: Readable, gift: bytes, item: str, place: str) -> int:
     """How much of it came from outside to the place that it was given to."""
     outside = MovementEnd(place=place, kind=MovementEndKind.OUTSIDE)
-    held = (each for each in balances_at(state, place) if each.end == outside)
+    held = (each for each in stock_balances_at(state, place) if each.end == outside)
     return -sum(each.quantity for each in held if (each.item, each.gift) == (item, gift))
 
 
@@ -260,7 +260,7 @@ def _check_decide(act: Act[GiftDecide], view: View) -> Checked:
     _check_decide,
     follows=_of_pledge,
     everywhere=True,
-    roles=KEEPERS,
+    roles=STOCK_KEEPER_ROLES,
     refusals=GiftRefusal,
     title="decision on a donation",
 )
@@ -288,7 +288,7 @@ def _check_request(act: Act[GiftRequest], view: View) -> Checked:
     _check_request,
     follows=_of_pledge,
     ordered=False,
-    roles=KEEPERS,
+    roles=STOCK_KEEPER_ROLES,
     refusals=GiftRefusal,
 )
 def _request(act: Act[GiftRequest], view: View) -> None:
@@ -305,7 +305,7 @@ def _before_allocate(body: GiftAllocate, state: Readable) -> Iterator[bytes]:
         same = allocated(state, body.pledge, body.item)
         yield from (name for name, each in same if each.request == body.request)
     row = GIFTS.get(state, body.pledge)
-    for entry_id, came in history(state, row.pledge.place) if row else ():
+    for entry_id, came in stock_history(state, row.pledge.place) if row else ():
         if any(
             m.gift == body.pledge and m.source.kind is MovementEndKind.OUTSIDE for m in came.moves
         ):
@@ -368,7 +368,7 @@ def _quota_of(body: GiftAllocate) -> str:
     GiftAllocate,
     _check_allocate,
     follows=_before_allocate,
-    roles=KEEPERS,
+    roles=STOCK_KEEPER_ROLES,
     concerns=Concerns(to=_quota_of),
     refusals=GiftRefusal,
     title="allocation of a donation",

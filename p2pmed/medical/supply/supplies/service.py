@@ -16,7 +16,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
-from p2pmed.functions.typed_lookups import find_one, validated_body
+from p2pmed.functions.typed_lookups import find_by_id_prefix, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore, TextOrDate
 from p2pmed.medical.supply.drugs import typed_expiry
 from p2pmed.medical.supply.shops import store_place
@@ -37,8 +37,8 @@ from p2pmed.medical.supply.stockbook import (
     record,
     second_signed,
     stock_quantity_text,
+    submit_stock_body,
     without_redating,
-    write,
 )
 from p2pmed.medical.supply.supplies import formatters
 from p2pmed.medical.supply.supplies.allocations import allocations
@@ -72,11 +72,11 @@ SEE: Final = "see `p2pmed supplies gifts`"
 
 
 def _gift(desk: Desk, text: str) -> bytes:
-    return find_one((key for key, _ in GIFTS.scan(desk.state())), text, "gift", SEE)
+    return find_by_id_prefix((key for key, _ in GIFTS.scan(desk.state())), text, "gift", SEE)
 
 
 def _request(desk: Desk, text: str) -> bytes:
-    return find_one((key for key, _ in REQUESTS.scan(desk.state())), text, "request", SEE)
+    return find_by_id_prefix((key for key, _ in REQUESTS.scan(desk.state())), text, "request", SEE)
 
 
 GiftId = Annotated[
@@ -150,7 +150,7 @@ class Supplies:
             )
         )
         found = against(self._desk, body)
-        return Pledge(receipt=await write(desk, body), giver=body.giver, findings=found)
+        return Pledge(receipt=await submit_stock_body(desk, body), giver=body.giver, findings=found)
 
     def _line(self, text: str) -> Pledged:
         found = _LINE.match(text.strip())
@@ -200,7 +200,7 @@ class Supplies:
         body = validated_body(
             lambda: GiftDecide(pledge=gift, accepted=accepted, reason=reason.strip())
         )
-        receipt = await write(self._desk, body)
+        receipt = await submit_stock_body(self._desk, body)
         return Decided(receipt=receipt, giver=row.pledge.giver, accepted=accepted, findings=found)
 
     @act(STOCK_ROLES, example="3f2a91c7 net 200", words=moved_lines)
@@ -248,7 +248,7 @@ class Supplies:
         body = validated_body(
             lambda: GiftRequest(pledge=gift, item=goods.code, quantity=wanted, to=end)
         )
-        return await write(self._desk, body)
+        return await submit_stock_body(self._desk, body)
 
     @act(STOCK_ROLES, example="77c0", words=formatters.allocated)
     async def approve(
@@ -320,7 +320,7 @@ class Supplies:
             )
         )
         return Allocated(
-            receipt=await write(self._desk, second_signed(self._desk, body, second)),
+            receipt=await submit_stock_body(self._desk, second_signed(self._desk, body, second)),
             item=goods.name,
             quantity=stock_quantity_text(goods.item, quantity),
             to=end_text(to, own_place(self._desk)),

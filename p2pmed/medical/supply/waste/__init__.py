@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.functions.function import GOODS, Function
+from p2pmed.functions.function import GOODS_DEVICE_ROLES, Function
 from p2pmed.functions.hooks import Link, Switch
 
 FUNCTION: Final = Function(
@@ -19,7 +19,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.waste.service:Waste",
     attribute="waste",
     public=True,
-    places=GOODS,
+    places=GOODS_DEVICE_ROLES,
     kinds=("p2pmed.medical.supply.waste.rules",),
     pages=("p2pmed.medical.supply.waste.pages:add_waste",),
     unfinished="p2pmed.medical.supply.waste.service:unfinished",

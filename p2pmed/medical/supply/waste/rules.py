@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
+from p2pmed.kinds.concerns import CONCERNS_INVOLVED, Concerns, EntryReach
 from p2pmed.kinds.declarations import Family, well_formed
 from p2pmed.kinds.entry_ids import EntryId, NamedEntryId, OptionalUndoneEntryId
 from p2pmed.kinds.fields import CodeText, Serial, duplicate_fault
@@ -20,7 +20,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.supply.stockbook import KEEPERS, Signed, who
+from p2pmed.medical.supply.stockbook import STOCK_KEEPER_ROLES, Signed, who
 from p2pmed.wire.codec import Bytes32, Labelled, TimeMs, Wire
 
 # --- what is written of waste: bags that were sealed, handed over, taken and treated ----------
@@ -170,7 +170,7 @@ _STEPS: Final = Table("waste_step", StepRow, b"ws")
 """Key: bag (32) + hybrid clock (8) + id of the entry (32)."""
 GIVEN: Final = Table("waste_given", GivenRow, b"wg")
 """Key: id of the hand-over (32)."""
-_transaction: Final = Family(ordered=False, roles=KEEPERS, since=5)
+_transaction: Final = Family(ordered=False, roles=STOCK_KEEPER_ROLES, since=5)
 _OF_BAGS: Final = Concerns(reach=EntryReach.INVOLVED, is_traced=True)
 
 
@@ -196,7 +196,7 @@ def _seal_follows(body: WasteSeal, state: Readable) -> Iterator[bytes]:
     well_formed,
     follows=_seal_follows,
     title="sealing of a waste bag",
-    concerns=INVOLVED,
+    concerns=CONCERNS_INVOLVED,
 )
 def _seal(act: Act[WasteSeal], view: View) -> None:
     """Two bags with one number are two bags. Nothing of a bag is changed later: a

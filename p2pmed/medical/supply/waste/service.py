@@ -11,10 +11,10 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
-from p2pmed.functions.typed_lookups import find_one, moment_text, validated_body
+from p2pmed.functions.typed_lookups import find_by_id_prefix, moment_text, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.kinds.roles import SUPERVISOR_ROLES
-from p2pmed.medical.supply.stockbook import Second, own_place, second_signed, write
+from p2pmed.medical.supply.stockbook import Second, own_place, second_signed, submit_stock_body
 from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.medical.supply.waste import formatters
 from p2pmed.medical.supply.waste.answers import Bags, HandedOver, Sealed, Treated
@@ -33,7 +33,7 @@ from p2pmed.medical.supply.waste.rules import (
 )
 from p2pmed.medical.supply.waste.waste_answers import bags_at, classes, open_bags
 from p2pmed.medical.supply.waste.ways import HOUR_MS, Missing, kilograms, read_weight
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.sentences import say
 
 DIGITS = 8
@@ -48,7 +48,9 @@ TREATMENTS: Final = {"焚烧": "burnt", "蒸汽消毒": "steam", "掩埋": "buri
 
 
 def _given(desk: Desk, text: str) -> bytes:
-    return find_one((key for key, _ in GIVEN.scan(desk.state())), text, "hand-over", "`waste list`")
+    return find_by_id_prefix(
+        (key for key, _ in GIVEN.scan(desk.state())), text, "hand-over", "`waste list`"
+    )
 
 
 class Waste:
@@ -114,7 +116,7 @@ class Waste:
         )
         until = moment_text(sealed_at + waste.hours * HOUR_MS) if waste.hours else None
         return Sealed(
-            receipt=await write(desk, body),
+            receipt=await submit_stock_body(desk, body),
             number=typed,
             weight=kilograms(body.grams),
             colour=waste.colour,
@@ -142,7 +144,7 @@ class Waste:
             )
         )
         return HandedOver(
-            receipt=await write(desk, body),
+            receipt=await submit_stock_body(desk, body),
             bags=len(body.bags),
             weight=self._weight(body.bags),
             to=say("given to {0}", body.to),
@@ -192,7 +194,7 @@ class Waste:
                 signed=(),
             )
         )
-        receipt = await write(desk, second_signed(desk, body, second))
+        receipt = await submit_stock_body(desk, second_signed(desk, body, second))
         ways = {bag: way for bag, _, way in open_bags(desk, row.place) if bag in came}
         sealed = {bag: found.seal.grams for bag, found in rows}
         open_still = dict.fromkeys(each.value for way in ways.values() for each in way.missing)
@@ -226,7 +228,7 @@ class Waste:
                 at=self._moment(at),
             )
         )
-        return Treated(receipt=await write(desk, body), bags=len(body.bags))
+        return Treated(receipt=await submit_stock_body(desk, body), bags=len(body.bags))
 
     @act(STOCK_ROLES, example='0011 "the ward scale was wrong by 0.7 kg"')
     async def settle(
@@ -240,7 +242,7 @@ class Waste:
         desk = self._desk
         here = [each[:2] for each in open_bags(desk, own_place(desk))]
         body = WasteSettle(bag=self._one(bag, here), reason=reason.strip(), at=desk.now_ms())
-        return await write(desk, validated_body(lambda: body))
+        return await submit_stock_body(desk, validated_body(lambda: body))
 
     # --- how ------------------------------------------------------------------------------
 
@@ -256,7 +258,7 @@ class Waste:
         A carrier without a device of its own signs on that of a place, also for what it brings.
         """
         place, state = own_place(self._desk), self._desk.state()
-        places = {row.place for _, row in MEMBERS.scan(state)}
+        places = {row.place for _, row in MEMBER_TABLE.scan(state)}
         held = [
             each[:2]
             for each in open_bags(self._desk, "" if numbers else place)

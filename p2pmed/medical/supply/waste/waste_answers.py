@@ -8,7 +8,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import moment_text
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.supply.stockbook import CLASSES, norm, norms_under
+from p2pmed.medical.supply.stockbook import CLASSES, norms_under, stock_norm_value
 from p2pmed.medical.supply.waste.answers import Bag, Bags, Trip, WasteClass
 from p2pmed.medical.supply.waste.rules import BAGS, GIVEN, BagRow, Step, StepRow, steps_of
 from p2pmed.medical.supply.waste.ways import Missing, Way, kilograms, same_sign, way_of
@@ -77,7 +77,7 @@ def bags_at(desk: Desk, place: str, *, below: bool = False) -> Bags:
     ]
     reported.sort(key=lambda each: (not each.missing, each.sealed, each.number))
     weeks = _scale(desk, place)
-    one_sign = same_sign(weeks, norm(state, "waste.weeks-of-one-sign"))
+    one_sign = same_sign(weeks, stock_norm_value(state, "waste.weeks-of-one-sign"))
     known, published = classes(desk)
     return Bags(
         place=place,

@@ -14,7 +14,7 @@ from typing import Final
 from p2pmed.errors import Invalid
 from p2pmed.functions.typed_numbers import measured, number_meanings, typed_number
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.supply.stockbook import norm
+from p2pmed.medical.supply.stockbook import stock_norm_value
 from p2pmed.medical.supply.waste.rules import BAGS, GIVEN, BagRow, GivenRow, Step, StepRow
 from p2pmed.values import Value
 from p2pmed.wire.keyboards import ascii_form
@@ -58,7 +58,9 @@ def sealed_grams(state: Readable, trip: GivenRow) -> int:
 
 
 def _trip_agrees(state: Readable, trip: GivenRow) -> bool:
-    return agree(sealed_grams(state, trip), trip.taken, norm(state, "waste.trip-percent"))
+    return agree(
+        sealed_grams(state, trip), trip.taken, stock_norm_value(state, "waste.trip-percent")
+    )
 
 
 def way_of(
@@ -85,7 +87,10 @@ def way_of(
         missing.append(Missing.TAKER)
     if any(taken.get(give) == who for give, who in givers.items()):
         missing.append(Missing.SECOND)
-    percent, least = norm(state, "waste.bag-percent"), norm(state, "waste.bag-grams")
+    percent, least = (
+        stock_norm_value(state, "waste.bag-percent"),
+        stock_norm_value(state, "waste.bag-grams"),
+    )
     trips = [GIVEN.get(state, give) for give in taken]
     trip_differs = any(row and row.taken and not _trip_agrees(state, row) for row in trips)
     if trip_differs or not agree(bag.seal.grams, grams, percent, least):

@@ -26,7 +26,7 @@ from p2pmed.errors import CorruptRow, DecodeError
 from p2pmed.gossip.messages import LogRange
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.author_log import is_copy_log, rows_of
-from p2pmed.ledger.block import Body, Tip, decode_body
+from p2pmed.ledger.block import BlockBody, Tip, decode_block_body
 from p2pmed.ledger.block_order import bodies_of, first_seq, is_ordered
 from p2pmed.ledger.gaps import left_of
 from p2pmed.ledger.genesis import FoundingProof
@@ -36,11 +36,11 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.stored_blocks import StoredBlock, newest_time_ms
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
-from p2pmed.mesh.copies import named_by
+from p2pmed.mesh.copies import entries_taken_by
 from p2pmed.mesh.county import ANCHOR_TYPE, BLOCKS_PER_ANCHOR_MAX, Anchor
 from p2pmed.mesh.failed_spends import failed_in
-from p2pmed.mesh.machine import registry_for_rules
-from p2pmed.mesh.outcomes import RESUME, keeps_outcomes
+from p2pmed.mesh.machine import kinds_for_edition
+from p2pmed.mesh.outcomes import RESUME_TYPE, keeps_outcomes
 from p2pmed.mesh.rule_changes import MeshRules
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.quorum.certificate import Epoch
@@ -78,7 +78,7 @@ class _Block(Value):
 def index_tips(disk: Disk, stored: StoredBlock) -> None:
     """Stage where the tips of a block end."""
     header = stored.block.header
-    body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+    body = decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
     for tip in body.tips:
         key = header.ledger + tip.log_key.to_bytes() + tip.seq.to_bytes(8, "big")
         disk.stage(Space.TIP, key, header.height.to_bytes(8, "big"))
@@ -119,7 +119,7 @@ class VillageBlocks:
         stored = self._chains.block_at(ledger, height)
         if stored is None or self._chains.founding(ledger) is None:  # that may have been damaged
             return None
-        body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+        body = decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
         inherited = partial(self._inherited, ledger)
         entries = bodies_of(self._disk, self._logs, ledger, body, lost=True, inherited=inherited)
         if entries is None:
@@ -140,10 +140,14 @@ class VillageBlocks:
         ordered = (self._ordered(predecessor, tip.log_key, height) for predecessor, height in ends)
         return max((seq for seq in ordered if seq <= tip.seq), default=0)
 
-    def body(self, ledger: bytes, height: int) -> Body | None:
+    def body(self, ledger: bytes, height: int) -> BlockBody | None:
         """Summary and tips of a block, without reading its entries; ``None`` if it is not here."""
         stored = self._chains.block_at(ledger, height)
-        return decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX) if stored else None
+        return (
+            decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+            if stored
+            else None
+        )
 
     def find(self, entry_id: bytes) -> Entry | None:
         """An entry whose body is here, also in the other branch of a forked log."""
@@ -199,7 +203,7 @@ class VillageBlocks:
         # A village that syncs by need executes it where it orders the take that names it.
         for log in (each.key for each in self._logs if is_copy_log(each.key)):
             takes = self._logs.entries(log, 0, self._ordered(ledger, log, height - 1))
-            if any(each.id == entry_id for take in takes for each in named_by(take)):
+            if any(each.id == entry_id for take in takes for each in entries_taken_by(take)):
                 return True
         return False
 
@@ -225,7 +229,7 @@ class VillageBlocks:
         found, whole = [(0, founding.genesis.rules)], True
         for seal in self._chains.seals(ledger, self._chains.height(ledger)):
             header = seal.block.header
-            for tip in decode_body(seal.block.content, limit=BLOCK_CONTENT_BYTES_MAX).tips:
+            for tip in decode_block_body(seal.block.content, limit=BLOCK_CONTENT_BYTES_MAX).tips:
                 epochs = self._chains.epochs(ledger)
                 is_validator = epochs is not None and tip.author in validator_keys(
                     epochs.at(header.height)
@@ -256,7 +260,7 @@ class VillageBlocks:
             return []
         return [
             LogRange(author=tip.author, incarnation=tip.incarnation, start=seq, end=seq + 1)
-            for tip in decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).tips
+            for tip in decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).tips
             for seq in range(first_seq(self._disk, ledger, tip), tip.seq + 1)
             if not self._logs.read(tip.log_key, seq, seq + 1, bytes_max=1)
         ]
@@ -314,7 +318,7 @@ class VillageBlocks:
             stored = self._chains.block_at(ledger, height)
             if stored is None:
                 continue
-            body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+            body = decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
             short = (
                 tip.log_key for tip in body.tips if self._logs.next_seq(tip.log_key) <= tip.seq
             )
@@ -439,7 +443,7 @@ class AnchorWatch:
         """Take in further county blocks, as far as the county's own entries are here."""
         anchors: list[Anchor] = []
         while (stored := self._chains.block_at(self.ledger, self.height + 1)) is not None:
-            body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+            body = decode_block_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
             news: list[Entry] = []
             for tip in body.tips:
                 if self._logs.next_seq(tip.log_key) and not self._speaks(tip.log_key):
@@ -448,14 +452,14 @@ class AnchorWatch:
                 entries = left_of(self._disk, self._logs, tip.log_key, start, tip.seq, tip.id)
                 if entries is None:
                     return anchors
-                news += [entry for entry in entries if entry.kind in (ANCHOR_TYPE, RESUME)]
+                news += [entry for entry in entries if entry.kind in (ANCHOR_TYPE, RESUME_TYPE)]
             for tip in body.tips:
                 self._ordered[tip.log_key] = (tip.seq + 1, tip.id)
                 row = (tip.seq + 1).to_bytes(8, "big") + tip.id
                 self._disk.stage(Space.LOCAL, _LOG_KEY + self.ledger + tip.log_key.to_bytes(), row)
             if self._resumed is not None:
                 self._resumed |= {
-                    r: None for e in news if e.kind == RESUME for r in e.envelope.refs
+                    r: None for e in news if e.kind == RESUME_TYPE for r in e.envelope.refs
                 }
             anchors += [anchor for entry in news if (anchor := self._believed(entry)) is not None]
             self.height += 1
@@ -517,7 +521,7 @@ class AnchorWatch:
             entry.id in each.envelope.refs and self.covers(each, whatever_type=True)
             for log in self._logs
             if self._speaks(log.key)
-            for each in self._logs.of_kinds(log.key, 0, log.next_seq, (RESUME,))
+            for each in self._logs.of_kinds(log.key, 0, log.next_seq, (RESUME_TYPE,))
         )
 
     def orders(self, entry: Entry) -> bool:
@@ -541,13 +545,13 @@ class AnchorWatch:
 
     def _has_type(self, rules: bytes, entry: Entry) -> bool:
         """Rules that this program does not know are taken to be newer than its own."""
-        known = registry_for_rules(self._registry, rules)
+        known = kinds_for_edition(self._registry, rules)
         return known is None or known.find(entry.kind, entry.envelope.kind_version) is not None
 
     def has_resumed(self, entry: Entry) -> bool:
         """Whether the county has executed the entry by ``entry.resume``."""
         if self._resumed is None:
-            found = (each for each, at in self._written(RESUME) if at <= self.height)
+            found = (each for each, at in self._written(RESUME_TYPE) if at <= self.height)
             self._resumed = {ref: None for each in found for ref in each.envelope.refs}
         return entry.id in self._resumed
 
@@ -558,7 +562,7 @@ class AnchorWatch:
         """
         editions = self._blocks.editions(self.ledger)
         begin = next((at for at, rules in editions if self._has_type(rules, entry)), None)
-        known = ((at, registry_for_rules(self._registry, rules)) for at, rules in editions)
+        known = ((at, kinds_for_edition(self._registry, rules)) for at, rules in editions)
         end = next((at for at, rules in known if rules is None or keeps_outcomes(rules)), None)
         village = entry.envelope.ledger
         height = self._blocks.height_of(village, entry)

@@ -34,7 +34,7 @@ from p2pmed.ledger.genesis import FoundingProof, ledger_id
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Layer
 from p2pmed.ledger.transaction import Entry, LogKey
-from p2pmed.mesh.copies import TAKE, named_by
+from p2pmed.mesh.copies import TAKE, entries_taken_by
 from p2pmed.mesh.county import (
     ANCHOR_TYPE,
     BLOCKS_PER_ANCHOR_MAX,
@@ -49,11 +49,11 @@ from p2pmed.mesh.county import (
 )
 from p2pmed.mesh.late_machine import LateMachine
 from p2pmed.mesh.ledger_merge import IMPORT
-from p2pmed.mesh.machine import MedicalMachine, kind_under
-from p2pmed.mesh.outcomes import RESUME, is_spend, missing_type, outcome_of, waits_for_witness
+from p2pmed.mesh.machine import MedicalMachine, kind_in_edition
+from p2pmed.mesh.outcomes import RESUME_TYPE, is_spend, missing_type, outcome_of, waits_for_witness
 from p2pmed.mesh.own_types import is_own_type
 from p2pmed.mesh.postponed_steps import is_postponed
-from p2pmed.mesh.reclaims import RECLAIM
+from p2pmed.mesh.reclaims import RECLAIM_TYPE
 from p2pmed.replica import events
 from p2pmed.replica.component import Component
 from p2pmed.replica.county_sync.anchors.anchor_tracker import (
@@ -325,8 +325,8 @@ class AnchorRounds(Component):
     def _is_ready(self, entry: Entry) -> bool:
         if entry.is_tombstone:  # under earlier rules a seat may be unable to read it
             home = self._home()
-            return bool(home and kind_under(self.registry, home.chain.rules, RECLAIM, 1))
-        if entry.kind in (RESUME, RECLAIM, IMPORT):
+            return bool(home and kind_in_edition(self.registry, home.chain.rules, RECLAIM_TYPE, 1))
+        if entry.kind in (RESUME_TYPE, RECLAIM_TYPE, IMPORT):
             return self._has_named(entry)
         if entry.kind != ANCHOR_TYPE or (self._own_part and not self._writes):
             return self.has_copies(entry)  # only a county executes the blocks of an anchor
@@ -342,7 +342,7 @@ class AnchorRounds(Component):
         held, names = 0, False
         for block in self.village_blocks.blocks(body.ledger, body.start, body.height):
             held = block.height
-            names |= any(each.kind in (RECLAIM, IMPORT) for each in block.entries)
+            names |= any(each.kind in (RECLAIM_TYPE, IMPORT) for each in block.entries)
         return held == body.height and (not names or self._has_named(entry))
 
     def _needs_no_blocks(self, entry: Entry, anchor: Anchor) -> bool:
@@ -355,7 +355,7 @@ class AnchorRounds(Component):
         """Whether the copies are here that executing ``entry`` reads, if it is a take."""
         if entry.envelope.kind != TAKE or self._writes:
             return True
-        return all(self._logs.find_intact(each.id) for each in named_by(entry))
+        return all(self._logs.find_intact(each.id) for each in entries_taken_by(entry))
 
     def _has_named(self, entry: Entry) -> bool:
         """Whether the entries and blocks that it names are here; if not, they are wanted."""

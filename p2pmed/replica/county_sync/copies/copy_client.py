@@ -40,7 +40,7 @@ from p2pmed.replica.county_sync.copies.copy_messages import (
     Listing,
     ListRequest,
 )
-from p2pmed.replica.county_sync.copies.need_mode import ByNeed
+from p2pmed.replica.county_sync.copies.need_mode import SyncByNeed
 from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.whole_logs.filters import FilterClient
 from p2pmed.replica.effects import StepEffects
@@ -53,7 +53,7 @@ from p2pmed.values import MutableStruct
 from p2pmed.world import Disk, Space, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.replica.events import Final as FinalBlock
+    from p2pmed.replica.events import BlockFinalized as FinalBlock
 
 REQUEST_MS: Final = 60_000
 NEIGHBOUR_REQUEST_MS: Final = 900_000
@@ -95,7 +95,7 @@ class CopyClient(Component):
         disk: Disk,
         *,
         admission: LogAdmission,
-        by_need: ByNeed,
+        by_need: SyncByNeed,
         copy_keeper: CopyKeeper,
         filter_client: FilterClient,
         gossip: GossipEngine,

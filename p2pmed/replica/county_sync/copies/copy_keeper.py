@@ -21,9 +21,9 @@ from p2pmed.errors import CorruptRow, DecodeError, OutOfReach
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.ledger.author_log import AuthorLog, is_copy_log
 from p2pmed.ledger.backlog import Backlog
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.transaction import Entry, LogKey, open_entry
-from p2pmed.mesh.copies import CITE, TAKEN_MAX, WANT, EntryWant, named_by
+from p2pmed.mesh.copies import CITE, TAKEN_MAX, WANT, EntryWant, entries_taken_by
 from p2pmed.mesh.extracts import Addressed
 from p2pmed.quorum.certificate import VerifySignature
 from p2pmed.replica.basics import NodeBasics
@@ -46,7 +46,7 @@ from p2pmed.world import Disk, Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.replica.county_sync.copies.copy_client import CopyClient
-    from p2pmed.replica.events import Final as FinalBlock
+    from p2pmed.replica.events import BlockFinalized as FinalBlock
     from p2pmed.replica.events import LinkUp
 
 ANSWER_MS: Final = 60_000
@@ -80,7 +80,7 @@ class CopyKeeper(Component):
         admission: LogAdmission,
         anchoring: AnchorRounds,
         erasures: Erasures,
-        gaps: Gaps,
+        gaps: EntryStubs,
         gossip: GossipEngine,
         moved_devices: MovedDevices,
         scope: SyncScope,
@@ -122,7 +122,7 @@ class CopyKeeper(Component):
         """A copy as the take named it with which it came."""
         logs = self._logs
         take = logs.entry(*at) if (at := logs.copies.taken_at(entry_id)) else None
-        named = (each for each in (named_by(take) if take else ()) if each.id == entry_id)
+        named = (each for each in (entries_taken_by(take) if take else ()) if each.id == entry_id)
         return next(named, Addressed(entry_id))
 
     def neighbours_take(self, entry_id: bytes) -> Entry | None:
@@ -170,7 +170,7 @@ class CopyKeeper(Component):
         """Take in one entry of a copy log; ``False`` if it, or a copy that it names, is missing."""
         if (entry := self._logs.entry(log_key, seq)) is None:
             return not self._gaps.awaits(log_key, seq)
-        ids = dict.fromkeys(each.id for each in named_by(entry))
+        ids = dict.fromkeys(each.id for each in entries_taken_by(entry))
         if missing := [name for name in ids if self.lacks(name)]:
             self._missing |= dict.fromkeys(missing, log_key.author)
             return False

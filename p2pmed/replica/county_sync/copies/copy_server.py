@@ -31,7 +31,7 @@ from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import TAKEN_MAX, has_copies
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.mesh.extracts import Addressed, addressed
-from p2pmed.mesh.machine import registry_for_rules
+from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.county_sync.copies.copy_messages import (
@@ -54,7 +54,7 @@ from p2pmed.values import Value
 from p2pmed.world import World
 
 if TYPE_CHECKING:
-    from p2pmed.replica.events import Final as FinalBlock
+    from p2pmed.replica.events import BlockFinalized as FinalBlock
 
 GATHER_MS: Final = 100
 """Between a block and the work on its entries: blocks seldom come alone."""
@@ -128,7 +128,7 @@ class CopyServer(Component):
         home = self._ledgers.home
         if home is None or not self._scope.is_county or home.ledger not in self._watches:
             return False
-        return has_copies(registry_for_rules(self._registry, home.chain.rules))
+        return has_copies(kinds_for_edition(self._registry, home.chain.rules))
 
     @property
     def can_list(self) -> bool:

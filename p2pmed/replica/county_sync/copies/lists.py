@@ -30,7 +30,7 @@ from typing import Final, NamedTuple
 
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.county_sync.routing import Priority
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.world import Disk, Space, rows_under
 
 EVERYBODY: Final = ""
@@ -77,7 +77,9 @@ class Lists:
 
     def series(self, name: ListName, boot: bytes) -> LogKey:
         """What a village calls a list. After a restore, with another ``boot``, it is a new one."""
-        return LogKey(bytes(32), digest("copy list", self.id + boot + name.to_bytes())[:16])
+        return LogKey(
+            bytes(32), labelled_digest("copy list", self.id + boot + name.to_bytes())[:16]
+        )
 
     def read_to(self, log_key: LogKey) -> int:
         """The first entry of a log that has not been gone through."""
@@ -198,4 +200,4 @@ def _behind(subject: bytes, place: str) -> bytes:
 
 
 def _short(name: bytes) -> bytes:
-    return digest("copy list key", name)[:8]
+    return labelled_digest("copy list key", name)[:8]

@@ -25,10 +25,10 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.author_log import is_copy_log
 from p2pmed.ledger.transaction import Entry, LogKey
-from p2pmed.mesh.copies import TAKE, has_copies, named_by
-from p2pmed.mesh.machine import registry_for_rules
+from p2pmed.mesh.copies import TAKE, entries_taken_by, has_copies
+from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.questions import Lookup
+from p2pmed.mesh.questions import QuestionState
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES, VillageBlocks
@@ -67,10 +67,10 @@ def listings_thing() -> Thing:
 
 
 def _is_vouched(take: Entry) -> bool:
-    return any(each.note != FROM_NEIGHBOUR for each in named_by(take))
+    return any(each.note != FROM_NEIGHBOUR for each in entries_taken_by(take))
 
 
-class ByNeed:
+class SyncByNeed:
     """``core.by_need``."""
 
     def __init__(
@@ -121,7 +121,7 @@ class ByNeed:
         if not (self.is_wanted or self._scope.is_village):
             return False
         if home is not None and self._ledger[0] is not home.epoch:
-            state, rules = home.chain.state, registry_for_rules(self._registry, home.chain.rules)
+            state, rules = home.chain.state, kinds_for_edition(self._registry, home.chain.rules)
             validators = filter(None, (member(state, each) for each in validator_keys(home.epoch)))
             # A hospital that is a validator here orders all that it holds.
             is_villages = all(COUNTY_ROLES.isdisjoint(each.roles) for each in validators)
@@ -165,7 +165,7 @@ class ByNeed:
             if any(map(_is_vouched, logs.of_kinds(e, 0, logs.next_seq(e), (TAKE,))))
         }
 
-    def look_up_listings(self, lookup: Lookup, arguments: Sequence[bytes]) -> None:
+    def look_up_listings(self, lookup: QuestionState, arguments: Sequence[bytes]) -> None:
         """The county's answer to ``listings_thing``."""
         for place, form in sorted(self.parcel_forms().items()):
             lookup.result(place.encode(), form)
@@ -178,7 +178,7 @@ class ByNeed:
         takers, able, unable, new = self.places(), set[str](), set[str](), set[str]()
         for ledger, _ in self._chains.heads():
             epoch, editions = self._chains.epoch(ledger), self._village_blocks.editions(ledger)
-            rules = registry_for_rules(self._registry, editions[-1][1]) if editions else None
+            rules = kinds_for_edition(self._registry, editions[-1][1]) if editions else None
             if epoch is None or rules is None:
                 continue
             places = {*map(self._shared_logs.home, validator_keys(epoch))}

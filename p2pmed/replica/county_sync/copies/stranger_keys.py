@@ -26,7 +26,7 @@ from p2pmed.ledger.backlog import Backlog
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component
-from p2pmed.replica.county_sync.copies.need_mode import ByNeed
+from p2pmed.replica.county_sync.copies.need_mode import SyncByNeed
 from p2pmed.replica.county_sync.questions.kept_answers import KeptAnswers
 from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.sync_times import SyncTimes
@@ -39,7 +39,7 @@ from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.world import Disk, Space, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.replica.events import Final as FinalBlock
+    from p2pmed.replica.events import BlockFinalized as FinalBlock
 
 PAUSE_MS: Final = 2_000
 PAUSE_MS_MAX: Final = 600_000
@@ -57,7 +57,7 @@ class StrangerKeys(Component):
         basics: NodeBasics,
         disk: Disk,
         *,
-        by_need: ByNeed,
+        by_need: SyncByNeed,
         filter_client: FilterClient,
         kept_answers: KeptAnswers,
         key_backfill: KeyBackfill,

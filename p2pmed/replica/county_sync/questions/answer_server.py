@@ -14,12 +14,12 @@ from typing import Final
 from p2pmed.errors import CorruptRow, DecodeError, OutOfReach
 from p2pmed.kinds.registry import Act
 from p2pmed.ledger.author_log import AuthorLog
-from p2pmed.ledger.gaps import Gaps
+from p2pmed.ledger.gaps import EntryStubs
 from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.county import deciding_ledger
 from p2pmed.mesh.gap_answers import LaterWork, asked_marks
-from p2pmed.mesh.machine import kind_under
+from p2pmed.mesh.machine import kind_in_edition
 from p2pmed.mesh.membership import is_revoked, member
 from p2pmed.mesh.outcomes import entries_after_end, is_spend
 from p2pmed.mesh.own_types import OWN_ERRORS
@@ -83,7 +83,7 @@ class _Recording:
 
 
 class CountyLookup:
-    """``mesh.questions.Lookup`` on a node's own state."""
+    """``mesh.questions.QuestionState`` on a node's own state."""
 
     def __init__(
         self,
@@ -91,7 +91,7 @@ class CountyLookup:
         *,
         is_sent: bool = True,
         device_news: DeviceNews,
-        gaps: Gaps,
+        gaps: EntryStubs,
         moved_devices: MovedDevices,
         shared_logs: SharedLogs,
         village_blocks: VillageBlocks,
@@ -187,7 +187,7 @@ class CountyLookup:
         """Whether the rules of this node's ledger have a transaction type."""
         home = self._ledgers.home
         rules = home.chain.rules if home else b""
-        return kind_under(self._registry, rules, kind, 1) is not None
+        return kind_in_edition(self._registry, rules, kind, 1) is not None
 
     def dealt_with(self, gaps: Iterable[tuple[str, int]]) -> None:
         """Only these gaps, each by its place and end, no longer date the answer."""

@@ -17,7 +17,7 @@ from p2pmed.ledger.state import APPLIED, Verdict
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.lost_work import revived_from
 from p2pmed.mesh.postponed_steps import is_postponed
-from p2pmed.mesh.questions import RESULT, Lookup
+from p2pmed.mesh.questions import RESULT, QuestionState
 from p2pmed.mesh.renewals import is_lapsed
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
@@ -56,7 +56,7 @@ _COUNTS: Final = cbor.encode([APPLIED, b""])
 _MALFORMED: Final = cbor.encode([Rejection.MALFORMED.value, b""])
 
 
-def look_up_verdicts(lookup: Lookup, arguments: Sequence[bytes]) -> None:
+def look_up_verdicts(lookup: QuestionState, arguments: Sequence[bytes]) -> None:
     """Each argument is a log (48) and a seq (8): the refusals from there on, and their end."""
     assert isinstance(lookup, CountyLookup)
     logs, ledgers, space = lookup.basics.logs, lookup.basics.ledgers, READ_MAX

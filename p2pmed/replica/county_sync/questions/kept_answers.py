@@ -24,7 +24,7 @@ from p2pmed.ledger.revisions import add_revision
 from p2pmed.ledger.state import Layer, Readable, Verdict
 from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.mesh.copies import forget_copy
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.mesh.questions import question_of
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.county_sync.questions import signed_answers
@@ -39,7 +39,7 @@ from p2pmed.replica.logs.subject_index import Subjects
 from p2pmed.values import MutableStruct, field, replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 from p2pmed.world import Disk, Space, rows_under
 
 if TYPE_CHECKING:
@@ -107,7 +107,7 @@ def slot_of(thing: Thing) -> bytes:
     """Where a thing's question is kept (16 bytes); a later one about its subject replaces it."""
     topic, arguments = question_of(thing)
     named = (thing.subject,) if thing.topic and thing.subject else arguments
-    return digest("slot", question_id(topic, named))[:16]
+    return labelled_digest("slot", question_id(topic, named))[:16]
 
 
 class Rows:
@@ -208,7 +208,9 @@ class KeptAnswers:
             for subject in kept.content.subjects if kept.asked.is_record or kept.written else ():
                 self._records.setdefault(subject, []).append(kept)
             general = (row for row in kept.content.rows if row.is_general)
-            self._spare |= {r.key: r.value for r in general if r.key.startswith(MEMBERS.prefix)}
+            self._spare |= {
+                r.key: r.value for r in general if r.key.startswith(MEMBER_TABLE.prefix)
+            }
 
     # --- asking -----------------------------------------------------------------------------
 

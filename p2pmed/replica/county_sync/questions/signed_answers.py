@@ -13,7 +13,7 @@ from p2pmed.errors import DecodeError
 from p2pmed.kinds.registry import Member
 from p2pmed.wire import cbor, codec, cose
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, OptionalId, Text, TimeMs, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.replica.identity import NodeIdentity
@@ -46,7 +46,7 @@ class Question(Wire):
 
 def question_id(topic: str, arguments: tuple[bytes, ...]) -> bytes:
     """What an answer names its question by (32 bytes)."""
-    return digest("question", cbor.encode([topic, *arguments]))
+    return labelled_digest("question", cbor.encode([topic, *arguments]))
 
 
 class Row(Wire):
@@ -56,7 +56,7 @@ class Row(Wire):
     value: bytes | None
     """``None``: the county has no such row."""
     is_general: bool
-    """Whether it was read through ``Lookup.general``."""
+    """Whether it was read through ``QuestionState.general``."""
 
 
 class Judged(Wire):
@@ -112,7 +112,7 @@ class Answer(Wire):
 
 def content_id(raw: bytes) -> bytes:
     """The digest of an encoded ``Content``."""
-    return digest("answer content", raw)
+    return labelled_digest("answer content", raw)
 
 
 def sign(identity: NodeIdentity, domain: str, body: Wire) -> bytes:

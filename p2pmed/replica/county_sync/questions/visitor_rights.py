@@ -21,7 +21,7 @@ from p2pmed.replica.component import Component
 from p2pmed.replica.county_sync.questions.kept_answers import Kept, KeptAnswers
 from p2pmed.replica.county_sync.questions.question_carrier import Questions
 from p2pmed.replica.county_sync.scope import SyncScope
-from p2pmed.replica.county_sync.urgent_entries import Urgent
+from p2pmed.replica.county_sync.urgent_entries import UrgentEntries
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
 
@@ -46,7 +46,7 @@ class VisitorRights(Component):
         questions: Questions,
         scope: SyncScope,
         shared_logs: SharedLogs,
-        urgent: Urgent,
+        urgent: UrgentEntries,
         is_placing: Callable[[], bool],
         now: Callable[[], Instant],
     ) -> None:

@@ -28,12 +28,12 @@ from p2pmed.ledger.author_log import is_accounts_log, is_side_log
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import LogKey, open_entry
 from p2pmed.mesh.extracts import Extract, addressed, extracted, is_extracted
-from p2pmed.mesh.membership import incarnations, member
+from p2pmed.mesh.membership import device_incarnations, member
 from p2pmed.quorum.certificate import VerifySignature
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.county_sync.copies.copy_messages import LOGS_MAX, ExtractsFrom
-from p2pmed.replica.county_sync.copies.need_mode import ByNeed
+from p2pmed.replica.county_sync.copies.need_mode import SyncByNeed
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
 from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.county_sync.whole_logs.filters import FilterClient
@@ -124,7 +124,7 @@ class ExtractClient(Component):
         verify: VerifySignature,
         *,
         admission: LogAdmission,
-        by_need: ByNeed,
+        by_need: SyncByNeed,
         filter_client: FilterClient,
         local_log: LocalLog,
         moved_devices: MovedDevices,
@@ -232,7 +232,7 @@ class ExtractClient(Component):
         if not self._verify(entry.author, entry.signature, entry.to_be_signed):
             raise DecodeError("an extract with a false signature")
         kind = self._registry.find(entry.kind, entry.envelope.kind_version)
-        logs = incarnations(state, entry.author).items()
+        logs = device_incarnations(state, entry.author).items()
         opened = [row.opened_by for at, row in logs if not is_side_log(LogKey(entry.author, at))]
         author = member(state, entry.author) if opened else None
         if kind is None or kind.concerns.extract is None or author is None or given.place != place:

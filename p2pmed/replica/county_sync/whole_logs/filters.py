@@ -44,15 +44,15 @@ from p2pmed.gossip.messages import HEADS_MAX, Have, HaveAt, Ping, Push
 from p2pmed.gossip.overlay_messages import Relay
 from p2pmed.identity.credentials import place_covers
 from p2pmed.ledger.author_log import is_accounts_log, is_anchor_log, is_copy_log, is_side_log
-from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.stored_blocks import StoredBlock
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.mesh.county import absorbing_ledger, closed_ledgers
 from p2pmed.mesh.invited_devices import is_invited
-from p2pmed.mesh.ledger_merge import admissions
-from p2pmed.mesh.machine import kind_under
+from p2pmed.mesh.ledger_merge import admitted_ledgers
+from p2pmed.mesh.machine import kind_in_edition
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.places import changes, listed, treating
 from p2pmed.mesh.seats import validator_keys
@@ -63,7 +63,7 @@ from p2pmed.replica.county_sync.copies.copy_messages import BY_NEED, NEIGHBOURS_
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
 from p2pmed.replica.county_sync.routing import is_alert
 from p2pmed.replica.county_sync.scope import SyncScope, is_for_all
-from p2pmed.replica.county_sync.urgent_entries import Urgent, UrgentNames
+from p2pmed.replica.county_sync.urgent_entries import UrgentEntries, UrgentNames
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.logs.admission import LogAdmission
@@ -79,8 +79,8 @@ from p2pmed.world import Disk, Space
 if TYPE_CHECKING:
     from p2pmed.replica.county_sync.copies.copy_client import CopyClient
     from p2pmed.replica.county_sync.copies.copy_server import CopyServer
-    from p2pmed.replica.county_sync.copies.need_mode import ByNeed
-    from p2pmed.replica.events import Final as FinalBlock
+    from p2pmed.replica.county_sync.copies.need_mode import SyncByNeed
+    from p2pmed.replica.events import BlockFinalized as FinalBlock
     from p2pmed.replica.events import LinkUp
 
 OWN_PART: Final = 3
@@ -146,7 +146,7 @@ class FilterClient(Component):
         moved_devices: MovedDevices,
         policy: MeshPolicy,
         scope: SyncScope,
-        by_need: Callable[[], ByNeed],
+        by_need: Callable[[], SyncByNeed],
         copy_client: Callable[[], CopyClient],
     ) -> None:
         self._logs, self._chains, self._watches = basics.logs, basics.chains, basics.watches
@@ -177,7 +177,7 @@ class FilterClient(Component):
             absorbing_ledger(home.epoch),
             *((move.source, move.target) if move else ()),
             *(predecessor for predecessor, _ in ledgers.succession.elders(home.founding)),
-            *admissions(state),
+            *admitted_ledgers(state),
             *closed_ledgers(state),
         )
         return tuple(dict.fromkeys(filter(None, named)))[:NAMED_MAX]
@@ -329,7 +329,7 @@ class FilterServer(Component):
         records: RecordRules,
         scope: SyncScope,
         shared_logs: SharedLogs,
-        urgent: Urgent,
+        urgent: UrgentEntries,
         copy_server: Callable[[], CopyServer],
         spread: Callable[[StepEffects, GossipEvent], None],
     ) -> None:
@@ -448,7 +448,8 @@ class FilterServer(Component):
         for peer, village in self._villages.items():
             if ledger in village.asked.ledgers:
                 bodies = (
-                    decode_body(b.block.content, limit=BLOCK_CONTENT_BYTES_MAX) for b in blocks
+                    decode_block_body(b.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+                    for b in blocks
                 )
                 self.show(effects, peer, (tip.log_key for body in bodies for tip in body.tips))
 
@@ -482,7 +483,7 @@ class FilterServer(Component):
         home = self._ledgers.home
         if home is None or home.engine is None or self._local_log.frozen or not self._is_county():
             return
-        is_known = kind_under(self._registry, home.chain.rules, "county.places", 1) is not None
+        is_known = kind_in_edition(self._registry, home.chain.rules, "county.places", 1) is not None
         if is_known and not getattr(self._disk, "low", False):
             state = self._ledgers.overlay.state()
             before = listed(state, self._logs, home.ledger)

@@ -67,8 +67,8 @@ from p2pmed.ledger.author_log import is_copy_log, is_side_log
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.county_requests import COUNTY_REQUEST, has_requested, requested_sources
-from p2pmed.mesh.machine import registry_for_rules
-from p2pmed.mesh.membership import ADMIT, MEMBERS, member
+from p2pmed.mesh.machine import kinds_for_edition
+from p2pmed.mesh.membership import ADMIT, MEMBER_TABLE, member
 from p2pmed.mesh.places import last_listed_ms, listed
 from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.basics import NodeBasics
@@ -82,7 +82,7 @@ from p2pmed.values import MutableStruct, Value, field
 from p2pmed.world import Disk, Space, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.replica.county_sync.copies.need_mode import ByNeed
+    from p2pmed.replica.county_sync.copies.need_mode import SyncByNeed
     from p2pmed.replica.county_sync.whole_logs.filters import FilterServer
 
 
@@ -159,7 +159,7 @@ class SharedLogs(Component):
         records: RecordRules,
         scope: SyncScope,
         subjects: Subjects,
-        by_need: Callable[[], ByNeed],
+        by_need: Callable[[], SyncByNeed],
         common_wall: Callable[[], int],
         county_ledgers: Callable[[], Iterable[bytes]],
         filter_server: Callable[[], FilterServer],
@@ -618,7 +618,7 @@ class SharedLogs(Component):
         """The place of the device with this key or ``public_key_id``; or empty."""
         if key not in self._homes and self._homes_of != self._known_logs:
             self._homes_of = self._known_logs
-            for device, row in MEMBERS.scan(self._ledgers.overlay.state()):
+            for device, row in MEMBER_TABLE.scan(self._ledgers.overlay.state()):
                 self._homes[device] = self._homes[public_key_id(row.box_key)] = row.place
         return self._homes.get(key, "")
 
@@ -637,7 +637,7 @@ class SharedLogs(Component):
         if places:
             patients = sorted(self._concerning(places) | self._opened_to.get("", set()))
         rules = (
-            registry_for_rules(self._registry, self._ledgers.home.chain.rules)
+            kinds_for_edition(self._registry, self._ledgers.home.chain.rules)
             if self._ledgers.home
             else self._registry
         )

@@ -11,7 +11,7 @@ import pytest
 
 from p2pmed.errors import Invalid
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.care.visits.day_lists.facts import FactKind, facts_of
+from p2pmed.medical.care.visits.day_lists.facts import DayFactKind, facts_of
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.node.node import Node
 from p2pmed.testing import local_network
@@ -110,7 +110,7 @@ async def test_a_danger_sign_puts_her_before_others(node: Node, patient: bytes) 
     await node.forms.fill(patient, "Antenatal contact", {"danger": ["Fits", "Fever"]})
     (flag,) = (await records(node, patient))["Flag"]
     (fact,) = facts_of(json.dumps(flag).encode(), record=bytes(32), told=0, mine=True)
-    assert (fact.what, fact.text) == (FactKind.DANGER, "Fits, Fever")
+    assert (fact.what, fact.text) == (DayFactKind.DANGER, "Fits, Fever")
     await node.forms.fill(patient, "Antenatal contact", {"danger": ["None"]})
     assert len((await records(node, patient))["Flag"]) == 1
 

@@ -22,7 +22,7 @@ from served_pages import Clinic
 from p2pmed.app.web.server import serve_http
 from p2pmed.errors import Invalid
 from p2pmed.medical import Correction, Demographics, PatientName
-from p2pmed.medical.care.inbox.answers import Gravity
+from p2pmed.medical.care.inbox.answers import InboxUrgency
 from p2pmed.medical.care.inbox.gravity import gravity_of
 from p2pmed.medical.care.visits.argument_types import Then
 from p2pmed.medical.fhir import schema
@@ -441,7 +441,7 @@ def limits(low, high, unit="mmol/L"):
     ],
 )
 def test_gravity(members, gravity):
-    assert gravity_of(json_members_of(json.dumps(members).encode())) is Gravity(gravity)
+    assert gravity_of(json_members_of(json.dumps(members).encode())) is InboxUrgency(gravity)
 
 
 @pytest.mark.parametrize("is_recorded", [True, False])

@@ -36,7 +36,7 @@ from p2pmed.medical.care.monitoring.resources import (
 )
 from p2pmed.medical.care.visits.resources import VisitSubject
 from p2pmed.medical.catalogue import shipped_catalogue
-from p2pmed.medical.catalogue.rows import SUBSTANCE
+from p2pmed.medical.catalogue.rows import SUBSTANCE_SYSTEM
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.chart import Age, chart_of
 from p2pmed.medical.patient.chart.pregnancy_clues import Clue, Says
@@ -851,7 +851,10 @@ def test_advice_warns_of_low_sugar_also_while_it_says_to_ask(name, alarmed):
 
 
 def test_advice_knows_a_countrys_substance_by_its_group():
-    coded = {"coding": [{"system": SUBSTANCE, "code": "glipizide"}], "text": "格列吡嗪片 5mg"}
+    coded = {
+        "coding": [{"system": SUBSTANCE_SYSTEM, "code": "glipizide"}],
+        "text": "格列吡嗪片 5mg",
+    }
     stated = {"resourceType": "MedicationStatement", "status": "active"}
     records, codes = (
         [(b"m", {**stated, "medicationCodeableConcept": coded})],

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.typed_lookups import moment_ms
+from p2pmed.functions.typed_lookups import parse_clinic_time
 from p2pmed.medical.care.monitoring import service
 from p2pmed.medical.care.monitoring.alarm_rules import History
 from p2pmed.medical.care.monitoring.device_files import read_device_file
@@ -100,7 +100,7 @@ async def test_a_line_has_the_moment_of_its_time_typed_by_hand(opened_at):
     times = [f"{day} {clock}" for day in days for clock in ("00:30", "02:30", "08:05:09")]
     lines, _ = read_device_file("Time,Pulse\n" + "".join(f"{each},70\n" for each in times))
     found = [node.monitoring._when(each, known) for each in lines]
-    assert found == [moment_ms(node.desk.days, each, "at") for each in times]
+    assert found == [parse_clinic_time(node.desk.days, each, "at") for each in times]
 
 
 def test_lines_with_an_equal_value_keep_what_else_they_say():

@@ -19,7 +19,7 @@ from p2pmed.medical.care.prescriptions.bodies import (
     PrescriptionRelease,
     PrescriptionUndo,
 )
-from p2pmed.medical.care.prescriptions.rows import State, Terms, facts_of
+from p2pmed.medical.care.prescriptions.rows import State, Terms, prescription_facts
 from p2pmed.medical.care.prescriptions.rules import _follows
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.mesh.discrepancies import open_discrepancies
@@ -88,7 +88,7 @@ class Counter:
         return self.do(who, body, knows=knows)
 
     def state(self, rx: bytes, day: int = 0) -> State:
-        return facts_of(self.h.view, rx).state(self.today + day)
+        return prescription_facts(self.h.view, rx).state(self.today + day)
 
     def quarrels(self) -> set[tuple[str, frozenset[bytes]]]:
         return {
@@ -214,7 +214,7 @@ def test_two_pharmacies_that_were_cut_off_are_both_named(c: Counter) -> None:
     second = c.give("south", rx, 21, knows=False)
     assert (first.code, second.code) == ("applied", "applied")
     assert c.quarrels() == {("prescription_twice", frozenset({first.id, second.id}))}
-    assert facts_of(c.h.view, rx).standing(c.today).given == 42
+    assert prescription_facts(c.h.view, rx).standing(c.today).given == 42
 
 
 def test_what_was_given_after_a_cancellation_names_both(c: Counter) -> None:
@@ -244,7 +244,7 @@ def test_every_ledger_says_the_same_in_every_order(c: Counter) -> None:
         view = Layer(Nothing())
         for entry in (*opening, *order):
             assert c.h.machine.apply(entry, view, c.h.context()).code == "applied"
-        facts = facts_of(view, issued.id)
+        facts = prescription_facts(view, issued.id)
         seen.add((facts.given, facts.ended, frozenset(open_discrepancies_of(view))))
     assert len(seen) == 1
 
@@ -277,7 +277,7 @@ def test_whoever_knows_of_the_others_never_gives_too_much(
     for who, what, quantity, later in acts:
         day += later
         c.h.time_ms += later * c.h.DAY_MS
-        ended = facts_of(c.h.view, rx).ended
+        ended = prescription_facts(c.h.view, rx).ended
         if what == "give":
             done = c.give(who, rx, quantity, day=day)
             assert not (ended and done.code == "applied")
@@ -287,7 +287,7 @@ def test_whoever_knows_of_the_others_never_gives_too_much(
             c.do(who, PrescriptionRelease(prescription=rx))
         else:
             c.end(who, rx, cancelled=what == "cancel")
-    assert facts_of(c.h.view, rx).standing(c.today + day).given <= 60
+    assert prescription_facts(c.h.view, rx).standing(c.today + day).given <= 60
     assert c.quarrels() == set()
     verdicts, rows = c.h.replay()
     assert len(verdicts) == len(c.h.past)

@@ -19,7 +19,7 @@ from p2pmed.medical.care.prescriptions.bodies import (
     PrescriptionIssue,
     PrescriptionUndo,
 )
-from p2pmed.medical.care.prescriptions.rows import Terms, facts_of
+from p2pmed.medical.care.prescriptions.rows import Terms, prescription_facts
 from p2pmed.medical.care.prescriptions.rules import _follows, refused
 from p2pmed.medical.care.prescriptions.supplies import excess
 from p2pmed.medical.record.sealed_body import SealedContent
@@ -121,7 +121,7 @@ def test_nothing_is_spent_twice_unseen(new_hamlet: Any, acts: list[tuple[Any, ..
     county.meet(*VILLAGES)
     county.meet(*VILLAGES)
     assert all(codes == {"applied"} for codes in county.verdicts.values())
-    facts = [facts_of(view, rx) for view in county.views.values()]
+    facts = [prescription_facts(view, rx) for view in county.views.values()]
     assert facts[0] == facts[1] == facts[2]
     over = excess(terms.supply, facts[0].gifts)
     for view in county.views.values():
@@ -134,7 +134,7 @@ def test_nothing_is_spent_twice_unseen(new_hamlet: Any, acts: list[tuple[Any, ..
 
 def act(county: County, rx: bytes, what: str, where: str, quantity: int, *, today: int) -> None:
     """Something that the village's own ledger allows, or nothing."""
-    facts, place = facts_of(county.views[where], rx), f"shan/{where}"
+    facts, place = prescription_facts(county.views[where], rx), f"shan/{where}"
     if what == "give" and refused(facts, place, today, quantity) is None:
         body = PrescriptionGive(
             prescription=rx, day=today, quantity=quantity, told=(), sealed=SEALED
@@ -167,7 +167,7 @@ def test_the_model_would_see_a_rule_that_forgets(new_hamlet: Any) -> None:
     for where in ("north", "south"):
         act(county, rx, "give", where, 30, today=today)
     county.meet(*VILLAGES)
-    sides = {entry_id for entry_id, _ in facts_of(county.views["mu"], rx).given}
+    sides = {entry_id for entry_id, _ in prescription_facts(county.views["mu"], rx).given}
     for view in county.views.values():
         [row] = open_discrepancies(view)
         assert {row.first, row.second} == sides

@@ -26,7 +26,7 @@ from p2pmed.medical import (
 from p2pmed.medical.care.referrals.exams import DUPLICATE
 from p2pmed.medical.exchange.fhir_files.file_export import Exporter
 from p2pmed.medical.fhir.display.stored_summary import describe_person
-from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.person import open_patient_for_page
 from p2pmed.medical.pages.story import story, story_entries
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.person import Correction
@@ -479,7 +479,9 @@ async def test_a_hospital_corrects_and_withdraws_its_visit_of_a_referred_patient
     await county.visits.withdraw(visit.receipt.id, reason="wrong-patient")
     assert await seen() == (None, 0, 4)
     assert await village.referrals._results(patient) == []
-    page = story(village, person := await person_of(village, patient, ""), story_entries(person))
+    page = story(
+        village, person := await open_patient_for_page(village, patient, ""), story_entries(person)
+    )
     reasons = {each.withdrawn.reason for each in page if each.withdrawn}
     assert reasons == {"typing error", "wrong patient"}
 

@@ -10,9 +10,9 @@ from one_clinic import Laptops
 from p2pmed.medical.care.vaccines import dose_stock, service, vial_service
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.record.access.colleague_notes import DISPENSING_BYTES_MIN
-from p2pmed.medical.record.facility_notes import NOTE
+from p2pmed.medical.record.facility_notes import FACILITY_NOTE_TYPE
 from p2pmed.medical.record.typed.resources import Immunization
-from p2pmed.medical.supply.stockbook import history, shelves
+from p2pmed.medical.supply.stockbook import shelves, stock_history
 from p2pmed.values import replace
 
 
@@ -86,7 +86,7 @@ async def test_a_session_that_ends_on_two_laptops_counts_once(clinic, team):
         assert lying(desk) == right
     assert booked(desk) == right
     assert await day_of(desk) == day
-    assert not any(row.patient for _, row in history(desk.state(), "shan/mu"))
+    assert not any(row.patient for _, row in stock_history(desk.state(), "shan/mu"))
 
 
 async def test_doses_leave_the_shelf_at_once_and_the_book_later(clinic):
@@ -110,8 +110,12 @@ async def test_a_dose_is_written_as_a_medicine_is(clinic):
     """Its note comes first, and its record is long enough to be any dispensing."""
     desk = clinic.desk
     dose = desk.find(await give(desk, "penta"))
-    last = [*desk.desk.logs.of_kinds(dose.log_key, dose.seq - 1, dose.seq + 9, (NOTE, dose.kind))]
-    assert [each.kind for each in last] == [NOTE, dose.kind]
+    last = [
+        *desk.desk.logs.of_kinds(
+            dose.log_key, dose.seq - 1, dose.seq + 9, (FACILITY_NOTE_TYPE, dose.kind)
+        )
+    ]
+    assert [each.kind for each in last] == [FACILITY_NOTE_TYPE, dose.kind]
     assert len(desk.body(dose).sealed.data) >= DISPENSING_BYTES_MIN
 
 

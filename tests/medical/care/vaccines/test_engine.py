@@ -17,7 +17,7 @@ from p2pmed.medical.care.vaccines.engine import (
 )
 from p2pmed.medical.care.vaccines.schedule import Span
 from p2pmed.medical.care.vaccines.table_file import read_schedule, schedule_of, span_of
-from p2pmed.medical.countries import GENERAL
+from p2pmed.medical.countries import GENERAL_COUNTRY
 
 BORN = "2026-01-15"
 
@@ -30,7 +30,7 @@ def stand(
     vaccine: str, *given: str, born: str = BORN, today: str = "", **changed: Any
 ) -> VaccineProgress:
     """How a child stands; a dose is ``2026-02-26`` or ``yf 2026-02-26``."""
-    table = schedule_of(GENERAL)
+    table = schedule_of(GENERAL_COUNTRY)
     [row] = [each for each in table["vaccines"] if each["code"] == vaccine]
     row["doses"] = [dose | changed for dose in row["doses"]] if "doses" in row else []
     shots = []
@@ -159,7 +159,7 @@ def test_dates(born: str, span: Span, then: str) -> None:
 def test_a_table_with_a_slip_is_refused_by_name() -> None:
     """A limit that nobody reads would be no limit."""
     assert span_of("1y 4w", "penta") == Span(12, 28)
-    table = schedule_of(GENERAL)
+    table = schedule_of(GENERAL_COUNTRY)
     table["vaccines"][0]["doses"] = [{"minage": "6w"}]
     with pytest.raises(Invalid, match="bcg: nothing is called 'minage'"):
         read_schedule(table, since=0)

@@ -28,7 +28,7 @@ from p2pmed.medical.care.vaccines.sums_service import VaccineSums
 from p2pmed.medical.care.vaccines.table_file import read_schedule, schedule_of
 from p2pmed.medical.care.vaccines.vial_service import VialDesk
 from p2pmed.medical.care.vaccines.vials import VIALS, VialCount, VialOpen
-from p2pmed.medical.countries import GENERAL
+from p2pmed.medical.countries import GENERAL_COUNTRY
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.supply.products import Product
 from p2pmed.medical.supply.products.rules import DescribeProducts
@@ -123,7 +123,7 @@ async def clinic(hamlet: Any) -> Any:
     hamlet.time_ms = MORNING
     hamlet.join("office", "county", place="shan")
     hamlet.join("clinic", "clinic", place=PLACE)
-    hamlet.write("office", read_schedule(schedule_of(GENERAL), since=0))
+    hamlet.write("office", read_schedule(schedule_of(GENERAL_COUNTRY), since=0))
     desk: Any = Desk(hamlet, "clinic")
     loose = SimpleNamespace(book=AsyncMock(), waiting=dict)
     no_list = SimpleNamespace(row_of=lambda *_: None, rows=dict, loose=loose)

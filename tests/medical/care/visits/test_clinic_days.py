@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.typed_lookups import day_text, moment_ms
+from p2pmed.functions.typed_lookups import day_text, parse_clinic_time
 from p2pmed.medical.care.visits.argument_types import _later
 from p2pmed.node.operations import Arguments, operations
 
@@ -41,12 +41,12 @@ async def test_a_day_is_the_village_s(opened_at: Any, hours_ahead: float) -> Non
     assert days.begun(days.begins_ms(today)) == days.begun(today * 24 * HOUR_MS) == today
     began = days.begins_ms(today)
     for text in ("08:30", f"{day_text(today)} 08:30", f"{day_text(today)}T8:30"):
-        assert moment_ms(days, text, "at") == began + 8.5 * HOUR_MS
+        assert parse_clinic_time(days, text, "at") == began + 8.5 * HOUR_MS
     with pytest.raises(Invalid, match="not a date"):
-        moment_ms(days, "24:00", "at")
+        parse_clinic_time(days, "24:00", "at")
     with pytest.raises(Invalid, match="not a date"):
         _later(clinic.desk, "9999-12-31")
-    ends = moment_ms(days, day_text(today), "until", end_of_day=True)
+    ends = parse_clinic_time(days, day_text(today), "until", end_of_day=True)
     assert ends == days.begins_ms(today + 1) - 1
     values = {"family": "Li", "birth_date": day_text(today)}
     answer = await operations()["patient.register"](clinic, Arguments(values), lambda _: None)

@@ -13,7 +13,7 @@ from typed_lines import condition_of, observation_of
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits.contacts import message, task
 from p2pmed.medical.care.visits.day_lists.agenda import DAYS
-from p2pmed.medical.care.visits.day_lists.facts import FactKind, facts_of, kept
+from p2pmed.medical.care.visits.day_lists.facts import DayFactKind, facts_of, kept
 from p2pmed.medical.care.visits.day_lists.lists import rows_of
 from p2pmed.medical.care.visits.known_history import known_of
 from p2pmed.medical.care.visits.measurements.danger_signs import Danger, find_danger
@@ -93,8 +93,8 @@ def resources():
 def test_every_kind_of_fact_comes_from_a_record():
     """Nothing that lists need is kept beside the records."""
     facts = [f for raw in resources() for f in facts_of(raw, record=bytes(32), told=1, mine=False)]
-    assert {fact.what for fact in facts} == set(FactKind)
-    assert {fact.day for fact in facts if fact.what is not FactKind.DIED} == {TODAY}
+    assert {fact.what for fact in facts} == set(DayFactKind)
+    assert {fact.day for fact in facts if fact.what is not DayFactKind.DIED} == {TODAY}
 
 
 def test_lists_do_not_say_what_others_must_not_read():

@@ -16,7 +16,7 @@ from p2pmed.medical.fhir.display.parts import with_parts
 from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.supply.medicines.dosing.dosage import is_unedited
-from p2pmed.medical.supply.medicines.stored_medication import order_in
+from p2pmed.medical.supply.medicines.stored_medication import medicine_order_in
 from p2pmed.sentences import say
 
 WARFARIN = "Warfarin 5 mg"
@@ -132,7 +132,7 @@ async def test_a_text_that_says_more_than_its_codes_has_no_same(opened_at):
 def test_numbers_are_copied_each_with_its_own_unit():
     def read(*dosages):
         members = {"dosageInstruction": [*dosages], "daysSupply": days(28)}
-        return order_in(members, "Quorbex 5 mg").order
+        return medicine_order_in(members, "Quorbex 5 mg").order
 
     assert read(dosage(dose=much(1.125, "mg"))).dose_words == "1.125 mg"
     assert read(dosage(dose=much(5, "mg"))).dose_words == "5 mg"  # and no tablet
@@ -179,7 +179,7 @@ async def test_a_timing_means_the_same_in_every_record(opened_at):
         corrected = ours["dosageInstruction"][0] | {"timing": theirs["timing"]}
         for record, said in (({}, theirs), (ours, theirs), (ours, corrected)):
             members = record | {"dosageInstruction": [said]}
-            order = order_in(members, "Quorbex 5 mg tablet").order
+            order = medicine_order_in(members, "Quorbex 5 mg tablet").order
             assert (order.times, order.every, order.dose_words) == (times, every, "1 tablet"), words
             assert f"1 tablet, {words}" in dosage_text(said)
             assert not is_unedited(members, order), words
@@ -204,7 +204,7 @@ async def test_our_own_dosages_are_shown_once_and_can_be_repeated(opened_at):
         {"medicine": "Saline 500 ml infusion", "dose": 500, "frequency": "once", "minutes": 90},
     ):
         members = await given(node, **fields)
-        order = order_in(members).order
+        order = medicine_order_in(members).order
         assert dosage_text(members["dosageInstruction"]) == order.directions()
         assert is_unedited(members, order), fields
 
@@ -226,15 +226,15 @@ async def test_other_programs_learn_that_doses_share_a_day_and_that_a_last_step_
     [said] = weekly["dosageInstruction"]
     assert said["additionalInstruction"][0]["text"].startswith("twice on one day a week")
     earlier = {name: each for name, each in said.items() if name != "additionalInstruction"}
-    assert is_unedited(weekly | {"dosageInstruction": [earlier]}, order_in(weekly).order)
+    assert is_unedited(weekly | {"dosageInstruction": [earlier]}, medicine_order_in(weekly).order)
     for lasting, last in ((True, ">="), (False, None)):
         taper = await given(
             node, times=1, days=7, steps=(DoseStep(dose=2, days=21),), lasting=lasting
         )
         bounds = [each["timing"]["repeat"]["boundsDuration"] for each in taper["dosageInstruction"]]
         assert [each.get("comparator") for each in bounds] == [None, last]
-        assert is_unedited(taper, order_in(taper).order)
-        assert order_in(taper).order.days == 28
+        assert is_unedited(taper, medicine_order_in(taper).order)
+        assert medicine_order_in(taper).order.days == 28
 
 
 @pytest.mark.parametrize(
@@ -266,7 +266,7 @@ async def test_other_programs_learn_that_doses_share_a_day_and_that_a_last_step_
 )
 def test_a_text_that_makes_more_in_a_day_than_its_codes_is_counted(text, mg):
     said = dosage(DAILY | {"frequency": 2}, much(2), text=text)
-    order = order_in({"dosageInstruction": [said]}, "Paracetamol 500 mg tablet").order
+    order = medicine_order_in({"dosageInstruction": [said]}, "Paracetamol 500 mg tablet").order
     assert order.a_day() == mg * 1_000
 
 

@@ -22,8 +22,8 @@ from p2pmed.medical import (
 from p2pmed.medical.care.visits.orders import unsigned_orders
 from p2pmed.medical.clinic_time import clinic_today, local_time
 from p2pmed.medical.fhir.resources import read_resource
-from p2pmed.medical.patient.chart import origins_of
-from p2pmed.medical.record.origins import NO_ORIGIN, EntryOrigin, origin_in, with_origin
+from p2pmed.medical.patient.chart import chart_origins
+from p2pmed.medical.record.origins import NO_ORIGIN, EntryOrigin, resource_origin, with_origin
 from p2pmed.values import replace
 from tests.medical.care.visits.test_filled_form import rows
 from tests.medical.care.visits.test_sheet import AMLODIPINE, DAILY, METFORMIN, words
@@ -57,9 +57,9 @@ def test_an_origin_comes_back_and_leaves_other_extensions():
     raw = b'{"extension":[{"url":"x"}],"resourceType":"Basic"}'
     origin = EntryOrigin(event="a" * 32, follows="b" * 32, order=bytes(32), referral=b"r" * 32)
     stored = with_origin(raw, origin)
-    assert (origin_in(json.loads(stored)), with_origin(stored, NO_ORIGIN)) == (origin, raw)
+    assert (resource_origin(json.loads(stored)), with_origin(stored, NO_ORIGIN)) == (origin, raw)
     odd = {"extension": [{"url": "urn:p2pmed:origin", "extension": [{"url": "order"}, 3]}]}
-    assert origin_in(odd) == NO_ORIGIN
+    assert resource_origin(odd) == NO_ORIGIN
 
 
 def test_no_id_of_an_origin_is_taken_for_a_secret():
@@ -104,11 +104,11 @@ async def test_same_counts_once_and_names_its_order_also_after_a_correction(desk
     await saved(node, patient, giving(PAIN, dose=2, times=2))
     await desk.save(await desk.open("/give") | {"give": [PAIN]})
     first, again = await of_kind(node, patient, "MedicationDispense")
-    assert origins_of(await node.charts._open(patient)).order == {again: first}
+    assert chart_origins(await node.charts._open(patient)).order == {again: first}
     form = await desk.open("/visit/saved")
     await desk.save(form | {"quantity": ["30", *form["quantity"][1:]], "proposed": [""]})
     corrected = (await of_kind(node, patient, "MedicationDispense"))[-1]
-    assert origins_of(await node.charts._open(patient)).order[corrected] == first != corrected
+    assert chart_origins(await node.charts._open(patient)).order[corrected] == first != corrected
     assert not (await node.visits.save(patient, giving(PAIN, times=4))).held_because
     [against] = (
         await node.visits.save(patient, replace(giving(PAIN), note="More"))
@@ -170,9 +170,11 @@ async def test_a_moved_event_names_nothing_of_the_wrong_patient(desk):
     other = (await node.patients.receive(family="Li", age="40")).patient
     await node.visits.move(later, other)
     records = (await node.charts._open(other)).records
-    [name] = {origin_in(each).event for _, each in records} - {""}
-    assert {origin_in(each) for _, each in records} == {NO_ORIGIN, EntryOrigin(event=name)}
-    assert origin_in(dict(records)[(await of_kind(node, other, "Appointment"))[0]]).event == name
+    [name] = {resource_origin(each).event for _, each in records} - {""}
+    assert {resource_origin(each) for _, each in records} == {NO_ORIGIN, EntryOrigin(event=name)}
+    assert (
+        resource_origin(dict(records)[(await of_kind(node, other, "Appointment"))[0]]).event == name
+    )
 
 
 async def test_a_later_treatment_is_claimed_with_its_visit(opened, meet):
@@ -200,7 +202,7 @@ async def test_what_the_receiver_of_a_referral_records_answers_it(opened, meet):
     await saved(node, patient, replace(giving(ZINC), diagnoses=(VisitDiagnosis("Gout"),)))
     await operated(node, patient)
     opened_record = await node.charts._open(patient)
-    answers = origins_of(opened_record).referral(node)
+    answers = chart_origins(opened_record).referral(node)
     kinds = {e["resourceType"] for at, e in opened_record.records if answers.get(at) == referral}
     assert kinds == {
         "Encounter",
@@ -320,7 +322,7 @@ async def test_an_order_is_corrected_twice_without_being_added_to_its_successor(
         amended = await node.visits.amend(stored.record, replace(stored.visit, orders=orders))
         assert ("Count it again" in str(amended.to_do)) == (days == 4)
     successor, corrected = await of_kind(node, desk.patient, "MedicationDispense")
-    assert origins_of(await node.charts._open(desk.patient)).order == {successor: corrected}
+    assert chart_origins(await node.charts._open(desk.patient)).order == {successor: corrected}
     assert bool((await node.visits.save(desk.patient, giving(PAIN))).held_because) == (
         tick == "change"
     )

@@ -6,7 +6,7 @@ import pytest
 from served_pages import clinic as clinic
 
 from p2pmed.medical.care.visits.orders.medicine_fields import as_fields
-from p2pmed.medical.catalogue import PROBLEMS, ConceptRow, shipped_catalogue
+from p2pmed.medical.catalogue import PROBLEM_KINDS, ConceptRow, shipped_catalogue
 from p2pmed.medical.catalogue.topics import can_wait, may_mean
 from p2pmed.medical.clinic_time import clinic_today
 from tests.medical.care.visits.test_ordinary_month import Doctor, row, words
@@ -107,11 +107,11 @@ def test_every_default_gives_way_to_a_row_of_the_county():
     for default in map(shipped_catalogue().rows.get, shipped_catalogue().defaults):
         own = ConceptRow(id="own", kind="illness", code=default.code, names=default.every_name)
         held = shipped_catalogue().extended([own])
-        assert {held.named(name, PROBLEMS) for name in own.names} == {own}
+        assert {held.named(name, PROBLEM_KINDS) for name in own.names} == {own}
         assert held.by_code(own.code).id not in shipped_catalogue().defaults
         other = ConceptRow(id=default.id, kind="illness", code="Q99.9", en="Another")
         held = shipped_catalogue().extended([other])
-        assert (held.rows[other.id], held.named(default.en, PROBLEMS)) == (other, None)
+        assert (held.rows[other.id], held.named(default.en, PROBLEM_KINDS)) == (other, None)
     wide = ConceptRow(id="own", kind="illness", en="Pelvic infection", also=("N73",))
     assert shipped_catalogue().extended([wide]).by_code("N73.9") == wide
 
@@ -119,4 +119,4 @@ def test_every_default_gives_way_to_a_row_of_the_county():
 async def test_a_county_s_table_may_repeat_defaults(clinic):
     table = "id,kind,code,en,notify,source\npyelonephritis,illness,N10,Pyelonephritis,,Office\n"
     await clinic.node.codes.publish(table + "lamblia,illness,A07.1,Giardiasis,yes,Office")
-    assert (await clinic.node.codes.searchable()).named("Giardiasis", PROBLEMS).notify
+    assert (await clinic.node.codes.searchable()).named("Giardiasis", PROBLEM_KINDS).notify

@@ -31,14 +31,14 @@ from p2pmed.medical.care.prescriptions.prescription_lookup import find_prescript
 from p2pmed.medical.care.visits.orders import unsigned_orders
 from p2pmed.medical.care.visits.orders.medicine_fields import fields_of, orders_in
 from p2pmed.medical.care.visits.orders.repeat_orders import repeated, words_only
-from p2pmed.medical.catalogue import shipped_catalogue, typed_result
+from p2pmed.medical.catalogue import parse_lab_result, shipped_catalogue
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.supply.medicines import order_reader
 from p2pmed.medical.supply.medicines.dosing import dosage
 from p2pmed.medical.supply.medicines.dosing.quantities import number_text
-from p2pmed.medical.supply.medicines.stored_medication import is_repeatable, order_in
+from p2pmed.medical.supply.medicines.stored_medication import is_repeatable, medicine_order_in
 from p2pmed.values import replace
 
 GTIN = "09506000134352"
@@ -378,7 +378,7 @@ def test_a_foreign_units_text_does_not_overrule_its_code(text, code, understood)
     members = parse_json(
         json.dumps({"resourceType": "MedicationRequest", **members}).encode(), "record"
     )
-    assert is_repeatable(members, order_in(members)) is understood
+    assert is_repeatable(members, medicine_order_in(members)) is understood
     assert ("mg/kg" in dosage_text(members["dosageInstruction"])) is (code == "mg/kg")
 
 
@@ -406,7 +406,7 @@ def test_a_hospitals_own_code_of_a_unit_leaves_its_text():
 )
 def test_a_strength_alone_makes_no_tablets(name, fields, words, amount):
     given = MedicationOrder(medicine=name, times=1, days=3, **{"dose": 2} | fields)
-    order = order_reader.read_order(given, lambda *_: None).order
+    order = order_reader.read_medicine_order(given, lambda *_: None).order
     assert (order.dose_words, order.amount) == (words, amount)
     assert order.a_day(), "it is still checked"
 
@@ -435,7 +435,7 @@ async def test_an_earlier_releases_unsigned_order_is_read_as_values_and_keeps_it
 
 def test_an_earlier_releases_line_keeps_its_tablets():
     line = {"medicationCodeableConcept": {"text": "Quorbex 5 mg, 2 twice a day for 3 days"}}
-    assert order_in(line).quantity == 12
+    assert medicine_order_in(line).quantity == 12
 
 
 async def test_an_unknown_word_is_kept_on_a_prescription(mu, monkeypatch):
@@ -501,7 +501,7 @@ async def test_a_pharmacy_converts_every_dose_for_another_strength(mu, fields, l
     assert (done.dose, done.directions, " ".join(done.gave.split())) == (label, "with food", gave)
     assert "“with food” was written for another strength" in " ".join(done.unchecked)
     [given] = (e for e in (await mu.charts.read(patient)).medicines.items if e.name == HALF)
-    assert order_in(given.resource).order.directions().startswith(label)
+    assert medicine_order_in(given.resource).order.directions().startswith(label)
 
 
 async def test_an_infusion_has_its_duration_and_rate(mu):
@@ -521,7 +521,7 @@ async def test_an_infusion_has_its_duration_and_rate(mu):
 def test_a_listed_name_with_a_colon_is_never_parted():
     row = replace(shipped_catalogue().rows["urinalysis"], id="stool-ova", code="", en="Stool: ova")
     found = (
-        typed_result(shipped_catalogue().extended([row]), e)
+        parse_lab_result(shipped_catalogue().extended([row]), e)
         for e in ("Stool: ova", "Stool: ova: many")
     )
     assert [(each.row.id, each.said) for each in found] == [(row.id, ""), (row.id, "many")]
@@ -530,14 +530,15 @@ def test_a_listed_name_with_a_colon_is_never_parted():
 def test_a_line_says_its_dosage_only_if_no_field_adds_to_it():
     line = MedicationOrder(medicine="Zinc 20 mg, 1 tablet once a day")
     read = (
-        order_reader.read_order(replace(line, every=every), lambda *_: None) for every in (1, 3)
+        order_reader.read_medicine_order(replace(line, every=every), lambda *_: None)
+        for every in (1, 3)
     )
     assert ["dosage" in each.in_line for each in read] == [True, False]
 
 
 def test_an_unknown_frequency_has_no_coded_timing():
     order = MedicationOrder(medicine="Zinc 20 mg tablet", dose=1, times=2, frequency=UNKNOWN[0])
-    [coded] = dosage.dosages_json(order_reader.read_order(order, lambda *_: None).order)
+    [coded] = dosage.dosages_json(order_reader.read_medicine_order(order, lambda *_: None).order)
     assert "timing" not in coded
 
 

@@ -21,7 +21,7 @@ from served_pages import pages_of
 
 from p2pmed import open_node
 from p2pmed.medical import ClinicVisit, MedicationOrder
-from p2pmed.medical.care.visits import FEE, pages
+from p2pmed.medical.care.visits import CONSULTATION_FEE_TEXT, pages
 from p2pmed.medical.care.visits.corrections import visit_correction
 from p2pmed.medical.care.visits.orders.medicine_fields import ROW
 from p2pmed.medical.care.visits.sheet import own_visits
@@ -130,10 +130,13 @@ class Model:
 
     def lines(self, bill):
         found = amounts(o for e in self.of(bill.who) if e.bill is bill for o in e.orders)
-        return found + Counter({FEE: bill.stands and not bill.follows})
+        return found + Counter({CONSULTATION_FEE_TEXT: bill.stands and not bill.follows})
 
     def balance(self, bill):
-        prices = (n * (FEE_PRICE if e == FEE else UNIT_PRICE) for e, n in self.lines(bill).items())
+        prices = (
+            n * (FEE_PRICE if e == CONSULTATION_FEE_TEXT else UNIT_PRICE)
+            for e, n in self.lines(bill).items()
+        )
         return sum(prices) - bill.paid
 
 
@@ -180,7 +183,9 @@ class Days:
             await node.stock.receive(name, "9000", lot="A")
             self.model.shelf[name] = 9000
         lines = [f"{each}:1:1.00" for each in self.model.shelf]
-        await node.cashier.sell(lines=(*lines, f"{FEE}:1:5.00"), currency="KES", already_left=True)
+        await node.cashier.sell(
+            lines=(*lines, f"{CONSULTATION_FEE_TEXT}:1:5.00"), currency="KES", already_left=True
+        )
 
     async def admit(self, dice):
         """Two new patients; the bills of the earlier ones are settled."""

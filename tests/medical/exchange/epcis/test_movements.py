@@ -9,7 +9,7 @@ import pytest
 
 from p2pmed.medical.exchange.epcis import formatters
 from p2pmed.medical.exchange.epcis.documents import as_json, read_document, read_kept
-from p2pmed.medical.exchange.epcis.members import Fault
+from p2pmed.medical.exchange.epcis.members import EpcisFieldError
 from p2pmed.testing import local_network, until
 
 GLN = {"hospital": "0614141000012", "clinic": "0614141000029"}
@@ -217,14 +217,14 @@ async def test_a_makers_own_xml_is_read(clinic, tmp_path, lot):
 
 
 def test_an_unbound_prefix_is_named_with_its_line():
-    with pytest.raises(Fault, match=r"line 13.*unbound prefix"):
+    with pytest.raises(EpcisFieldError, match=r"line 13.*unbound prefix"):
         read_document(XML.format(PACKS[0], "<sap:lot/>").encode(), xml=True)
 
 
 def test_json_may_have_a_makers_field_but_no_misspelt_one():
     (kept,) = read_document(json.dumps(made() | {"SAPExtension": {"A": "1"}}).encode()).events
     assert kept["p2pmed:SAPExtension"] == {"A": "1"}
-    with pytest.raises(Fault, match="destinationlist: no such field"):
+    with pytest.raises(EpcisFieldError, match="destinationlist: no such field"):
         read_document(json.dumps(made() | {"destinationlist": []}).encode())
 
 

@@ -16,7 +16,7 @@ from p2pmed.medical.exchange.epcis.documents import (
     read_document,
 )
 from p2pmed.medical.exchange.epcis.event_hash import event_hash
-from p2pmed.medical.exchange.epcis.members import Fault
+from p2pmed.medical.exchange.epcis.members import EpcisFieldError
 from p2pmed.medical.exchange.epcis.schema import check_document, check_event
 from p2pmed.medical.exchange.epcis.to_xml import xml_document
 
@@ -42,7 +42,7 @@ def test_valid_documents_are_read_and_invalid_ones_refused() -> None:
         try:
             document = read_document(raw, xml=file.suffix == ".xml")
             faults = document.faults
-        except Fault as fault:
+        except EpcisFieldError as fault:
             faults = (fault,)
         assert bool(faults) == invalid, (file.name, list(map(str, faults)))
         assert all(": " in str(fault) for fault in faults)
@@ -85,7 +85,7 @@ def ours(document: Any) -> bool:
         body = document["epcisBody"]
         for event in body.get("eventList") or body["queryResults"]["resultsBody"]["eventList"]:
             check_event(event)
-    except Fault:
+    except EpcisFieldError:
         return False
     return True
 

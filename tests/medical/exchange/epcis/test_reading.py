@@ -7,10 +7,10 @@ import pytest
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.exchange.epcis.documents import read_document
 from p2pmed.medical.exchange.epcis.identifiers import box_of, canonical, pack_of, pack_uri, pattern
-from p2pmed.medical.exchange.epcis.members import Fault
+from p2pmed.medical.exchange.epcis.members import EpcisFieldError
 from p2pmed.medical.exchange.epcis.rules import Location, packed, unpacked
 from p2pmed.medical.exchange.epcis.subscription_request import read_schedule
-from p2pmed.medical.exchange.epcis.times import moment_ms, written
+from p2pmed.medical.exchange.epcis.times import epcis_time_text, parse_epcis_time
 
 XML = b"""<?xml version="1.0"?>%s<e:EPCISDocument xmlns:e="urn:epcglobal:epcis:xsd:1"
 schemaVersion="1.2" creationDate="2026-03-01T10:00:00Z"><EPCISBody><EventList>%s</EventList>
@@ -40,7 +40,7 @@ schemaVersion="1.2" creationDate="2026-03-01T10:00:00Z"><EPCISBody><EventList>%s
 )
 def test_rubbish_is_refused_in_words(raw: bytes, xml: bool, words: str) -> None:
     """Whatever it is, it raises nothing else."""
-    with pytest.raises(Fault, match=words):
+    with pytest.raises(EpcisFieldError, match=words):
         read_document(raw, xml=xml)
 
 
@@ -86,7 +86,7 @@ def test_what_would_grow_in_memory_is_refused_with_its_bound() -> None:
         (XML % (b"", b"<ObjectEvent/>" * 2_001), "2000 events"),
         (b"[" + b"{}," * 500_000 + b"{}]", "1000000 values"),
     ):
-        with pytest.raises(Fault, match=words):
+        with pytest.raises(EpcisFieldError, match=words):
             read_document(raw, xml=raw.startswith(b"<"))
 
 
@@ -122,15 +122,15 @@ def test_a_location_number_has_a_right_check_digit(gln: str) -> None:
 
 def test_moments_of_any_year_and_zone() -> None:
     """A leap second is the next minute's first."""
-    assert moment_ms("2016-12-31T23:59:60Z") == moment_ms("2017-01-01T00:00:00Z")
-    assert moment_ms("0000-01-01T00:00:00+23:59") is not None
-    assert moment_ms("2026-02-29T00:00:00Z") is None
+    assert parse_epcis_time("2016-12-31T23:59:60Z") == parse_epcis_time("2017-01-01T00:00:00Z")
+    assert parse_epcis_time("0000-01-01T00:00:00+23:59") is not None
+    assert parse_epcis_time("2026-02-29T00:00:00Z") is None
     for text in (
         "0001-01-01T00:00:00.000Z",
         "9999-12-31T23:59:59.999Z",
         "0000-03-01T00:00:00.000Z",
     ):
-        assert written(moment_ms(text) or 0) == text
+        assert epcis_time_text(parse_epcis_time(text) or 0) == text
 
 
 def test_what_is_kept_is_small_and_safe_to_open() -> None:
@@ -142,7 +142,7 @@ def test_what_is_kept_is_small_and_safe_to_open() -> None:
 
 def test_a_schedule_names_the_next_moment() -> None:
     """Every morning at 1.05, and on Mondays at noon."""
-    now = moment_ms("2026-03-01T10:00:00Z") or 0  # a Sunday
+    now = parse_epcis_time("2026-03-01T10:00:00Z") or 0  # a Sunday
     due = {
         "2026-03-02T01:05:00.000Z": {"hour": "1", "minute": "5"},
         "2026-03-02T12:00:00.000Z": {"dayOfWeek": "1", "hour": "12"},
@@ -150,5 +150,5 @@ def test_a_schedule_names_the_next_moment() -> None:
         "2028-02-29T00:00:00.000Z": {"month": "2", "dayOfMonth": "29", "hour": "[0-5]"},
     }
     for moment, asked in due.items():
-        assert written(read_schedule(asked).after(now) or 0) == moment
+        assert epcis_time_text(read_schedule(asked).after(now) or 0) == moment
     assert read_schedule({"month": "2", "dayOfMonth": "30"}).after(now) is None

@@ -13,7 +13,7 @@ from published import DATA
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.exchange.epcis import service
 from p2pmed.medical.exchange.epcis.documents import as_json, read_document
-from p2pmed.medical.exchange.epcis.members import Fault
+from p2pmed.medical.exchange.epcis.members import EpcisFieldError
 from p2pmed.node.node import Node
 from p2pmed.testing import local_network, until
 
@@ -116,7 +116,7 @@ async def test_one_delivery_of_many_lots_moves_whole_or_not_at_all(
         assert clinic.drugs.stock().lots == ()
         with monkeypatch.context() as patch:
             patch.setattr(service, "ACTS_MAX", 65)
-            with pytest.raises(Fault, match="more than 65 shipments or lots"):
+            with pytest.raises(EpcisFieldError, match="more than 65 shipments or lots"):
                 await keep(come)
         assert clinic.drugs.stock().lots == ()
         await keep(come)

@@ -7,7 +7,7 @@ import pytest
 from p2pmed.medical.patient.importing.journal import (
     Imported,
     ImportJournal,
-    Row,
+    ImportJournalRow,
     forget_people,
     forget_records,
     journal_key,
@@ -26,7 +26,7 @@ def journal(disk: MemoryDisk) -> ImportJournal:
     return ImportJournal(disk, journal_key(b"s" * 32))
 
 
-def _write(disk: MemoryDisk, *rows: Row) -> None:
+def _write(disk: MemoryDisk, *rows: ImportJournalRow) -> None:
     for key, value in rows:
         disk.stage(Space.LOCAL, key, value)
 

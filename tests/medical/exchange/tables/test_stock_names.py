@@ -6,7 +6,7 @@ import pytest
 
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.typed_lookups import day_text, own_place
-from p2pmed.medical.supply.medicines.dosing.quantities import SWALLOWED, Unit
+from p2pmed.medical.supply.medicines.dosing.quantities import SWALLOWED_UNITS, Unit
 from p2pmed.medical.supply.medicines.formulary import one_of
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.stockbook.queries import shelves, stock_items
@@ -184,7 +184,7 @@ async def test_long_names_of_one_file_stay_two_items(opened_at, name):
 
 
 def test_a_name_of_several_forms_means_that_of_its_unit_or_the_one_in_stock():
-    tablet, capsule = (Medicine(code=e.value, name=f"Zifi {e}", unit=e) for e in SWALLOWED)
+    tablet, capsule = (Medicine(code=e.value, name=f"Zifi {e}", unit=e) for e in SWALLOWED_UNITS)
     assert one_of([tablet, capsule], None, lambda: ["capsule"]) == capsule
     assert one_of([tablet, capsule], None, list) is None
     assert one_of([tablet, capsule], Unit.TABLET, lambda: ["capsule"]) == tablet

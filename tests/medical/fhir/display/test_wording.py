@@ -10,7 +10,7 @@ import pytest
 from p2pmed.medical.fhir.display import details, person_name, resource_description
 from p2pmed.medical.fhir.display.record_status import AS_IT_READS
 from p2pmed.medical.fhir.display.values import dosage_text
-from p2pmed.medical.fhir.json import Number, parse_json
+from p2pmed.medical.fhir.json import JsonNumber, parse_json
 from p2pmed.medical.fhir.schema import _table
 
 
@@ -19,7 +19,7 @@ def line_of(kind: str, length: int = 480, **members: Any) -> str:
 
 
 ABSENT = "http://hl7.org/fhir/StructureDefinition/data-absent-reason"
-N = Number
+N = JsonNumber
 """A number as it was written."""
 TEST = {"code": {"text": "Test"}}
 UCUM = "http://unitsofmeasure.org"
@@ -397,9 +397,9 @@ def test_what_has_no_line_of_its_own_says_what_it_has() -> None:
 
 
 def test_a_dosage_has_plurals_and_does_not_repeat_its_text():
-    days = {"boundsDuration": {"value": Number("2"), "unit": "day"}}
+    days = {"boundsDuration": {"value": JsonNumber("2"), "unit": "day"}}
     dosage = {
-        "doseAndRate": [{"doseQuantity": {"value": Number("8"), "unit": "tablet"}}],
+        "doseAndRate": [{"doseQuantity": {"value": JsonNumber("8"), "unit": "tablet"}}],
         "timing": {"repeat": {"frequency": 4, "period": 1, "periodUnit": "d", **days}},
         "route": {"text": "Oral"},
     }

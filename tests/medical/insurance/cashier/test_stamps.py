@@ -15,7 +15,7 @@ from p2pmed.medical import (
     ShredReason,
     replace,
 )
-from p2pmed.medical.care.visits import FEE
+from p2pmed.medical.care.visits import CONSULTATION_FEE_TEXT
 from p2pmed.medical.insurance.cashier import bills, prices
 from p2pmed.medical.insurance.cashier.rows import PATIENT_STAMPS, SOLD_ITEMS
 from p2pmed.medical.insurance.cashier.sale_keys import SaleKeys
@@ -119,7 +119,10 @@ async def test_a_sales_key_is_kept_only_while_its_secret_is_here(shop, monkeypat
 
 async def test_a_fee_that_is_paid_in_part_is_still_the_usual_one(shop):
     first, second = await person(shop, "Wang"), await person(shop, "Li")
-    await seen(shop, first), await shop.cashier.take(first, prices=(f"{FEE}:5.00",))
+    (
+        await seen(shop, first),
+        await shop.cashier.take(first, prices=(f"{CONSULTATION_FEE_TEXT}:5.00",)),
+    )
     await seen(shop, second), await shop.cashier.take(second, amount="3.00")
     assert await debts(shop) == [300]
 

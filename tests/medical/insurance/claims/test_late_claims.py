@@ -21,7 +21,7 @@ from p2pmed.medical.insurance.claims.adjudication import (
 from p2pmed.medical.insurance.claims.late_claims import ClaimWithdraw, DatedClaim
 from p2pmed.medical.insurance.claims.unlinkable_claims import NamelessClaim
 from p2pmed.medical.record.keys.keyring import WrappedKeys
-from p2pmed.medical.record.patients import PATIENTS, PatientRow
+from p2pmed.medical.record.patients import PATIENT_TABLE, PatientRow
 from p2pmed.medical.record.records import RecordAmend, SealedContent
 
 WANG = bytes([1] * 16)
@@ -69,7 +69,7 @@ def h(hamlet: Any) -> Any:
 def registered(h: Any) -> None:
     """Wang is the clinic's patient."""
     row = PatientRow(author=h.key("clinic"), entry=bytes(32), patient_key=bytes(32), catchment="")
-    PATIENTS.put(h.view, row, WANG)
+    PATIENT_TABLE.put(h.view, row, WANG)
 
 
 def claim(h: Any, policy: bytes, *encounters: bytes, day: int = -1, who: str = "clinic") -> Any:

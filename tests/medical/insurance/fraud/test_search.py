@@ -8,7 +8,7 @@ from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.answers import plain
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.insurance.fraud import formatters, notes
-from p2pmed.medical.insurance.fraud.facts import Fact, Sort
+from p2pmed.medical.insurance.fraud.facts import Fact, FraudFactKind
 from p2pmed.medical.insurance.fraud.rules import Note
 from p2pmed.medical.insurance.fraud.signs import Rule
 from p2pmed.medical.insurance.fraud.table_file import shared_phones
@@ -43,7 +43,9 @@ async def test_signs_advise_and_the_auditor_sees_no_claim(opened_at, meet):
             await fraud.load(f"{head}outbreak,shan/mu,,2020-01-01\n{bad}\n")
     await fraud.load(f"{head}Beds,Shan/Mu,3,{day_text(today - 20)}\n")
     await clinic.fraud.tell(it.insurer.key)
-    excuse = Note(replaces=(Sort.OUTBREAK,), facts=(Fact(Sort.OUTBREAK, "shan/mu"),))
+    excuse = Note(
+        replaces=(FraudFactKind.OUTBREAK,), facts=(Fact(FraudFactKind.OUTBREAK, "shan/mu"),)
+    )
     await notes.write(clinic, it.insurer.key, excuse)  # a provider cannot excuse itself
     await it.meet()
     found = await fraud.search()
@@ -126,5 +128,5 @@ async def test_two_stays_are_found_from_either_place(opened_at, meet):
 def test_a_filler_is_nobody_s_phone(digits, is_common):
     """Four members share a number; a fifth has one alone."""
     facts = list(shared_phones(dict.fromkeys("abcd", digits) | {"e": "5"}, set(), ""))
-    assert (Fact(Sort.COMMON_PHONE, "0") in facts) == is_common
-    assert Fact(Sort.PHONE, "e", "") in facts
+    assert (Fact(FraudFactKind.COMMON_PHONE, "0") in facts) == is_common
+    assert Fact(FraudFactKind.PHONE, "e", "") in facts

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from p2pmed.bench.fraud import CONSULTATION, DELIVERY, Year, judged, line
-from p2pmed.medical.insurance.fraud.facts import Care, Fact, Facts, Sort
+from p2pmed.medical.insurance.fraud.facts import Care, Fact, Facts, FraudFactKind
 from p2pmed.medical.insurance.fraud.patterns import patterns
 from p2pmed.medical.insurance.fraud.signs import EXPLAINED, Rule, signs, unchecked
 from p2pmed.values import replace
@@ -17,11 +17,14 @@ PILL, SYRUP = line("pill", "medicine"), line("syrup", "medicine")
 BED, HERNIA, APPENDIX = line("bed", "admission"), line("hernia", "surgery"), line("gut", "surgery")
 BLOOD, URINE = line("blood", "test"), line("urine", "test")
 UNGIVEN = replace(PILL, recorded=False)
-PANEL = [Fact(Sort.PACKAGE, "panel", "blood"), Fact(Sort.PACKAGE, "panel", "urine")]
-DIED = [Fact(Sort.DIED, ME.hex(), "", 100)]
-AWAY = [Fact(Sort.AWAY, ME.hex(), "", 99, 101)]
-TWO_BEDS = [Fact(Sort.BEDS, "a", "2", 90)]
-CHANGED = [Fact(Sort.CLASS, "a", "", 80)]
+PANEL = [
+    Fact(FraudFactKind.PACKAGE, "panel", "blood"),
+    Fact(FraudFactKind.PACKAGE, "panel", "urine"),
+]
+DIED = [Fact(FraudFactKind.DIED, ME.hex(), "", 100)]
+AWAY = [Fact(FraudFactKind.AWAY, ME.hex(), "", 99, 101)]
+TWO_BEDS = [Fact(FraudFactKind.BEDS, "a", "2", 90)]
+CHANGED = [Fact(FraudFactKind.CLASS, "a", "", 80)]
 ALARM, EXCUSED, QUIET = "alarm", "excused", "quiet"
 
 
@@ -40,7 +43,7 @@ def crowd(count, first=100, **more):
 
 
 def phones(count):
-    return [Fact(Sort.PHONE, (bytes([at]) * 16).hex(), "one") for at in range(count)]
+    return [Fact(FraudFactKind.PHONE, (bytes([at]) * 16).hex(), "one") for at in range(count)]
 
 
 def shopping(days=(100, 105, 114), **more):
@@ -80,13 +83,13 @@ CASES = {
         Rule.OTHER_DRUG,
         EXCUSED,
         [care(100, CONSULTATION, UNGIVEN)],
-        [Fact(Sort.STOCK_OUT, "a", "pill", 95, 100)],
+        [Fact(FraudFactKind.STOCK_OUT, "a", "pill", 95, 100)],
     ),
     "stock-out over": (
         Rule.OTHER_DRUG,
         ALARM,
         [care(100, CONSULTATION, UNGIVEN)],
-        [Fact(Sort.STOCK_OUT, "a", "pill", 95, 99)],
+        [Fact(FraudFactKind.STOCK_OUT, "a", "pill", 95, 99)],
     ),
     "price class": (Rule.PRICE_CLASS, ALARM, [care(112, DEAR)], CHANGED),
     "class changed": (Rule.PRICE_CLASS, EXCUSED, [care(111, DEAR)], CHANGED),
@@ -95,16 +98,26 @@ CASES = {
     "charged, class changed": (Rule.OVERCHARGED, EXCUSED, [care(100, charged=81)], CHANGED),
     "beds": (Rule.BEDS, ALARM, crowd(3), TWO_BEDS),
     "bed free on discharge": (Rule.BEDS, QUIET, crowd(2) + crowd(4, 102)[2:], TWO_BEDS),
-    "epidemic": (Rule.BEDS, EXCUSED, crowd(3), [*TWO_BEDS, Fact(Sort.OUTBREAK, "a", "", 99, 120)]),
+    "epidemic": (
+        Rule.BEDS,
+        EXCUSED,
+        crowd(3),
+        [*TWO_BEDS, Fact(FraudFactKind.OUTBREAK, "a", "", 99, 120)],
+    ),
     "beds not updated": (Rule.BEDS, EXCUSED, crowd(3, 500), TWO_BEDS),
-    "beds were added": (Rule.BEDS, QUIET, crowd(3), [Fact(Sort.BEDS, "a", "3", 99), *TWO_BEDS]),
+    "beds were added": (
+        Rule.BEDS,
+        QUIET,
+        crowd(3),
+        [Fact(FraudFactKind.BEDS, "a", "3", 99), *TWO_BEDS],
+    ),
     "one phone": (Rule.ONE_PHONE, ALARM, crowd(4), phones(4)),
     "one family": (Rule.ONE_PHONE, QUIET, crowd(6, family=b"f"), phones(6)),
     "village phone": (
         Rule.ONE_PHONE,
         EXCUSED,
         crowd(4),
-        [*phones(4), Fact(Sort.COMMON_PHONE, "one")],
+        [*phones(4), Fact(FraudFactKind.COMMON_PHONE, "one")],
     ),
     "two births": (Rule.ONE_CARD, ALARM, [care(100, DELIVERY), care(160, DELIVERY)], []),
     "next child": (Rule.ONE_CARD, QUIET, [care(100, DELIVERY), care(420, DELIVERY)], []),

@@ -16,7 +16,7 @@ from p2pmed.mesh.discrepancies import (
     decided_discrepancies,
     discrepancy_id,
     find_discrepancy,
-    is_decided,
+    is_discrepancy_decided,
     open_discrepancies,
 )
 
@@ -72,9 +72,9 @@ def test_a_decision_is_changed_by_those_who_know_it(h: Any) -> None:
 def test_a_decision_may_be_known_before_what_it_is_about(h: Any) -> None:
     """A village hears of some contradictions as alarms only, or later: it is settled there too."""
     name = discrepancy_id(ONE, TWO)
-    assert not is_decided(h.view, name)
+    assert not is_discrepancy_decided(h.view, name)
     done = resolve(h, "county", name)
-    assert is_decided(h.view, name)
+    assert is_discrepancy_decided(h.view, name)
     assert resolve(h, "county", name).code == "discrepancy_resolved"
     desk: Any = SimpleNamespace(
         state=lambda: h.view,

@@ -23,7 +23,7 @@ from p2pmed.medical.record.policy import Audience
 from p2pmed.medical.runtime.views.log_follower import RENEWAL_MS
 from p2pmed.medical.supply.prices.rules import LoosePrice, LoosePrices
 from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
-from p2pmed.mesh.colleagues import FacilityKeep, Joined, is_dropped, note_joined
+from p2pmed.mesh.colleagues import FacilityKeep, Joined, has_lost_admission, note_joined
 from p2pmed.mesh.outdated_meshes import CountyOutdated, OutdatedMesh
 
 TABLETS = "Paracetamol 500 mg tablet"
@@ -339,9 +339,9 @@ async def test_two_laptops_cannot_vouch_for_each_other(laptops):
     east, west = await laptops.open("East"), await laptops.open("West")
     await laptops.admit(east, west)
     view = Layer(east.state())
-    assert not is_dropped(view, west.key)
+    assert not has_lost_admission(view, west.key)
     note_joined(view, east.key, Joined(1, bytes(32), west.key, place_of(east)), was_last=False)
-    assert [is_dropped(view, each.key) for each in (east, west)] == [True, True]
+    assert [has_lost_admission(view, each.key) for each in (east, west)] == [True, True]
 
 
 async def test_a_laptop_that_was_dropped_by_mistake_is_kept_later(laptops, opened_at):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from p2pmed.medical.record.access.ended_access import last_no
+from p2pmed.medical.record.access.ended_access import last_access_decline
 from p2pmed.mesh.departures import CHANGES
 from p2pmed.testing import local_clinic
 from tests.medical.oversight.facility.test_point_of_leaving import changes
@@ -63,7 +63,7 @@ async def test_changes_wait_and_are_decided_everywhere(first, agrees):
             await (east.facility.agree if agrees else east.facility.dismiss)(each.change)
         state, (sharing, left) = after = await judged(village, *held)
         assert bool(await medicines(east, treated)) != agrees
-        assert bool(last_no(east.desk, refusing)) == agrees
+        assert bool(last_access_decline(east.desk, refusing)) == agrees
         if agrees:
             assert (state, "main" in sharing, left) == ("cancelled", True, [])
             await east.medicines.add_allergy(shared, "Latex")

@@ -15,7 +15,7 @@ from p2pmed.medical import AllergyIntolerance
 from p2pmed.medical.care.monitoring.resources import Done
 from p2pmed.medical.record.emergency import Reason
 from p2pmed.medical.record.timeline import TimelineMark
-from p2pmed.mesh.files import FILES, AttachmentDrop, are_dropped
+from p2pmed.mesh.files import FILE_TABLE, AttachmentDrop, are_dropped
 
 pytestmark = pytest.mark.parametrize("way", ["one place"])
 DRUG = "Amoxicillin 500 mg capsule"
@@ -312,7 +312,7 @@ async def test_a_leaver_deletes_no_file(laptops, tmp_path):
     (file := tmp_path / "note.txt").write_text("a note")
     await a.attachments.attach_file(patient, file)
     await laptops.sync(a, b)
-    [(name, _)] = FILES.scan(a.state())
+    [(name, _)] = FILE_TABLE.scan(a.state())
     await b.submit(AttachmentDrop(name[:32], a.key))
     await a.facility.put_out(b.key)
     await laptops.sync(a, b)

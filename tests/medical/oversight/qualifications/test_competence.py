@@ -44,13 +44,13 @@ def retract(h: Any, **fields: Any) -> Any:
 
 @pytest.fixture(autouse=True)
 def _registered(h: Any) -> None:
-    from p2pmed.medical.record.patients import PATIENTS, PatientRow
+    from p2pmed.medical.record.patients import PATIENT_TABLE, PatientRow
 
     def register(subject: bytes) -> None:
         row = PatientRow(
             author=h.key("clinic"), entry=bytes(32), patient_key=bytes(32), catchment=""
         )
-        PATIENTS.put(h.view, row, subject)
+        PATIENT_TABLE.put(h.view, row, subject)
 
     h.register = register
 

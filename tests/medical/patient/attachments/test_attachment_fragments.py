@@ -22,7 +22,7 @@ from p2pmed.node.node import Node, open_node
 from p2pmed.replica.attachments.placement import rank
 from p2pmed.testing.homes import PASSPHRASE, LocalNetwork, local_network, until
 from p2pmed.wire.fragments import Layout
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 pytest.importorskip("zfec", reason="the extra `erasure` is not installed")
 
@@ -161,7 +161,7 @@ async def test_fragments_travel_by_stick(tmp_path: Path) -> None:
 def test_fragments_of_many_files_burden_all_nodes_alike() -> None:
     """Of twenty nodes six have a turn, others for each file; of four, two have two."""
     nodes = [bytes([number]) * 32 for number in range(20)]
-    names = [digest("name", number.to_bytes(4, "big")) for number in range(400)]
+    names = [labelled_digest("name", number.to_bytes(4, "big")) for number in range(400)]
 
     def turns(lot: int, nodes: list[bytes]) -> list[bytes]:
         fits = fitting(nodes, bytes([lot]) * 32)

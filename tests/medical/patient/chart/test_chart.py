@@ -12,10 +12,10 @@ from typed_lines import condition_of, observation_of
 
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.catalogue import shipped_catalogue
-from p2pmed.medical.catalogue.rows import SUBSTANCE
+from p2pmed.medical.catalogue.rows import SUBSTANCE_SYSTEM
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.chart import TICK_WORDS, Age, age_of, chart_of
-from p2pmed.medical.supply.medicines import LIST
+from p2pmed.medical.supply.medicines import MEDICINE_LIST_SYSTEM
 from p2pmed.medical.supply.medicines.names import MedicineResolver
 
 TODAY = date(2026, 12, 24)
@@ -323,7 +323,10 @@ def test_a_stop_ends_a_listed_medicine_under_any_name(substance, taken):
     """Another place may use the row's code for something else."""
     given, stop = handed("Norvasc", 9), stopped(FIVE, 2)
     for each, code in ((given, substance), (stop, "amlodipine")):
-        codings = [{"system": LIST, "code": "m1"}, {"system": SUBSTANCE, "code": code}]
+        codings = [
+            {"system": MEDICINE_LIST_SYSTEM, "code": "m1"},
+            {"system": SUBSTANCE_SYSTEM, "code": code},
+        ]
         each["medicationCodeableConcept"]["coding"] = codings
     assert names(lists(given, stop).medicines) == taken
 

@@ -10,7 +10,7 @@ from p2pmed.medical.catalogue.proposals import allergies_named
 from p2pmed.medical.fhir.display.references import Filed, References
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.patient.chart import chart_of
-from p2pmed.medical.supply.medicines.stored_medication import order_in
+from p2pmed.medical.supply.medicines.stored_medication import medicine_order_in
 
 TODAY = date(2026, 12, 20)
 
@@ -121,7 +121,7 @@ def test_a_stored_amount_is_in_the_records_own_unit_or_unknown(
     text, recorded, product, count, amount
 ):
     given = {"resourceType": "MedicationDispense", "medicationCodeableConcept": {"text": text}}
-    found = order_in(
+    found = medicine_order_in(
         parse_json(encode_json(given | ({"quantity": recorded} if recorded else {})), "record")
     )
     said = found.amount.replace("\u00a0", " ")

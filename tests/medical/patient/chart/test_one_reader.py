@@ -17,11 +17,11 @@ AREAS = (
 RAW = {
     "allergies": {"AllergyIntolerance", "AdverseEvent", "doNotPerform", "ALLERGY", "REACTION"},
     "values": {"valueQuantity", "component", "contained", "quantity_of"},
-    "results": {"Observation", "DiagnosticReport", "OBSERVATION", "result_in"},
+    "results": {"Observation", "DiagnosticReport", "OBSERVATION", "lab_result_in"},
     "problems": {"Condition", "problems_of"},
     "medicines": {
         *("MedicationDispense", "MedicationRequest", "MedicationStatement", "HANDED_OUT"),
-        *("MedicationAdministration", "MEDICINES", "daysSupply", "wish_in", "read_line"),
+        *("MedicationAdministration", "MEDICATION_TYPES", "daysSupply", "wish_in", "read_line"),
     },
 }
 """By fact, the types, members and readers by which code would work it out for itself."""
@@ -164,7 +164,7 @@ def facts_read(source):
 
 
 def test_only_the_listed_modules_read_raw_resources():
-    """New code asks ``Chart``, ``number_in`` or ``order_in``; an unused exemption fails too."""
+    """New code asks ``Chart``, ``number_in`` or ``medicine_order_in``; unused exemptions fail."""
     paths = (path for area in AREAS for path in (ROOT / area).rglob("*.py"))
     found = {e.relative_to(ROOT).as_posix()[:-3]: facts_read(e.read_text("utf-8")) for e in paths}
     found = {name: facts for name, facts in found.items() if not name.startswith(CHART)}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from p2pmed.medical.pages.current_facts import is_listed, now
-from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.person import open_patient_for_page
 
 PRESSURE = {"resourceType": "Condition", "code": {"text": "Hypertension"}}
 OTHERS = (
@@ -26,7 +26,7 @@ async def test_the_list_is_as_if_each_diagnosis_were_put_into_words(opened_at):
         about = {"id": f"c{day}", "subject": {"reference": f"Patient/{patient.hex()}"}}
         raw = json.dumps(PRESSURE | visit | about | more).encode()
         await node.patients.add(raw, patient=patient)
-    person = await person_of(node, patient, "")
+    person = await open_patient_for_page(node, patient, "")
     listed = (item for item, members in person.records() if is_listed(members, person.chart))
     every, once = [*map(person.worded, listed)], [*person.current(person.records())]
     assert (len(every), len(once)) == (9, 7)

@@ -16,7 +16,7 @@ from p2pmed.functions.roles import EVERY_ROLE
 from p2pmed.medical.care.visits.measurements.danger_signs import OUTCOME
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.insurance.claims.pages import _given
-from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.person import open_patient_for_page
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.medical.record.typed.fields import patient_reference
 from p2pmed.medical.supply.medicines.gate import Against
@@ -326,7 +326,7 @@ async def test_seam_26_twenty_tablets_of_a_visit_count_once(clinic):
         assert node.medicines.find("Zinc 20").medicines[0].stock == 80
         assert [each.stock for each in node.drugs.order().products] == [80]
         await node.medicines.book()
-    person = await person_of(node, node.patients.known()[0], "")
+    person = await open_patient_for_page(node, node.patients.known()[0], "")
     assert _given(node, person) == [("zinc-20-mg-tablet", "20")]
 
 

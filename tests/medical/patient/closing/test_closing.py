@@ -13,7 +13,7 @@ from served_pages import PHONE, signed_in
 from p2pmed.errors import Denied, Invalid
 from p2pmed.medical import Category, Demographics, PatientName
 from p2pmed.medical.fhir.resources import read_resource
-from p2pmed.medical.fhir.secrecy import secret_in
+from p2pmed.medical.fhir.secrecy import restricted_category_in
 from p2pmed.medical.patient.closing.service import ELSEWHERE
 from p2pmed.medical.record.decided_entries import DecidedEntry
 
@@ -260,7 +260,7 @@ async def test_a_correction_by_the_earlier_id_stays_closed(places: Any, meet: An
 )
 def test_the_name_of_a_service_closes_its_entry(members: Any, is_closed: bool) -> None:
     """A person's name does not."""
-    assert (secret_in(members) is not None) == is_closed
+    assert (restricted_category_in(members) is not None) == is_closed
 
 
 async def test_an_entry_is_closed_also_where_its_key_is_missing(places: Any, meet: Any) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from p2pmed.medical.fhir.secrecy import secret_in, secret_of
+from p2pmed.medical.fhir.secrecy import restricted_category_in, restricted_category_of
 from tests.medical.patient.closing.test_closing import read, registered
 
 TOPICS = {
@@ -26,14 +26,18 @@ TOPICS = {
 @pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
 def test_each_example_has_its_category():
     for category, texts in TOPICS.items():
-        assert {text: secret_of(text) for text in texts} == dict.fromkeys(texts, category)
+        assert {text: restricted_category_of(text) for text in texts} == dict.fromkeys(
+            texts, category
+        )
 
 
 @pytest.mark.promise("privacy.md", "Topics are detected")
 def test_a_topic_is_found_in_six_languages():
     words = ("Miscarriage", "Fausse couche", "Aborto espontáneo", "流产", "إجهاض", "ကိုယ်ဝန်ပျက်")
     texts = [e.format(word) for word in words for e in ("{}", "2019: {}", "G2 {} in May", "有 {}")]
-    assert {each: secret_of(each) for each in texts} == dict.fromkeys(texts, "reproductive")
+    assert {each: restricted_category_of(each) for each in texts} == dict.fromkeys(
+        texts, "reproductive"
+    )
 
 
 @pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
@@ -45,7 +49,9 @@ def test_a_topic_is_found_in_each_kind_of_free_text():
     ):
         said = {name: "HIV test: negative"}
         for members in (said, {"contained": [said]}):
-            assert secret_in({"resourceType": "DiagnosticReport", **members}) == "hiv_sti", name
+            assert (
+                restricted_category_in({"resourceType": "DiagnosticReport", **members}) == "hiv_sti"
+            ), name
 
 
 @pytest.mark.promise("privacy.md", "The registering clinic gets access")
@@ -126,7 +132,7 @@ async def test_every_topic_is_restricted_until_a_policy_hands_it_out(opened_at, 
     ],
 )
 def test_each_example_has_its_category_by_its_code_alone(category, codes):
-    assert [each for each in codes.split() if secret_of("", [each]) != category] == []
+    assert [each for each in codes.split() if restricted_category_of("", [each]) != category] == []
 
 
 @pytest.mark.promise("privacy.md", "After a positive pregnancy test")
@@ -143,4 +149,4 @@ async def test_the_tick_on_the_form_records_the_pregnancy(clinic, form):
 def test_no_word_restricts_what_a_visit_coded_as_a_danger_sign():
     for kind, system in (("Flag", "urn:p2pmed:danger"), ("Observation", "urn:p2pmed:sign")):
         code = {"text": "Wants to die", "coding": [{"system": system, "code": "x"}]}
-        assert secret_in({"resourceType": kind, "code": code}) is None
+        assert restricted_category_in({"resourceType": kind, "code": code}) is None

@@ -15,12 +15,12 @@ from county_world import COUNTY, Site, World
 from p2pmed import PersonKeys, medical
 from p2pmed.errors import REQUEST_ERRORS
 from p2pmed.medical import ClinicVisit, Demographics, Measurements, Observation, PatientName
-from p2pmed.medical.patient.chart.chart_builder import GONE
+from p2pmed.medical.patient.chart.chart_builder import WITHDRAWN_MARKS
 from p2pmed.medical.patient.chart.service import Charts
 from p2pmed.medical.patient.registration.feed.current_records import CurrentRecords
 from p2pmed.medical.record.erasure_rules import ShredReason, is_erased
 from p2pmed.medical.record.links import linked_pseudonyms, links_of
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.testing import PASSPHRASE, local_network
 
 KINDS = (Demographics, Observation, medical.MedicationRequest, medical.ServiceRequest)
@@ -322,14 +322,18 @@ class Story:
 
 async def standing(node, patient):
     items = await node.patients.timeline(patient) if node.patients.is_known(patient) else ()
-    return [each for each in items if isinstance(each.typed, KINDS) and GONE.isdisjoint(each.marks)]
+    return [
+        each
+        for each in items
+        if isinstance(each.typed, KINDS) and WITHDRAWN_MARKS.isdisjoint(each.marks)
+    ]
 
 
 async def rows_of(device, patient, items):
     node, rows = device.node, {each.id: row_of(each) for each in items}
     for item in (each for each in items if each.kind == "Patient"):
         rows[item.id] = await node.people.known(patient), item.marks
-    for name, row in REFERRALS.scan(node.state(), patient):
+    for name, row in REFERRAL_TABLE.scan(node.state(), patient):
         if device.place in (row.place, row.to) and not is_erased(node.state(), patient):
             rows[name] = bool(row.closed)
     return rows

@@ -10,11 +10,11 @@ from hypothesis import strategies as st
 
 from p2pmed.ledger.transaction import Entry, Envelope, LogKey
 from p2pmed.medical.record.timeline import LATE_MS, causal_order, is_late
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 
 def entry(author: int, seq: int, hlc: int, refs: tuple[bytes, ...] = (), salt: int = 0) -> Entry:
-    name = digest("test", f"{author} {seq} {hlc} {salt} {refs}".encode())
+    name = labelled_digest("test", f"{author} {seq} {hlc} {salt} {refs}".encode())
     envelope = Envelope(
         version=1, incarnation=bytes(16), seq=seq, prev=bytes(32), ledger=b"", hlc=hlc, wall=0,
         clock=0, kind="record.add", kind_version=1, actor=b"", subject=bytes(16), refs=refs,

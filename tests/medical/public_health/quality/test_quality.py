@@ -12,7 +12,7 @@ from p2pmed.medical.fhir.schema import check_resource
 from p2pmed.medical.oversight.reports import tally
 from p2pmed.medical.oversight.reports.definitions import starter
 from p2pmed.medical.oversight.reports.events import History
-from p2pmed.medical.oversight.reports.facts import Fact, Person
+from p2pmed.medical.oversight.reports.facts import Person, ReportFact
 from p2pmed.medical.oversight.reports.periods import Period, period_named
 from p2pmed.medical.patient.chart.pregnancy_clues import Says
 from p2pmed.medical.public_health.outbreaks.alerts import AlertStage
@@ -33,7 +33,9 @@ def score(name, cells):
 def history(*facts, birth="1990-01-01"):
     """Facts as (what, day, more), all done here."""
     made = [
-        Fact(what=what, day=date.fromisoformat(day).toordinal(), here=True, written_ms=0, **more)
+        ReportFact(
+            what=what, day=date.fromisoformat(day).toordinal(), here=True, written_ms=0, **more
+        )
         for number, (what, day, told) in enumerate(facts)
         for more in ({"record": bytes([number]), "first": bytes([number]), **told},)
     ]

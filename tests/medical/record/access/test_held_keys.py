@@ -12,8 +12,8 @@ from p2pmed.identity.key_stretching import CHEAP
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical.record.access import lookups, pieces
 from p2pmed.medical.record.access import opener as opening
-from p2pmed.medical.record.access.ended_access import has_ended, revoking
-from p2pmed.medical.record.access.patient_keys import at_hand
+from p2pmed.medical.record.access.ended_access import has_access_ended, revoking
+from p2pmed.medical.record.access.patient_keys import opened_by_card
 from p2pmed.medical.record.access.rights import change_in
 from p2pmed.medical.record.emergency import Reason
 from p2pmed.medical.record.erasure_rules import ShredReason
@@ -117,11 +117,11 @@ async def test_a_card_leaves_nothing_behind_and_opens_no_other_record(opened_at,
     made, own = await with_card(clinic), await register(other)
     await meet(clinic, other)
     hand, opener = await other.cards.open(made.card.text), other.opener
-    with pytest.raises(Invalid, match="neither the patient's"), at_hand(other, own, hand):
+    with pytest.raises(Invalid, match="neither the patient's"), opened_by_card(other, own, hand):
         pass
-    with at_hand(other, made.patient, None) as nothing:
+    with opened_by_card(other, made.patient, None) as nothing:
         assert (nothing, opener.hand(made.patient)) == (None, None)
-    with at_hand(other, made.patient, hand):
+    with opened_by_card(other, made.patient, hand):
         opener.ring(made.patient)
         boxes = opener.secrets(made.patient)
         assert opener.beyond_views() == [made.patient]
@@ -158,12 +158,15 @@ async def test_a_refusal_says_whether_the_patient_is_unknown_closed_or_erased(op
         other.people.newest(b"s" * 16)
     with pytest.raises(Unavailable, match="not here yet"):
         pieces.parts_of(clinic.desk, [record.id])
-    assert not has_ended(clinic.desk, made.patient)
+    assert not has_access_ended(clinic.desk, made.patient)
     async with clinic.cards.present(made.card.text) as hand:
         await clinic.erasure.shred(made.patient, reason=ShredReason.UNLAWFUL, by=hand)
     clinic.opener._held[made.patient] = None
     assert (lookups.unreadable(clinic, made.patient).code, held(clinic)) == ("erased", [])
-    assert (has_ended(clinic.desk, made.patient), has_ended(clinic.desk, b"")) == (True, False)
+    assert (has_access_ended(clinic.desk, made.patient), has_access_ended(clinic.desk, b"")) == (
+        True,
+        False,
+    )
     blank = clinic.find(record.id)
     assert pieces.is_erased(clinic.desk, blank)
     with pytest.raises(Denied, match="was erased"):

@@ -10,7 +10,7 @@ from homes import PASSPHRASE
 
 import p2pmed
 from p2pmed.errors import Conflict, Denied
-from p2pmed.identity.key_stretching import USUAL
+from p2pmed.identity.key_stretching import USUAL_STRETCH_COST
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.drafts import Draft
@@ -314,7 +314,9 @@ async def test_a_blocked_card_grants_nothing_where_that_was_not_known(opened_at,
 
 async def test_an_administrator_sees_grants_without_a_recorded_source(opened_at, ask, monkeypatch):
     mu = await opened_at("Mu")
-    made = await mu.cards.enrol(somebody(mu), pin="482913", cost=USUAL)  # as earlier versions
+    made = await mu.cards.enrol(
+        somebody(mu), pin="482913", cost=USUAL_STRETCH_COST
+    )  # as earlier versions
     hand = await mu.cards.open(made.card.text, pin="482913")
     await mu.consent.grant(made.patient, PersonKeys.generate(mu.desk.entropy).box_public, by=hand)
     await mu.catch_up()

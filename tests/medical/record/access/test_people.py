@@ -11,7 +11,7 @@ import pytest
 from p2pmed.errors import Conflict, Denied, InvalidTransaction
 from p2pmed.medical import Correction, Demographics, Identifier, PatientName
 from p2pmed.medical.fhir.resources import read_resource
-from p2pmed.medical.record.access.record_category import as_chosen, record_sealer
+from p2pmed.medical.record.access.record_category import record_sealer, with_chosen_category
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keys.keyring import Category
@@ -129,7 +129,7 @@ async def test_only_who_may_know_the_patient_corrects(opened_at: Any, meet: Any)
     await meet(clinic, insurer)
     with pytest.raises(Denied):
         await insurer.patients._correct(patient, Correction(family="Li"))
-    forged = as_chosen(read_resource(named(insurer, "Li").to_fhir()), Category.INSURANCE)
+    forged = with_chosen_category(read_resource(named(insurer, "Li").to_fhir()), Category.INSURANCE)
     sealed = record_sealer(insurer, patient)(forged)
     refs = insurer.consent.refs(patient, registered.id, *insurer.consent.standing(patient))
     drafts = record_drafts(sealed, patient, refs, supersedes=registered.id, reason="forged")

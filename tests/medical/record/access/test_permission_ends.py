@@ -99,7 +99,7 @@ async def test_a_devices_revocation_that_comes_ahead_of_its_log(opened_at, meet,
     async with ward.reader.reading([record]):
         ring = ward.opener.ring(patient)
         assert ward.opener.read(record, ring=ring)
-        ward.desk.logs.ahead[revocation.id] = revocation  # as ``Urgent`` keeps it
+        ward.desk.logs.ahead[revocation.id] = revocation  # as ``UrgentEntries`` keeps it
         with pytest.raises(Denied):
             ward.opener.read(record, ring=ring)
     assert await is_closed(ward, patient, record)

@@ -18,7 +18,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.record.access import case_texts, lent_records, record_batch, returned_records
 from p2pmed.medical.record.access.case_texts import Islands
-from p2pmed.medical.record.access.ended_access import has_ended
+from p2pmed.medical.record.access.ended_access import has_access_ended
 from p2pmed.medical.record.access.lent_records import LATE_DAYS, person_keys, record_keys
 from p2pmed.medical.record.access.medicine_names import medicine_keys, sealing_key
 from p2pmed.medical.record.access.record_batch import RecordBatch
@@ -58,7 +58,7 @@ async def test_a_referral_opens_its_records_until_it_is_closed_and_takes_late_an
     await clinic.referrals.close(referral)
     await meet(clinic, hospital)
     assert await opens(hospital, *records) == [False, False]
-    assert returned_records.going_back(hospital, patient, Category.GENERAL) == referral
+    assert returned_records.referral_for_return(hospital, patient, Category.GENERAL) == referral
     later(hospital, monkeypatch, LATE_DAYS * DAY_MS)
     assert lent.way_back(patient) == b""
 
@@ -224,7 +224,7 @@ async def test_a_host_keeps_its_own_ordinary_records_of_a_guest(
     await meet(home, host)
     is_kept = ending != "taken back"
     assert await opens(host, *records) == [is_kept, is_kept, False, False]
-    assert has_ended(host.desk, patient) == (not is_kept)
+    assert has_access_ended(host.desk, patient) == (not is_kept)
     host.sessions.lock()
     assert host.opener.lent_records._kept == {}
 

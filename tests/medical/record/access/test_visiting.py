@@ -78,9 +78,10 @@ async def test_another_places_patient_is_asked_for_and_is_unchecked_without_an_a
     monkeypatch.setattr(asking, "ask", ask)
     monkeypatch.setattr(asking, "fetch_logs", fetch_logs)
     await visitor_records.refresh(hospital, patient)
-    assert (asked, visitor_records.as_of(hospital, patient)) == ([], visitor_records.OWN), (
-        "it knows no county"
-    )
+    assert (asked, visitor_records.as_of(hospital, patient)) == (
+        [],
+        visitor_records.AS_OF_OWN_VIEW,
+    ), "it knows no county"
 
     monkeypatch.setattr(type(asking), "has_county", True)
     for each in (own, patient):

@@ -15,7 +15,14 @@ from p2pmed.medical.supply.drugs.boxes import CONTENTS, INSIDE
 from p2pmed.medical.supply.drugs.custody import Receive, Ship
 from p2pmed.medical.supply.drugs.pack_disposal import CountShelf, DestroyPacks, ReturnPack
 from p2pmed.medical.supply.drugs.packs import Commission, Recall
-from p2pmed.medical.supply.drugs.rows import OPENED, PARTS, STOCK, UNITS, Pack, PackState
+from p2pmed.medical.supply.drugs.rows import (
+    OPENED_PACK_TABLE,
+    PACK_PART_TABLE,
+    PACK_STOCK_TABLE,
+    PACK_TABLE,
+    Pack,
+    PackState,
+)
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, PartOver, before_hand_over
 from p2pmed.mesh.discrepancies import open_discrepancies
 
@@ -60,7 +67,7 @@ class Villages:
             case "ship":
                 body = Ship(units=(pack,), to=self.h.key(other))
             case "receive":
-                body = Receive(shipment=UNITS.get(view, (GTIN + serial).encode()).last)
+                body = Receive(shipment=PACK_TABLE.get(view, (GTIN + serial).encode()).last)
             case "give":
                 body, version, subject = HandOver(GTIN, serial, TOLD, None), 2, bytes(range(16))
             case "part":
@@ -94,17 +101,17 @@ class Nothing:
 
 def check(view):
     """Every pack is somewhere, once; what was given is what is gone."""
-    rows = {key.decode(): row for key, row in UNITS.scan(view)}
+    rows = {key.decode(): row for key, row in PACK_TABLE.scan(view)}
     assert set(rows) == {GTIN + serial for serial in SERIALS}
-    on_shelves = [(key[:32], key[32:].decode()) for key, _ in STOCK.scan(view)]
+    on_shelves = [(key[:32], key[32:].decode()) for key, _ in PACK_STOCK_TABLE.scan(view)]
     owned = {
         (row.holder, name)
         for name, row in rows.items()
         if row.state in (PackState.HELD, PackState.IN_TRANSIT)
     }
     assert sorted(on_shelves) == sorted(owned)
-    for key, opened in OPENED.scan(view):
-        parts = sum(row.quantity for _, row in PARTS.scan(view, key, b"\0"))
+    for key, opened in OPENED_PACK_TABLE.scan(view):
+        parts = sum(row.quantity for _, row in PACK_PART_TABLE.scan(view, key, b"\0"))
         assert parts == opened.given
         assert opened.left >= 0
         assert (rows[key.decode()].state is PackState.DISPENSED) >= (opened.left == 0)

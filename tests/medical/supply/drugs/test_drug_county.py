@@ -13,7 +13,7 @@ from p2pmed.medical.supply.drugs.alerts import Move, SeenPack, impossible
 from p2pmed.medical.supply.drugs.custody import Receive, Ship
 from p2pmed.medical.supply.drugs.packs import Commission, Recall
 from p2pmed.medical.supply.drugs.queries import holders_of_lot
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, PackState
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, Pack, PackState
 from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, before_hand_over
 from p2pmed.mesh.discrepancies import open_discrepancies
 
@@ -102,7 +102,7 @@ def test_a_county_meets_again(hamlet):
         place = next(m.place for n, m in hamlet.members.items() if hamlet.key(n) == entry.author)
         moves[entry.id] = Move(at=entry.envelope.wall, place=place)
 
-    rows = [row for _, row in UNITS.scan(merged)]
+    rows = [row for _, row in PACK_TABLE.scan(merged)]
     assert len(rows) == PACKS
     assert sum(row.state is PackState.DISPENSED for row in rows) == len(given)
     sides = {each.second: each for each in open_discrepancies(merged)}

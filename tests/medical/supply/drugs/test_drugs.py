@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from p2pmed.errors import InvalidTransaction
 from p2pmed.identity.sealing import WRAP_BYTES
 from p2pmed.medical.record.keys.keyring import WrappedKeys
-from p2pmed.medical.supply.drugs.custody import UNITS_MAX, PartialReceive, Receive, Ship
+from p2pmed.medical.supply.drugs.custody import PACKS_PER_ENTRY_MAX, PartialReceive, Receive, Ship
 from p2pmed.medical.supply.drugs.expiry_correction import Redate
 from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
 from p2pmed.medical.supply.drugs.queries import UnitStatus, pedigree, stock, unit_status
@@ -309,7 +309,7 @@ def test_what_a_stranger_spells_wrong_is_malformed(h: Any, body: list[Any]) -> N
 
 def test_five_hundred_packs_fit_one_entry(h: Any) -> None:
     """The most packs that a commission or shipment may name still make a valid entry."""
-    serials = tuple(f"{n:020d}" for n in range(UNITS_MAX))
+    serials = tuple(f"{n:020d}" for n in range(PACKS_PER_ENTRY_MAX))
     assert commission(h, *serials).code == "applied"
     assert ship(h, "maker", "clinic", *serials).code == "applied"
 

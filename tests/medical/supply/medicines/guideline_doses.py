@@ -7,8 +7,8 @@ import pytest
 
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.checks import CheckedOrder, check
-from p2pmed.medical.supply.medicines.names import named_in
+from p2pmed.medical.supply.medicines.checks import CheckedOrder, check_order_safety
+from p2pmed.medical.supply.medicines.names import substances_named_in
 from p2pmed.medical.supply.medicines.patient_facts import Measured, PatientFacts
 from p2pmed.medical.supply.medicines.tables import FindingLevel
 from tests.harness.published import DATA
@@ -78,7 +78,7 @@ def order(code, route, mg, times, **more):
 
 def level(wanted, known, book=None):
     """The gravest finding."""
-    found = check(wanted, known, book or starter.substances("", "cn")).found
+    found = check_order_safety(wanted, known, book or starter.substances("", "cn")).found
     return max((each.level for each in found), default=FindingLevel.NOTE)
 
 
@@ -109,7 +109,7 @@ def epoct():
     for row in csv.DictReader(file.read_text("utf-8").splitlines()):
         name = row["label"].replace("Phenoxymehtyl", "Phenoxymethyl").partition("(")[0]
         name = "co-amoxiclav" if "clavulanic" in name else name
-        codes = [each.code for each in named_in(name, starter.substances("", "cn"))]
+        codes = [each.code for each in substances_named_in(name, starter.substances("", "cn"))]
         if len(codes) != 1 or codes == ["ors"] or row["by_age"] == "True":
             continue
         if row["minimal_dose_per_kg"] and (route := routes.get(row["administration_route_name"])):

@@ -8,7 +8,7 @@ import csv
 from fractions import Fraction
 
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.checks import check
+from p2pmed.medical.supply.medicines.checks import check_order_safety
 from p2pmed.medical.supply.medicines.order_figures import for_checks, incomplete
 from p2pmed.medical.supply.medicines.order_reader import product_of
 from p2pmed.medical.supply.medicines.wishes import Wish
@@ -26,7 +26,7 @@ def checked(row, wish, known, book):
     one = planned(wish, lambda *_: row)
     order = for_checks(one.order, one.text, row, is_new=False, is_direct=True)
     found, gaps = incomplete(one, is_known=True)
-    return check(order, known, book).plus(found, gaps)
+    return check_order_safety(order, known, book).plus(found, gaps)
 
 
 def is_held(result):

@@ -5,15 +5,15 @@ from fractions import Fraction
 import pytest
 from msgspec.structs import replace as changed
 
+from p2pmed.medical.catalogue import parse_lab_result
 from p2pmed.medical.catalogue import shipped_catalogue as catalogue
-from p2pmed.medical.catalogue import typed_result
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.checks import CheckedOrder, check
+from p2pmed.medical.supply.medicines.checks import CheckedOrder, check_order_safety
 from p2pmed.medical.supply.medicines.checks.portions import portions_of
 from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit, Route
 from p2pmed.medical.supply.medicines.order_reader import product_of
-from p2pmed.medical.supply.medicines.patient_facts import Allergy, Measured, Taken
+from p2pmed.medical.supply.medicines.patient_facts import Allergy, Measured, PatientMedicine
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.rule import RuleKind, RuleRoute, new_rule
 from p2pmed.medical.supply.medicines.rulebook.shadowed_rules import stricter_than
@@ -25,7 +25,9 @@ BOOK, ADULT = starter.substances("", "cn"), patient(60, 480)
 
 
 def answer(name, wanted, known=ADULT, book=BOOK):
-    return next(each for each in check(wanted, known, book).checks if each.name == name)
+    return next(
+        each for each in check_order_safety(wanted, known, book).checks if each.name == name
+    )
 
 
 def measured(value, day="2027-03-15"):
@@ -33,7 +35,7 @@ def measured(value, day="2027-03-15"):
 
 
 def taking(code):
-    return replace(ADULT, taken=(Taken(words=(code,), substances=(code,), days=5),))
+    return replace(ADULT, taken=(PatientMedicine(words=(code,), substances=(code,), days=5),))
 
 
 @pytest.mark.parametrize(("route", "portions"), [(Route.EYE, 20), (Route.EAR, 20), (Route.ORAL, 2)])
@@ -92,7 +94,7 @@ def test_a_high_creatinine_without_an_egfr_keeps_a_dose_from_being_clear(results
     [(23, 480, True), (19, 480, False), (23, 0, False), (26, 0, True)],
 )
 def test_a_high_haemoglobin_is_grave_by_age(value, months, is_grave):
-    result = typed_result(catalogue(), f"Haemoglobin: {value} g/dL")
+    result = parse_lab_result(catalogue(), f"Haemoglobin: {value} g/dL")
     assert BOOK.is_grave(result, Age(youngest=months, oldest=months)) is is_grave
 
 
@@ -110,7 +112,7 @@ def test_the_list_of_rules_names_the_rule_that_decides_a_pair():
         marked += [rule.id] * bool(stricter)
         if {rule.of, *rule.others} in conditional:
             continue  # no one rule decides: test_interactions.py
-        found = check(order(rule.of, "", 1, 1), taking(rule.others[0]), BOOK)
+        found = check_order_safety(order(rule.of, "", 1, 1), taking(rule.others[0]), BOOK)
         text = next(each.fact for each in found.checks if each.name == "interactions")
         levels = [each.level for each in found.found if each.text == text]
         assert levels in ([], [(stricter or rule).level]), rule.id
@@ -145,7 +147,7 @@ def test_a_rule_is_outranked_only_by_one_for_all_of_its_patients(kind, fields, n
     [(("isoniazid",), FindingLevel.NOTE), (("rifampicin", "isoniazid"), FindingLevel.ASK)],
 )
 def test_a_refill_is_a_note_and_a_part_of_a_combination_that_is_taken_asks(codes, level):
-    taken = Taken(words=(" + ".join(codes),), substances=codes, days=5)
+    taken = PatientMedicine(words=(" + ".join(codes),), substances=codes, days=5)
     more = CheckedOrder(medicine="isoniazid", substances=("isoniazid",), daily=None, is_new=False)
-    found = check(more, replace(ADULT, taken=(taken,)), BOOK).found
+    found = check_order_safety(more, replace(ADULT, taken=(taken,)), BOOK).found
     assert [each.level for each in found if "there already" in each.text] == [level]

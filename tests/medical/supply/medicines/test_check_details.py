@@ -15,7 +15,7 @@ from p2pmed.medical.supply.medicines.checks import (
     Checked,
     CheckedOrder,
     SafetyFinding,
-    check,
+    check_order_safety,
     doses,
 )
 from p2pmed.medical.supply.medicines.checks.findings import Entered, rounded, unread
@@ -31,10 +31,10 @@ from p2pmed.medical.supply.medicines.dosing.quantities import (
 from p2pmed.medical.supply.medicines.earlier import old_records
 from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit
 from p2pmed.medical.supply.medicines.ingredients import planned_ingredient
-from p2pmed.medical.supply.medicines.names import Catalogue, all_allergens, found_in
+from p2pmed.medical.supply.medicines.names import ConceptCatalogue, all_allergens, found_in
 from p2pmed.medical.supply.medicines.order_reader import product_of
 from p2pmed.medical.supply.medicines.orders import IN_ALL, Frequency
-from p2pmed.medical.supply.medicines.patient_facts import Allergy, PatientFacts, Taken
+from p2pmed.medical.supply.medicines.patient_facts import Allergy, PatientFacts, PatientMedicine
 from p2pmed.medical.supply.medicines.rulebook import in_force
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.facts import bare_row
@@ -66,7 +66,9 @@ def book_with(rules):
 def result(name, rules, patient=None, **order):
     """What one check says of 500 mg three times a day, if these rules are all that there is."""
     order = {"daily": Fraction(1_500_000), "once": Fraction(500_000)} | order
-    checked = check(CheckedOrder(medicine=SUBSTANCE, **order), patient or known(), book_with(rules))
+    checked = check_order_safety(
+        CheckedOrder(medicine=SUBSTANCE, **order), patient or known(), book_with(rules)
+    )
     [found] = [each for each in checked.checks if each.name == name]
     return found, checked
 
@@ -133,7 +135,9 @@ def allergy(words, reaction="", **more):
 
 def test_an_allergy_stops_a_product_of_that_name_which_no_table_knows():
     patient = known(allergies=(allergy("Rash after Zorbalin"),))
-    [found] = check(CheckedOrder(medicine="Zorbalin", daily=None), patient, book_of([])).found
+    [found] = check_order_safety(
+        CheckedOrder(medicine="Zorbalin", daily=None), patient, book_of([])
+    ).found
     assert (found.level, "By its name" in found.text) == (FindingLevel.STOP, True)
 
 
@@ -147,7 +151,10 @@ def test_a_reported_reaction_is_repeated_in_other_entries_without_its_words():
 def test_a_reaction_to_a_vaccine_needs_no_comparing_with_a_known_medicine():
     patient = known(allergies=(allergy("measles vaccine", "fever", is_event=True),))
     assert (
-        check(CheckedOrder(medicine=SUBSTANCE, daily=None), patient, book_of([], "Aye")).found == ()
+        check_order_safety(
+            CheckedOrder(medicine=SUBSTANCE, daily=None), patient, book_of([], "Aye")
+        ).found
+        == ()
     )
 
 
@@ -161,7 +168,9 @@ def test_records_whose_words_a_check_repeats_are_named():
 
 
 def test_filling_a_prescription_does_not_add_it_to_itself():
-    taken = Taken(words=("Brand",), days=1, goes_on=True, is_prescribed=True, daily={IN_ALL: 5})
+    taken = PatientMedicine(
+        words=("Brand",), days=1, goes_on=True, is_prescribed=True, daily={IN_ALL: 5}
+    )
     orders = [
         CheckedOrder(medicine="Generic", daily=None, is_new=is_new) for is_new in (False, True)
     ]
@@ -197,9 +206,11 @@ def test_a_herb_is_a_row_of_the_list_only_by_its_whole_name_and_unit():
 
 
 def test_the_same_herb_in_another_preparation_comes_on_top():
-    patient = known(taken=(Taken(words=("Zorbaherb (fried)",), days=3),))
+    patient = known(taken=(PatientMedicine(words=("Zorbaherb (fried)",), days=3),))
     order = CheckedOrder(medicine="Zorbaherb", daily=None, is_ingredient=True, is_new=False)
-    assert [each.level for each in check(order, patient, book_of([])).found] == [FindingLevel.ASK]
+    assert [each.level for each in check_order_safety(order, patient, book_of([])).found] == [
+        FindingLevel.ASK
+    ]
 
 
 def test_once_only_for_several_days_is_a_contradiction():
@@ -358,7 +369,9 @@ def test_an_allergy_to_food_alone_is_none_to_a_medicine():
 def test_the_days_other_doses_of_the_same_substance_add_to_the_order():
     fields = {"days": 3, "goes_on": True, "daily": {IN_ALL: Fraction(2_000_000)}}
     limit = [rule(RuleKind.DOSE, most_once=1_000_000, most_day=3_000_000)]
-    patients = [known(taken=(Taken(words=(e,), **fields),)) for e in (SUBSTANCE, "paracetamol")]
+    patients = [
+        known(taken=(PatientMedicine(words=(e,), **fields),)) for e in (SUBSTANCE, "paracetamol")
+    ]
     assert [result("dose", limit, each)[0].outcome for each in patients] == ["found", "clear"]
 
 
@@ -439,7 +452,7 @@ def test_a_name_within_another_substances_name_counts_only_beside_it():
     found = [{e.code for e in found_in([text], tables)} for text in ("阿莫西林", "Penicillin V")]
     assert found[0] == {SUBSTANCE}
     assert len(found[1]) == 1
-    assert SUBSTANCE in all_allergens({}, Catalogue(())).rows
+    assert SUBSTANCE in all_allergens({}, ConceptCatalogue(())).rows
 
 
 @pytest.mark.parametrize(("code", "stays"), [("R50.9", False), ("I10", True)])
@@ -456,7 +469,7 @@ def test_a_complaint_as_a_visits_reason_is_over_sooner_than_an_illness(code, sta
 def test_only_a_few_rule_books_are_kept(monkeypatch):
     monkeypatch.setattr(in_force, "_books", dict.fromkeys(range(in_force.BOOKS_MAX)))
     empty = SimpleNamespace(get=lambda key: None, scan=lambda prefix: iter(()))
-    book = in_force.rules_at(empty, "shan/mu")
+    book = in_force.safety_rules_at(empty, "shan/mu")
     assert [*in_force._books.values()] == [book]
 
 

@@ -12,7 +12,7 @@ import pytest
 from p2pmed.errors import Invalid
 from p2pmed.medical.patient.chart import chart_of
 from p2pmed.medical.supply.medicines import patient_facts as knowing
-from p2pmed.medical.supply.medicines.checks import Checked, CheckedOrder, check
+from p2pmed.medical.supply.medicines.checks import Checked, CheckedOrder, check_order_safety
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.in_force import book_of
 from p2pmed.medical.supply.medicines.table_file import example, read_table
@@ -62,7 +62,7 @@ def checked(
     said = [("", each) for each in records]
     known = known_of(person, said, today=TODAY, closed=closed)
     daily = Fraction(mg * 1_000) if mg else None
-    return check(CheckedOrder(medicine=medicine, daily=daily), known, TABLES)
+    return check_order_safety(CheckedOrder(medicine=medicine, daily=daily), known, TABLES)
 
 
 def levels(found: Checked) -> list[FindingLevel]:
@@ -246,7 +246,9 @@ def test_an_allergy_stops_a_medicine_without_any_table(
 ) -> None:
     """By its words; where they share none, the allergy is named first of what was not checked."""
     record = known_of(WOMAN, [("", allergy(known))], today=TODAY, closed=0)
-    found = check(CheckedOrder(medicine=medicine, daily=None), record, RuleBook({}, ()))
+    found = check_order_safety(
+        CheckedOrder(medicine=medicine, daily=None), record, RuleBook({}, ())
+    )
     assert levels(found) == [FindingLevel.STOP if same else FindingLevel.ASK]
     if same:
         assert known in found.found[0].text
@@ -300,7 +302,9 @@ def test_the_same_medicine_is_found_without_any_table() -> None:
     given = {**order, "resourceType": "MedicationDispense", "status": "completed"}
     given |= {"whenHandedOver": "2027-03-01", "daysSupply": {"value": "30"}}
     known = known_of(WOMAN, [("", order), ("", given)], today=TODAY, closed=0)
-    found = check(CheckedOrder(medicine="metformin 850 mg", daily=None), known, book_of([]))
+    found = check_order_safety(
+        CheckedOrder(medicine="metformin 850 mg", daily=None), known, book_of([])
+    )
     assert [each.text for each in found.found] == [
         "Metformin 500 mg is there already for 16 days. Instead of it, or on top?"
     ]

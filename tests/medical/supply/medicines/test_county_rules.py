@@ -12,7 +12,7 @@ from p2pmed.errors import Conflict, Invalid
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.vaccines.engine import Shot, schedule_progress
 from p2pmed.medical.care.vaccines.table_file import read_schedule, schedule_of
-from p2pmed.medical.countries import GENERAL
+from p2pmed.medical.countries import GENERAL_COUNTRY
 from p2pmed.medical.supply.medicines.rulebook.in_force import law_at
 
 KIND = "medicines.load-rules"
@@ -214,7 +214,7 @@ def standing(schedule, code, product, born, *ages):
 
 def test_the_general_schedule_has_the_who_s_intervals():
     """Its decision tables: Polio, row 24; DTP, row 37; HPV, row 12."""
-    schedule, born = read_schedule(schedule_of(GENERAL), since=0).vaccines, date(2010, 1, 1)
+    schedule, born = read_schedule(schedule_of(GENERAL_COUNTRY), since=0).vaccines, date(2010, 1, 1)
     assert standing(schedule, "ipv", "ipv", born, 120).next.due == date(2010, 9, 1)
     late = standing(schedule, "penta", "penta", born, 1_800, 1_830, 2_020)
     assert late.next.earliest == born + timedelta(2_020 + 366)

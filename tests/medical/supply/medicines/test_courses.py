@@ -8,11 +8,11 @@ from typed_lines import planned
 from p2pmed.medical import catalogue
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.checks import check
+from p2pmed.medical.supply.medicines.checks import check_order_safety
 from p2pmed.medical.supply.medicines.dosing.regimens import band_of, by_rule, suits
 from p2pmed.medical.supply.medicines.entry import order_of_row
 from p2pmed.medical.supply.medicines.order_figures import for_checks
-from p2pmed.medical.supply.medicines.patient_facts import Taken
+from p2pmed.medical.supply.medicines.patient_facts import PatientMedicine
 from p2pmed.medical.supply.medicines.tables import FindingLevel
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.values import replace
@@ -101,7 +101,7 @@ def test_a_course_counts_the_days_of_the_steps_that_its_rule_covers(later, is_as
     )
     steps = replace(first, days=40, steps=(then,))
     order = for_checks(steps, row.name, row, is_new=False, is_direct=True)
-    assert bool(check(order, ADULT, BOOK).found) is is_asked
+    assert bool(check_order_safety(order, ADULT, BOOK).found) is is_asked
 
 
 def test_a_course_limit_without_a_source_says_so():
@@ -122,7 +122,7 @@ def test_a_course_limit_without_a_source_says_so():
 )
 def test_a_precaution_is_a_note_and_a_medicine_without_rules_is_named(taken, code, levels, gaps):
     """With the general list."""
-    known = replace(ADULT, taken=(Taken(words=(taken,), substances=(taken,), days=1),))
+    known = replace(ADULT, taken=(PatientMedicine(words=(taken,), substances=(taken,), days=1),))
     wish = Wish(medicine=ROWS[code].name, dose="1", times=1, days=3)
     shown = checked(ROWS[code], wish, known, starter.substances())
     assert ([each.level for each in shown.found], len(shown.to_check)) == (levels, gaps)
@@ -165,7 +165,7 @@ def test_a_guessed_limit_in_a_product_s_own_unit_passes_no_child_and_no_weak_kid
 
 
 def test_a_mixture_is_judged_by_what_is_in_it():
-    takes = replace(ADULT, taken=(Taken(words=("paracetamol",), substances=(), days=1),))
+    takes = replace(ADULT, taken=(PatientMedicine(words=("paracetamol",), substances=(), days=1),))
     assert is_held(result("qutong-tablet", "2", takes))
     assert any("Kidney value 20" in e.text for e in result("xiaoke-pill", "10", RENAL).found)
 

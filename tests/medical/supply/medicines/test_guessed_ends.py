@@ -5,7 +5,7 @@ import pytest
 from p2pmed.medical.catalogue import shipped_catalogue as catalogue
 from p2pmed.medical.patient.chart import chart_of
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.checks import check
+from p2pmed.medical.supply.medicines.checks import check_order_safety
 from p2pmed.medical.supply.medicines.names import MedicineResolver
 from p2pmed.medical.supply.medicines.patient_facts import known_of
 from tests.medical.patient.chart.test_order_ends import (
@@ -28,7 +28,7 @@ def checked(new, *records, mg=20, times=1, **more):
     numbered = [(b"%d" % at, each) for at, each in enumerate(records)]
     chart = chart_of(MAN, numbered, TODAY, codes=MedicineResolver(BOOK, catalogue()))
     wanted = guideline_doses.order(new, "oral", mg, times, **more)
-    return check(wanted, known_of(chart, closed=False), BOOK)
+    return check_order_safety(wanted, known_of(chart, closed=False), BOOK)
 
 
 def result(found, name="interactions"):

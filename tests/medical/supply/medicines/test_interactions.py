@@ -10,10 +10,15 @@ from p2pmed.medical import ClinicVisit, MedicationOrder
 from p2pmed.medical.catalogue import Diagnosis
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.checks import CheckedOrder, check
+from p2pmed.medical.supply.medicines.checks import CheckedOrder, check_order_safety
 from p2pmed.medical.supply.medicines.order_figures import for_checks, taken_beside
 from p2pmed.medical.supply.medicines.orders import IN_ALL
-from p2pmed.medical.supply.medicines.patient_facts import Allergy, PastSupply, Taken, known_of
+from p2pmed.medical.supply.medicines.patient_facts import (
+    Allergy,
+    PastSupply,
+    PatientMedicine,
+    known_of,
+)
 from p2pmed.medical.supply.medicines.tables import FindingLevel
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.values import replace
@@ -88,9 +93,13 @@ async def test_a_rule_holds_for_the_route_and_the_course_that_the_record_has(mu)
 def test_the_level_is_that_of_the_clause_that_covers_the_pair(taken, mg, days, new, kg, level):
     """A condition that cannot be decided is a question. A child's threshold is lower."""
     daily = {IN_ALL: Fraction(mg * 1_000)} if mg else {}
-    has = Taken(words=(taken,), substances=(taken,), days=1, daily=daily, course_days=days)
+    has = PatientMedicine(
+        words=(taken,), substances=(taken,), days=1, daily=daily, course_days=days
+    )
     known = patient(kg, 480 if kg > 40 else 13, taken=(has,))
-    found = check(CheckedOrder(medicine=new, substances=(new,), daily=None), known, BOOK).found
+    found = check_order_safety(
+        CheckedOrder(medicine=new, substances=(new,), daily=None), known, BOOK
+    ).found
     assert level_of(found) is level
 
 
@@ -98,7 +107,9 @@ def test_the_level_is_that_of_the_clause_that_covers_the_pair(taken, mg, days, n
 def test_an_allergy_to_a_tricyclic_bars_carbamazepine(name):
     said = {"reaction": "", "grave": False, "mild": False, "year": "", "to_medicine": True}
     known = patient(70, 480, allergies=(Allergy(words=(name,), concept={"text": name}, **said),))
-    [found] = check(CheckedOrder(medicine="carbamazepine", daily=None), known, BOOK).found
+    [found] = check_order_safety(
+        CheckedOrder(medicine="carbamazepine", daily=None), known, BOOK
+    ).found
     assert found.level is FindingLevel.STOP
 
 
@@ -114,7 +125,9 @@ def test_a_stop_names_the_allergy_once(words, told, shown):
     said = {"reaction": "", "grave": False, "mild": False, "year": "", "to_medicine": True}
     allergy = Allergy(words=(words,), concept={"text": "amoxicillin"}, told=told, **said)
     known = patient(70, 480, allergies=(allergy,))
-    [found] = check(CheckedOrder(medicine="amoxicillin", daily=None), known, BOOK).found
+    [found] = check_order_safety(
+        CheckedOrder(medicine="amoxicillin", daily=None), known, BOOK
+    ).found
     assert found.text.startswith(shown)
 
 
@@ -133,15 +146,17 @@ def test_a_stop_names_the_allergy_once(words, told, shown):
 )
 def test_a_clause_may_need_or_except_an_illness(taken, mg, new, code, level):
     """An illness that is over, or only proposed, excepts nothing."""
-    has = Taken(words=(taken,), substances=(taken,), days=1, daily={IN_ALL: Fraction(mg * 1_000)})
+    has = PatientMedicine(
+        words=(taken,), substances=(taken,), days=1, daily={IN_ALL: Fraction(mg * 1_000)}
+    )
     order, ill = (
         CheckedOrder(medicine=new, substances=(new,), daily=None),
         Diagnosis(words=code, codes=(code,)),
     )
     now = patient(70, 480, taken=(has,), illnesses=(ill,))
-    assert level_of(check(order, now, BOOK).found) is level
+    assert level_of(check_order_safety(order, now, BOOK).found) is level
     earlier = replace(now, illnesses=(), past_codes=(code,), proposed_illnesses=(ill,))
-    assert level_of(check(order, earlier, BOOK).found) is (
+    assert level_of(check_order_safety(order, earlier, BOOK).found) is (
         FindingLevel.ASK if code != "I10" else level
     )
 
@@ -170,9 +185,11 @@ def test_aspirin_s_clauses_go_by_the_single_dose_and_an_ulcer(dose, times, other
     one = planned(Wish(medicine="Aspirin 500 mg tablet", dose=dose, times=times), lambda *_: None)
     aspirin = for_checks(one.order, one.text, is_new=True, is_direct=True)
     second = CheckedOrder(medicine=other, substances=(other,), daily=None)
-    first = Taken(words=(other,), substances=(other,), days=1)
+    first = PatientMedicine(words=(other,), substances=(other,), days=1)
     for order, has in ((aspirin, first), (second, taken_beside(one, aspirin))):
-        found = check(order, replace(patient(70, 480, taken=(has,)), **record), BOOK).found
+        found = check_order_safety(
+            order, replace(patient(70, 480, taken=(has,)), **record), BOOK
+        ).found
         assert level_of(found) is level
 
 
@@ -205,10 +222,13 @@ async def test_the_record_gives_a_healed_ulcer_and_a_single_dose(mu):
 def test_a_live_vaccine_waits_for_months_after_a_treatment(had, mg, spans, is_stopped, level):
     """Supplies that follow one another are one treatment."""
     daily = {IN_ALL: Fraction(mg * 1_000)} if mg else {}
-    has = Taken(words=(had,), substances=(had,), days=None, daily=daily)
+    has = PatientMedicine(words=(had,), substances=(had,), days=None, daily=daily)
     supplies = (PastSupply(taken=has, start=a, end=b, was_stopped=is_stopped) for a, b in spans)
     vaccine = CheckedOrder(medicine="measles-vaccine", substances=("measles-vaccine",), daily=None)
-    assert level_of(check(vaccine, patient(70, 480, supplies=(*supplies,)), BOOK).found) is level
+    assert (
+        level_of(check_order_safety(vaccine, patient(70, 480, supplies=(*supplies,)), BOOK).found)
+        is level
+    )
 
 
 async def test_the_record_gives_the_treatments_that_are_over(mu):

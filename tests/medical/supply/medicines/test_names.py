@@ -10,13 +10,13 @@ from hypothesis import strategies as st
 
 from p2pmed.errors import Invalid
 from p2pmed.medical.catalogue import shipped_catalogue as catalogue
-from p2pmed.medical.catalogue.medicines import PRODUCT, codes_of
-from p2pmed.medical.catalogue.rows import SUBSTANCE
+from p2pmed.medical.catalogue.medicines import PRODUCT, codes_of_system
+from p2pmed.medical.catalogue.rows import SUBSTANCE_SYSTEM
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.chart import chart_of
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.checks import CheckedOrder, check
-from p2pmed.medical.supply.medicines.names import MedicineResolver, names_of
+from p2pmed.medical.supply.medicines.checks import CheckedOrder, check_order_safety
+from p2pmed.medical.supply.medicines.names import MedicineResolver, medicine_names_of
 from p2pmed.medical.supply.medicines.patient_facts import known_of
 from tests.medical.oversight.reports.test_counting import person
 
@@ -27,7 +27,9 @@ def outcomes(medicine, *records):
     sources = [(b"%d" % at, each) for at, each in enumerate(records)]
     chart = chart_of({"gender": "male", "birthDate": "1970"}, sources, DAY, codes=CODES)
     known = known_of(chart, closed=False)
-    found = check(CheckedOrder(medicine=medicine, daily=None), known, starter.substances())
+    found = check_order_safety(
+        CheckedOrder(medicine=medicine, daily=None), known, starter.substances()
+    )
     return {each.name: each.outcome for each in found.checks}
 
 
@@ -40,7 +42,7 @@ def test_every_listed_medicine_has_one_code_of_its_own_in_every_language():
     """And an allergy to one of its substances bars it."""
     rows = starter.medicines()
     for row in rows:
-        products = [CODES.product(name) for name in names_of(row)]
+        products = [CODES.product(name) for name in medicine_names_of(row)]
         assert len({each.code for each in products}) == 1, row.name
         assert {each.substances for each in products} == {row.ingredients}
         assert all(CODES.allergen({"text": row.ingredients[0]}).bars(e) for e in products)
@@ -81,7 +83,9 @@ async def test_a_coded_brand_is_checked_and_barred_as_its_substance(opened_at, k
     mei = await person(node)
     await node.visits.record(mei, takes=("Orfarin 5 mg", "氨氯地平 5mg"))
     said = [e.resource for e in await node.timelines.of(mei) if e.kind == "MedicationStatement"]
-    stored = [codes_of(parse_json(e, "")["medicationCodeableConcept"], PRODUCT) for e in said]
+    stored = [
+        codes_of_system(parse_json(e, "")["medicationCodeableConcept"], PRODUCT) for e in said
+    ]
     assert stored == [(), ("amlodipine|5mg|",)]
     before = await node.medicines.check(mei, "Ibuprofen 200 mg tablet")
     assert ("bleeding" in str(before.against), "Orfarin" in str(before.unchecked)) == (False, True)
@@ -187,6 +191,6 @@ def test_a_coded_dose_still_replaces_the_uncoded_one_before_it():
     """Coding leaves out what another place handed out."""
     old = taking("Orfarin 5 mg") | {"effectiveDateTime": "2027-01-01"}
     new = taking("Orfarin 3 mg") | {"effectiveDateTime": "2027-02-01"}
-    new["medicationCodeableConcept"]["coding"] = [{"system": SUBSTANCE, "code": "warfarin"}]
+    new["medicationCodeableConcept"]["coding"] = [{"system": SUBSTANCE_SYSTEM, "code": "warfarin"}]
     chart = chart_of({}, [(b"1", old), (b"2", new)], DAY, codes=CODES)
     assert [each.name for each in chart.medicines.items] == ["Orfarin 3 mg"]

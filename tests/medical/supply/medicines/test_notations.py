@@ -7,8 +7,8 @@ from p2pmed.medical.care.visits.orders.medicine_fields import fields_of, orders_
 from p2pmed.medical.care.visits.orders.repeat_orders import repeated
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.entry import order_of_row
-from p2pmed.medical.supply.medicines.names import medicine_name, named_in
-from p2pmed.medical.supply.medicines.order_reader import read_order
+from p2pmed.medical.supply.medicines.names import medicine_name, substances_named_in
+from p2pmed.medical.supply.medicines.order_reader import read_medicine_order
 
 TABLET = "Paracetamol 500 mg tablet"
 IN_14_DAYS = {
@@ -24,7 +24,7 @@ UNREAD += ("0-0-0", "1/0-0-1", "Monday and Friday", "每周二", "1-1-1", "2-0-1
 
 
 def read(medicine=TABLET, **fields):
-    return read_order(MedicationOrder(medicine=medicine, **fields), lambda *_: None).order
+    return read_medicine_order(MedicationOrder(medicine=medicine, **fields), lambda *_: None).order
 
 
 @pytest.mark.parametrize(("amount", "words"), [(n, e) for n in IN_14_DAYS for e in IN_14_DAYS[n]])
@@ -138,14 +138,14 @@ async def test_numbers_beside_unread_words_come_back_and_never_become_a_schedule
     saved = await node.visits.save(patient, ClinicVisit(orders=(order,)), because="As written")
     back = (await node.visits.read(saved.receipt.id)).visit
     assert (back.orders[0].times, back.orders[0].days) == (2, 14)
-    first, again = (read_order(e, lambda *_: None).order for e in (order, *back.orders))
+    first, again = (read_medicine_order(e, lambda *_: None).order for e in (order, *back.orders))
     assert first == again
     assert not (await node.visits.amend(saved.receipt.id, back)).removed
 
 
 def test_a_page_still_asks_about_once_only_for_several_days():
     row = order_of_row({"medicine": TABLET, "dose": "1", "frequency": "once", "days": "3"})
-    assert read_order(row, lambda *_: None).order.unread == ("once only",)
+    assert read_medicine_order(row, lambda *_: None).order.unread == ("once only",)
 
 
 async def test_unequal_doses_are_checked_read_back_and_repeated(opened_at):
@@ -156,7 +156,7 @@ async def test_unequal_doses_are_checked_read_back_and_repeated(opened_at):
     back, row_of = (await node.visits.read(saved.receipt.id)).visit.orders, node.medicines.row_of
     same = repeated(await node.charts.read(patient), TABLET)
     for each in (order, same, *back, *orders_in(fields_of(back, row_of), row_of)):
-        again = read_order(each, row_of).order
+        again = read_medicine_order(each, row_of).order
         assert (again.amount, again.at_once(), again.a_day()) == (40, 1_000_000, 2_000_000)
         assert again.directions() == (
             "2 tablets in the morning; 1 tablet at noon; 1 tablet in the evening"
@@ -169,7 +169,7 @@ async def test_unequal_doses_are_checked_read_back_and_repeated(opened_at):
 )
 def test_a_name_gives_no_amount_beside_a_dose(name):
     for days in (30, 0):
-        found = read_order(
+        found = read_medicine_order(
             MedicationOrder(medicine=name, dose=1, times=1, days=days), lambda *_: None
         )
         assert (found.product, found.order.amount, found.unread_words) == (name, days, ())
@@ -184,7 +184,10 @@ def test_a_part_of_a_name_is_no_substance():
         "维生素B1片",
         "维生素B60",
     ):
-        assert not named_in(name, tables), name
-    assert {e.code for e in named_in("维生素B6葡萄糖注射液", tables)} == {"dextrose", "pyridoxine"}
+        assert not substances_named_in(name, tables), name
+    assert {e.code for e in substances_named_in("维生素B6葡萄糖注射液", tables)} == {
+        "dextrose",
+        "pyridoxine",
+    }
     names = ("维生素B1片", "维生素B1 10mg", "Vitamin B12 tablet", "Zinc x10 tablets")
     assert [*map(medicine_name, names)] == ["维生素B1", "维生素B1", "Vitamin B12", "Zinc x"]

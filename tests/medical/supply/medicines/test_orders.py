@@ -23,7 +23,7 @@ from p2pmed.medical.oversight.reports.formatters import cautions
 from p2pmed.medical.pages.current_facts import now
 from p2pmed.medical.patient.chart import chart_of
 from p2pmed.medical.supply.medicines import MedicineResolver, starter
-from p2pmed.medical.supply.medicines.checks import CheckedOrder, check
+from p2pmed.medical.supply.medicines.checks import CheckedOrder, check_order_safety
 from p2pmed.medical.supply.medicines.dosing.day_total import other_doses
 from p2pmed.medical.supply.medicines.earlier.old_records import with_directions
 from p2pmed.medical.supply.medicines.entry import order_of_row
@@ -33,8 +33,8 @@ from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.medical.supply.medicines.order_figures import NO_AMOUNT, for_checks, incomplete, slips
 from p2pmed.medical.supply.medicines.order_reader import product_of
 from p2pmed.medical.supply.medicines.orders import Frequency
-from p2pmed.medical.supply.medicines.patient_facts import Taken, known_of
-from p2pmed.medical.supply.medicines.stored_medication import order_in
+from p2pmed.medical.supply.medicines.patient_facts import PatientMedicine, known_of
+from p2pmed.medical.supply.medicines.stored_medication import medicine_order_in
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.medical.supply.stockbook import MovementReason
 from p2pmed.sentences import say
@@ -85,9 +85,9 @@ def test_every_product_has_an_amount_and_comes_back_from_fhir(frequency: Frequen
         assert (order.amount > 0, order.unread_dose, order.unread) == (True, "", ()), row.name
         raw = dispense_json(one, bytes(16), codes, at="2027-03-01T09:00:00Z")
         stored = parse_json(raw, "record")
-        assert order_in(stored).order == order, row.name
+        assert medicine_order_in(stored).order == order, row.name
         earlier = {**stored, "extension": stored["extension"][:-1]}  # without its product
-        assert order_in(earlier, row_of=lambda *_, row=row: row).order == order, row.name
+        assert medicine_order_in(earlier, row_of=lambda *_, row=row: row).order == order, row.name
         words = with_directions(Wish(medicine="", days=order.days), order.directions())
         assert replace(order_of(words, order.product), lasting=order.lasting) == order, row.name
         late = chart_of({}, [(b"1", stored)], date(2027, 9, 1), codes=codes).medicines
@@ -322,7 +322,7 @@ async def test_a_prescription_carries_the_order_to_the_pharmacy_and_its_stock(mu
         await mu.prescriptions.give(issued.number)
         assert mu.medicines.find(name).medicines[0].stock == 8
     items = (await mu.charts.read(patient)).medicines.items
-    order = order_in(next(each.resource for each in items if each.name == INSULIN)).order
+    order = medicine_order_in(next(each.resource for each in items if each.name == INSULIN)).order
     assert (order.dose.words(), order.evening.words(), order.lasting) == ("24 IU", "12 IU", True)
 
 
@@ -503,7 +503,9 @@ def test_doses_add_up_in_international_units_and_across_combinations() -> None:
             order = order_of(Wish(medicine=name, dose=much, times=2, days=9), product_of(row, ""))
             orders.append((order, row))
         (order, row), (before, its) = orders
-        taken = Taken(words=(old,), days=5, goes_on=True, daily=before.intake(its.ingredients))
+        taken = PatientMedicine(
+            words=(old,), days=5, goes_on=True, daily=before.intake(its.ingredients)
+        )
         seen = for_checks(order, new, row, is_new=False, is_direct=True)
         return [much for _, much in other_doses(seen, [taken])]
 
@@ -531,7 +533,9 @@ def test_no_supply_ends_in_clear_unless_somebody_called_it_a_course() -> None:
         raw = dispense_json(one, bytes(16), codes, at="2027-03-01T09:00:00Z")
         records = [(b"1", parse_json(raw, "record"))]
         known = known_of(chart_of({}, records, day, codes=codes), closed=False)
-        [found] = (e for e in check(new, known, book).checks if e.name == "interactions")
+        [found] = (
+            e for e in check_order_safety(new, known, book).checks if e.name == "interactions"
+        )
         is_alone = (found.outcome, found.fact) == ("clear", "no other medicine is recorded")
         assert is_alone is (lasting is False) or row.ingredients == ("mebendazole",), row.name
 

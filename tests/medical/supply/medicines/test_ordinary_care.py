@@ -20,7 +20,7 @@ from p2pmed.medical.supply.medicines.dosing.quantities import Unit
 from p2pmed.medical.supply.medicines.dosing.regimens import by_rule, suits
 from p2pmed.medical.supply.medicines.forms import Route, product_named
 from p2pmed.medical.supply.medicines.gate import Against
-from p2pmed.medical.supply.medicines.stored_medication import order_in
+from p2pmed.medical.supply.medicines.stored_medication import medicine_order_in
 from p2pmed.medical.supply.medicines.wishes import Wish
 from tests.medical.supply.medicines.guideline_doses import patient
 from tests.medical.supply.medicines.measure import checked, is_held
@@ -135,7 +135,7 @@ async def test_a_command_takes_a_skin_test(cun, service):
     call = partial(attrgetter(service)(cun), who, CEFTRIAXONE.medicine, "1", times=1, days=1)
     await call(skin_test="negative")
     records = (members for _, members in (await cun.charts._open(who)).records)
-    assert [order_in(e).order.skin_test for e in records if "dosageInstruction" in e] == [
+    assert [medicine_order_in(e).order.skin_test for e in records if "dosageInstruction" in e] == [
         "negative"
     ]
     for _ in range(2):

@@ -13,7 +13,12 @@ from hypothesis import strategies as st
 from p2pmed.medical import Demographics, PatientName, catalogue
 from p2pmed.medical.patient.chart import chart_of
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.checks import ASK_OTHERS, Checked, CheckedOrder, check
+from p2pmed.medical.supply.medicines.checks import (
+    ASK_OTHERS,
+    Checked,
+    CheckedOrder,
+    check_order_safety,
+)
 from p2pmed.medical.supply.medicines.names import all_allergens
 from p2pmed.medical.supply.medicines.patient_facts import known_of
 from p2pmed.medical.supply.medicines.rulebook.in_force import book_of
@@ -56,7 +61,7 @@ def gate(medicine: str, *records: Any, closed: bool = False, **more: Any) -> Che
     sources = [(b"%d" % at, each) for at, each in enumerate(records)]
     chart = chart_of({"gender": "male", "birthDate": "1970"}, sources, TODAY)
     order = CheckedOrder(medicine=medicine, daily=Fraction(5_000), **more)
-    return check(order, known_of(chart, closed=closed), TABLES)
+    return check_order_safety(order, known_of(chart, closed=closed), TABLES)
 
 
 def outcomes(checked: Checked) -> dict[str, str]:
@@ -236,7 +241,9 @@ def test_a_county_s_unit_does_not_move_a_limit() -> None:
     known = known_of(chart, closed=False)
     assert (
         "397.8 umol/L"
-        in check(CheckedOrder(medicine="Metformin", daily=None), known, TABLES).found[0].text
+        in check_order_safety(CheckedOrder(medicine="Metformin", daily=None), known, TABLES)
+        .found[0]
+        .text
     )
 
 

@@ -22,8 +22,8 @@ from p2pmed.medical.care.prescriptions.prescription_draft import (
 from p2pmed.medical.care.prescriptions.supplies import Gift, Supply, excess, remaining_supply
 from p2pmed.medical.supply.medicines.dosing.quantities import (
     Unit,
-    exact,
     number_text,
+    parse_exact_number,
     strength_of,
 )
 from p2pmed.medical.supply.medicines.earlier.old_orders import part_of
@@ -88,14 +88,14 @@ def test_a_strength_that_does_not_say_it_is_asked_about(
 def test_a_number_that_is_none_or_two_is_asked_about(text: str) -> None:
     """Where a point could mean thousands, nobody guesses."""
     with pytest.raises(Invalid, match="dose"):
-        exact(text, "dose")
+        parse_exact_number(text, "dose")
 
 
 def test_both_readings_of_a_number_are_named() -> None:
     """Whole, as they would be taken."""
     for text, said in (("1.000", "1 or 1000"), ("2,125", "2.125 or 2125")):
         with pytest.raises(Invalid, match=said):
-            exact(text, "dose")
+            parse_exact_number(text, "dose")
 
 
 @pytest.mark.parametrize(
@@ -104,7 +104,7 @@ def test_both_readings_of_a_number_are_named() -> None:
 )
 def test_numbers_as_people_write_them(text: str, number: str) -> None:
     """With a comma, as a fraction, or on a wide keyboard."""
-    assert exact(text, "dose") == Fraction(number)
+    assert parse_exact_number(text, "dose") == Fraction(number)
 
 
 @given(
@@ -115,7 +115,7 @@ def test_a_number_that_is_shown_can_be_typed_again(number: Fraction) -> None:
     """What a label says is read back as the same dose."""
     text = number_text(number)
     if not re.fullmatch(r"[1-9]\d{0,2}\.\d{3}", text):  # which is asked about
-        assert exact(text, "dose") == number
+        assert parse_exact_number(text, "dose") == number
 
 
 @pytest.mark.parametrize("dose", ["440 mg", "40 mg/kg", "0", "1/3"])

@@ -9,8 +9,8 @@ import pytest
 
 from p2pmed.medical import catalogue
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.checks import CheckedOrder, check
-from p2pmed.medical.supply.medicines.patient_facts import Taken
+from p2pmed.medical.supply.medicines.checks import CheckedOrder, check_order_safety
+from p2pmed.medical.supply.medicines.patient_facts import PatientMedicine
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.rule import LIMITS, RuleKind
 from p2pmed.medical.supply.medicines.rulebook.sheet import COLUMNS, line_of
@@ -102,7 +102,7 @@ def test_a_guideline_that_no_rule_was_built_from():
 
 
 def vaccine_check(name, known):
-    return check(CheckedOrder(medicine=name, daily=None, is_vaccine=True), known, BOOK)
+    return check_order_safety(CheckedOrder(medicine=name, daily=None, is_vaccine=True), known, BOOK)
 
 
 def test_each_contraindication_of_the_who_is_found_or_named():
@@ -148,8 +148,10 @@ def missed(pairs, book=BOOK, least=FindingLevel.ASK):
     ill = with_illnesses(ADULT, "I50.9", "U84.2")
 
     def is_found(one, other):
-        known = replace(ill, taken=(Taken(words=(other,), substances=(other,), days=5),))
-        found = check(CheckedOrder(medicine=one, substances=(one,), daily=None), known, book)
+        known = replace(ill, taken=(PatientMedicine(words=(other,), substances=(other,), days=5),))
+        found = check_order_safety(
+            CheckedOrder(medicine=one, substances=(one,), daily=None), known, book
+        )
         return any(each.level >= least for each in found.found if "interaction" in each.pair)
 
     return [(a, b) for a, b in pairs if not (is_found(a, b) and is_found(b, a))]

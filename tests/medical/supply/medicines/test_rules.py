@@ -13,8 +13,8 @@ from p2pmed.functions.sheet_files import file_of
 from p2pmed.medical import catalogue
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.checks import CheckedOrder, check
-from p2pmed.medical.supply.medicines.patient_facts import Allergy, Measured, Taken
+from p2pmed.medical.supply.medicines.checks import CheckedOrder, check_order_safety
+from p2pmed.medical.supply.medicines.patient_facts import Allergy, Measured, PatientMedicine
 from p2pmed.medical.supply.medicines.rulebook.changes import changes_between
 from p2pmed.medical.supply.medicines.rulebook.in_force import book_of
 from p2pmed.medical.supply.medicines.rulebook.rule import LIMITS, RuleKind, RuleRoute, new_rule
@@ -32,7 +32,9 @@ ADULT, CHILD = patient(70, 480), patient(12, 24)
 
 
 def outcome(name, wanted, known, book=BOOK):
-    return next(each.outcome for each in check(wanted, known, book).checks if each.name == name)
+    return next(
+        each.outcome for each in check_order_safety(wanted, known, book).checks if each.name == name
+    )
 
 
 def ill(known, code):
@@ -121,7 +123,7 @@ def test_a_released_table_s_dose_leaves_the_rules_of_other_ranges():
 
 def test_a_check_that_no_source_covers_still_names_its_rule():
     """Programs have read it there since it was called clear."""
-    checks = check(order("ibuprofen", "oral", 200, 1), ill(ADULT, "L40"), BOOK).checks
+    checks = check_order_safety(order("ibuprofen", "oral", 200, 1), ill(ADULT, "L40"), BOOK).checks
     [illnesses] = [each for each in checks if each.name == "illnesses"]
     assert (illnesses.outcome, illnesses.rule[:9]) == ("unknown", "check for")
     assert "K25" in illnesses.rule
@@ -224,7 +226,7 @@ def test_a_pharmacist_adds_a_substance_in_her_own_words():
     assert book["ramipril"].groups == ("ace-inhibitor",)
     assert "interaction.ramipril.warfarin" in book.rules
     wanted = CheckedOrder(medicine="雷米普利", daily=Fraction(3_000))
-    assert "2½ mg" in check(wanted, ADULT, book).found[0].text
+    assert "2½ mg" in check_order_safety(wanted, ADULT, book).found[0].text
 
 
 def test_a_changed_rule_keeps_neither_confirmation_nor_citation():
@@ -266,13 +268,13 @@ def test_clear_needs_a_source_for_the_whole_question(name, wanted, known, expect
 def test_weak_kidneys_without_a_rule_are_named_as_not_checked():
     """Healthy ones are not."""
     wanted = order("zinc", "oral", 20, 1)
-    weak, well = (check(wanted, with_egfr(ADULT, e), BOOK).unchecked for e in (59, 60))
+    weak, well = (check_order_safety(wanted, with_egfr(ADULT, e), BOOK).unchecked for e in (59, 60))
     assert [each for each in weak if each not in well] == ["kidneys: its table says nothing. Ask"]
 
 
 def test_a_pair_without_a_rule_is_clear_only_if_both_are_complete():
     """A county's formulary may say so."""
-    known = changed(ADULT, taken=(Taken(words=("Zinc",), days=5),))
+    known = changed(ADULT, taken=(PatientMedicine(words=("Zinc",), days=5),))
     whole = [
         new_rule(kind=RuleKind.COMPLETE, of=code, others=("interactions",), source="Formulary")
         for code in ("zinc", "loratadine")
@@ -308,7 +310,9 @@ def test_an_allergy_is_clear_only_where_the_classification_parts_the_two(
 
 def test_a_medicine_that_is_known_only_by_its_class_doubles_a_member():
     """消渴丸 holds glibenclamide."""
-    known = changed(ADULT, taken=(Taken(words=("消渴丸",), substances=("sulfonylurea",), days=5),))
+    known = changed(
+        ADULT, taken=(PatientMedicine(words=("消渴丸",), substances=("sulfonylurea",), days=5),)
+    )
     assert (
         outcome("the same medicine twice", order("glibenclamide", "oral", 5, 1), known) == "found"
     )
@@ -358,7 +362,7 @@ def test_every_numeric_test_has_a_grave_limit():
         ("Creatinine: 200 umol/L", 300, False),
     ):
         age = Age(youngest=months, oldest=months)
-        assert BOOK.is_grave(catalogue.typed_result(tests, text), age) is expected, text
+        assert BOOK.is_grave(catalogue.parse_lab_result(tests, text), age) is expected, text
 
 
 def test_each_illness_rule_can_be_met_by_an_illness_of_the_catalogue():

@@ -6,7 +6,7 @@ import pytest
 from typed_lines import planned
 
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.checks import check
+from p2pmed.medical.supply.medicines.checks import check_order_safety
 from p2pmed.medical.supply.medicines.forms import INFUSION, INSULIN, DoseUnit
 from p2pmed.medical.supply.medicines.order_figures import for_checks, incomplete
 from p2pmed.medical.supply.medicines.order_reader import product_of
@@ -25,7 +25,7 @@ def judged(name, dose, known, times=1, *, row=None, country="general"):
     """The dose check's answer, and the gravest finding about the dose."""
     one = planned(Wish(medicine=name, dose=dose, times=times, days=3), lambda *_: row)
     order = for_checks(one.order, name, row, is_new=True, is_direct=True)
-    checked = check(order, known, starter.substances("", country))
+    checked = check_order_safety(order, known, starter.substances("", country))
     others = {each.fact for each in checked.checks if each.name != "dose"}
     found = [e for e in checked.found if e.text not in others] + incomplete(one, is_known=True)[0]
     dose = next(each for each in checked.checks if each.name == "dose")

@@ -28,7 +28,7 @@ from p2pmed.medical.insurance.cashier.receipts import ReceiptBook
 from p2pmed.medical.insurance.cashier.rules import Method
 from p2pmed.medical.insurance.cashier.service import Cashier
 from p2pmed.medical.supply.drugs.queries import left_in
-from p2pmed.medical.supply.drugs.rows import UNITS, Pack, PackState, pack_key
+from p2pmed.medical.supply.drugs.rows import PACK_TABLE, Pack, PackState, pack_key
 from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.medical.supply.stockbook import current_shelf
 from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
@@ -88,7 +88,9 @@ def taken_from_packs(node, way):
     state = node.desk.state()
     packs = [Pack(gtin=GTINS[way], serial=each) for each in "AB"]
     held = (
-        e for e in packs if UNITS.get(state, pack_key(e.gtin, e.serial)).state is PackState.HELD
+        e
+        for e in packs
+        if PACK_TABLE.get(state, pack_key(e.gtin, e.serial)).state is PackState.HELD
     )
     return 2 * size_of(way) - sum(left_in(state, each) for each in held)
 

@@ -13,7 +13,7 @@ from p2pmed.errors import Conflict, Denied
 from p2pmed.medical.oversight.closure.holdings import medical_holdings
 from p2pmed.medical.supply.shops import shop_of
 from p2pmed.medical.supply.stockbook import MovementEnd, MovementEndKind, StockMove, StockMovement
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBER_TABLE
 
 NAME, QUESTION = "Paracetamol 500 mg tablet", "or a shop of its own?"
 
@@ -50,7 +50,7 @@ async def takings(node):
 
 async def test_a_shop_has_its_own_shelf_and_drawer(village):
     clinic, shop = village.clinic, village.shop
-    members, keys = [*MEMBERS.scan(shop.state())], {*shop.desk.secrets()}
+    members, keys = [*MEMBER_TABLE.scan(shop.state())], {*shop.desk.secrets()}
     await shop.stock.shop()
     await shop.stock.receive(NAME, "48", lot="A1")
     sale = await sell(shop, 8, "2.00")
@@ -71,7 +71,7 @@ async def test_a_shop_has_its_own_shelf_and_drawer(village):
     assert [each.set_aside for each in shop.stock.show().lying] == ["recalled"]
     [account] = await shop.drugs.lot_accounts(shop.stock.show().lying[0].code, "A1")
     assert (account.came, account.here, account.sold, account.missing) == (48, 41, 8, 1)
-    assert ([*MEMBERS.scan(shop.state())], {*shop.desk.secrets()}) == (members, keys)
+    assert ([*MEMBER_TABLE.scan(shop.state())], {*shop.desk.secrets()}) == (members, keys)
 
 
 async def test_a_sale_of_goods_that_are_still_on_their_way_says_that_the_stock_stays(village):

@@ -21,13 +21,13 @@ from p2pmed.medical.supply.stockbook import (
     StockMovement,
     StockUndo,
     Unit,
-    norm,
     norms_under,
+    stock_norm_value,
 )
-from p2pmed.medical.supply.stockbook.lot_allocation import moves_of, shares
+from p2pmed.medical.supply.stockbook.lot_allocation import moves_per_donation, shares
 from p2pmed.medical.supply.stockbook.norms import read_norms
-from p2pmed.medical.supply.stockbook.queries import balance, expiry_of, shelves
-from p2pmed.medical.supply.stockbook.rules import StockLineUndo, balances_at
+from p2pmed.medical.supply.stockbook.queries import balance, lot_expiry_day, shelves
+from p2pmed.medical.supply.stockbook.rules import StockLineUndo, stock_balances_at
 
 MU, NORTH = "shan/mu", "shan/north"
 OUTSIDE, STORE, WARD = (
@@ -114,7 +114,7 @@ def test_a_mistake_goes_back_once(k: Keeper) -> None:
     undo = StockUndo(moved=moved, reason="mistake")
     assert k.h.write("north", undo).code == "not_the_party"
     assert [k.h.write("mu", undo).code for _ in range(2)] == ["applied"] * 2
-    assert list(balances_at(k.h.view, below=True)) == []
+    assert list(stock_balances_at(k.h.view, below=True)) == []
     assert k.h.write("mu", StockUndo(moved=bytes(32), reason="x")).code == "reference_missing"
 
 
@@ -154,7 +154,7 @@ def test_the_newest_word_on_a_lot_counts(k: Keeper) -> None:
         view = Layer(Nothing())
         for entry in (*opening, *order):
             assert k.h.machine.apply(entry, view, k.h.context()).code == "applied"
-        assert expiry_of(view, "nets", "L1") == 2_100
+        assert lot_expiry_day(view, "nets", "L1") == 2_100
 
 
 def test_one_lot_of_two_givers_is_shared_out_by_quantity() -> None:
@@ -192,7 +192,7 @@ def test_any_history_adds_up_to_zero_in_any_order(new_hamlet: Any, steps: Any, s
         if source == target:
             continue
         gift = GIFT if source == OUTSIDE else None
-        moves = moves_of(
+        moves = moves_per_donation(
             k.h.view,
             item="nets",
             lot="",
@@ -206,7 +206,7 @@ def test_any_history_adds_up_to_zero_in_any_order(new_hamlet: Any, steps: Any, s
         moved = k.h.write("mu", StockMove(day=1, moves=moves, told=(), first=False))
         if undone:
             k.h.write("mu", StockUndo(moved=moved.id, reason="mistake"), refs=(moved.id,))
-    assert sum(each.quantity for each in balances_at(k.h.view, below=True)) == 0
+    assert sum(each.quantity for each in stock_balances_at(k.h.view, below=True)) == 0
     late = k.h.past[opening:]
     undos = [each for each in late if each[0].kind == "stock.undo"]
     moved_first = [each for each in late if each[0].kind != "stock.undo"]
@@ -232,7 +232,10 @@ def test_an_authority_s_classes_replace_the_start_values(k: Keeper) -> None:
     assert k.h.write("county", table).code == "applied"
     classes, published = norms_under(k.h.view, CLASSES)
     assert (list(classes), published) == (["white"], True)
-    assert (norm(k.h.view, "waste.bag-percent"), norm(k.h.view, "waste.bag-grams")) == (4, 200)
+    assert (
+        stock_norm_value(k.h.view, "waste.bag-percent"),
+        stock_norm_value(k.h.view, "waste.bag-grams"),
+    ) == (4, 200)
     with pytest.raises(Invalid, match="nothing is called 'price'"):
         read_norms({"source": "India", "norms": [{"name": "x", "price": 3}]})
 
@@ -256,6 +259,6 @@ def test_lines_and_their_entry_go_back_once_in_any_order(k: Keeper) -> None:
             k.h.machine.apply(entry, view, context)
         for entry, code in (*order, *last):
             assert k.h.machine.apply(entry, view, k.h.context()).code == code
-        assert not [*balances_at(view, MU)]
+        assert not [*stock_balances_at(view, MU)]
         states.add(frozenset(e for e in view.writes.items() if e[1]))
     assert len(states) == 1

@@ -25,12 +25,12 @@ from p2pmed.medical.care.visits.corrections.unseen_pairs import (
     UnseenPair,
     unseen_pairs,
 )
-from p2pmed.medical.care.visits.day_lists.lists import DayList, Row
+from p2pmed.medical.care.visits.day_lists.lists import DayList, DayListRow
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.sections import CERTIFICATES, is_certificate
 from p2pmed.medical.patient.chart import (
     ALLERGY,
-    MEDICINES,
+    MEDICATION_TYPES,
     Chart,
     ChartItem,
     ChartItems,
@@ -71,7 +71,9 @@ _TREATED_BETWEEN: Final = """SELECT DISTINCT patient FROM day_written
 def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
     """Yield an index row of a record that can clash. An Encounter stands for its prescriptions."""
     is_notice = record.type == "DocumentReference" and CERTIFICATES.encode() in record.raw
-    if record.ours and (is_notice or record.type in ("Patient", "Encounter", ALLERGY, *MEDICINES)):
+    if record.ours and (
+        is_notice or record.type in ("Patient", "Encounter", ALLERGY, *MEDICATION_TYPES)
+    ):
         yield "day_written", record.type == "Patient", record.author, record.written_ms
 
 
@@ -80,7 +82,7 @@ class Clashes:
 
     def __init__(self, node: VisitsContext, view: View) -> None:
         self._node, self._view = node, view
-        self._found: dict[tuple[bytes, ...], list[Row]] = {}
+        self._found: dict[tuple[bytes, ...], list[DayListRow]] = {}
         self._prescribed: dict[tuple[bytes, int], list[bytes]] = {}
         self._cuts: dict[TimeApart, set[bytes]] = {}
 
@@ -88,7 +90,7 @@ class Clashes:
         """Drop the results: the session is over, or something was erased."""
         self._found, self._prescribed, self._cuts = {}, {}, {}
 
-    async def unsettled(self) -> list[tuple[bytes, Row]]:
+    async def unsettled(self) -> list[tuple[bytes, DayListRow]]:
         """List the clashes that nobody has answered, each with its patient."""
         node = self._node
         if not node.desk.reads_records():
@@ -102,13 +104,13 @@ class Clashes:
         seen = await node.inbox.seen() if rows else ()
         return [e for e in rows if _answered_by(e[1]) not in seen and not self._is_linked(*e)]
 
-    def _is_linked(self, patient: bytes, row: Row) -> bool:
+    def _is_linked(self, patient: bytes, row: DayListRow) -> bool:
         """A link decides it, even one that was undone."""
         links = links_of(self._node.state(), patient)
         return any(row.other in (each.row.one, each.row.other) for each in links)
 
-    async def _treated(self, since: int) -> dict[tuple[bytes, ...], list[Row]]:
-        node, found = self._node, dict[tuple[bytes, ...], list[Row]]()
+    async def _treated(self, since: int) -> dict[tuple[bytes, ...], list[DayListRow]]:
+        node, found = self._node, dict[tuple[bytes, ...], list[DayListRow]]()
         async for patient, records in node.desk.paced((await self._records(since)).items(), 8):
             if pairs := unseen_pairs(node, records[-ENTRIES_MAX:]):
                 # A writer's word on what it lacked may come after the entries themselves.
@@ -155,7 +157,7 @@ class Clashes:
         issued = [each.id async for each in entries if each.kind == "prescription.issue"]
         return await prescribed_for(self._node, issued)
 
-    async def _medicines(self, patient: bytes, since: int) -> list[Row]:
+    async def _medicines(self, patient: bytes, since: int) -> list[DayListRow]:
         opened = await self._node.charts._open(patient)
         chart = await self._node.charts._build(opened)
         # A short course may be over when the laptops meet; only a recorded stop is an answer.
@@ -170,7 +172,7 @@ class Clashes:
         rows += self._notices(opened)
         return [*rows, *doubled_rows(self._node, opened, since // DAY_MS)]
 
-    def _notices(self, opened: OpenedChart) -> list[Row]:
+    def _notices(self, opened: OpenedChart) -> list[DayListRow]:
         """A birth or a death that two laptops have notified: each paper has its own number."""
         papers = {at: concept_text(e.get("type")) for at, e in opened.records if is_certificate(e)}
         pairs = unseen_pairs(self._node, (at for at in papers if papers[at] in NOTICES))
@@ -231,8 +233,8 @@ class Clashes:
             *(await self._node.medicines.screen(patient, item.name, day=day, opened=rest)).against
         }
 
-    async def _registered(self, since: int) -> dict[tuple[bytes, ...], list[Row]]:
-        node, found = self._node, dict[tuple[bytes, ...], list[Row]]()
+    async def _registered(self, since: int) -> dict[tuple[bytes, ...], list[DayListRow]]:
+        node, found = self._node, dict[tuple[bytes, ...], list[DayListRow]]()
         rows = node.views.query(self._view, _REGISTERED, (since, ENTRIES_MAX))
         if len({author for _, author in rows}) < 2:
             return found
@@ -245,14 +247,16 @@ class Clashes:
             found[key] = self._found[key] if key in self._found else await self._twice(later, *key)
         return found
 
-    async def _twice(self, written: TimedRecord, patient: bytes, *others: bytes) -> list[Row]:
+    async def _twice(
+        self, written: TimedRecord, patient: bytes, *others: bytes
+    ) -> list[DayListRow]:
         raw, _ = await self._node.people.details_and_death(patient)
         alike = [each.patient for each in await namesakes(self._node, raw)] if raw else []
         row = _row(written, say("Perhaps registered twice"))
         return [replace(row, other=each) for each in alike if each in others][:1]
 
 
-def _answered_by(row: Row) -> str:
+def _answered_by(row: DayListRow) -> str:
     return (answer_name(row.record) if row.on is DayList.TWICE else row.record).hex()
 
 
@@ -280,6 +284,6 @@ def _clash_text(opened: OpenedChart, names: dict[bytes, str], pairs: list[Unseen
     return say("{0}: {1}", text, " + ".join(names[each] for each in records))
 
 
-def _row(written: TimedRecord, text: str) -> Row:
+def _row(written: TimedRecord, text: str) -> DayListRow:
     day = (local_datetime(written.hlc >> 16).date() - DAY_ZERO).days
-    return Row(on=DayList.CLASH, record=written.record, day=day, text=text)
+    return DayListRow(on=DayList.CLASH, record=written.record, day=day, text=text)

@@ -20,28 +20,28 @@ from p2pmed.medical.care.visits import formatters
 from p2pmed.medical.care.visits.contacts import task
 from p2pmed.medical.care.visits.corrections.unseen_pairs import unseen_pairs
 from p2pmed.medical.care.visits.corrections.whole_visit import TWICE
-from p2pmed.medical.care.visits.day_lists.lists import DayList, Row
+from p2pmed.medical.care.visits.day_lists.lists import DayList, DayListRow
 from p2pmed.medical.care.visits.patient_context import patient_context_of
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.fhir.display.record_status import is_empty
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import SourceRecord, origins_of
+from p2pmed.medical.patient.chart import SourceRecord, chart_origins
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.shared_rows import read_rows
 from p2pmed.medical.record.attendance import as_joined
 from p2pmed.medical.record.origins import (
-    VISIT_ID,
-    first_record,
+    VISIT_ID_PATTERN,
     origin_event_in,
-    origin_in,
+    original_order_id,
+    resource_origin,
     with_origin,
 )
-from p2pmed.medical.supply.medicines import order_in, stored_infusions
+from p2pmed.medical.supply.medicines import medicine_order_in, stored_infusions
 from p2pmed.medical.supply.medicines.dispense_reversal import returning
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Redacted, replace
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
@@ -77,7 +77,7 @@ class Doubled(Redacted, kw_only=True):
 
 def answer_name(record: bytes) -> bytes:
     """What *twice* marks as seen. The record's own id would also answer a clash of its medicine."""
-    return digest("once or twice", record)
+    return labelled_digest("once or twice", record)
 
 
 def doubled_in(node: VisitsContext, opened: OpenedChart) -> Iterator[Doubled]:
@@ -102,10 +102,10 @@ def _by_event(
     node: VisitsContext, opened: OpenedChart
 ) -> dict[tuple[bytes, str], list[tuple[bytes, SourceRecord]]]:
     """By laptop and event, this clinic's visits and medicines, each after its first record."""
-    origins, items = origins_of(opened), {each.id: each for each in opened.items}
+    origins, items = chart_origins(opened), {each.id: each for each in opened.items}
     groups = dict[tuple[bytes, str], list[tuple[bytes, SourceRecord]]]()
     for record, members in opened.records:
-        first = origins.first_saved.get(record) or first_record(record, members)
+        first = origins.first_saved.get(record) or original_order_id(record, members)
         if _counts(members) and first in items and node.visits._is_own(opened, items[record]):
             key = items[first].author, origin_event_in(members) or occurred_day(members)
             groups.setdefault(key, []).append((first, (record, members)))
@@ -133,9 +133,13 @@ def _savings(node: VisitsContext, opened: OpenedChart) -> Iterator[_Saving]:
 def _counts(members: Mapping[str, Any]) -> bool:
     """Whether a record is a consultation, or a medicine of which something was given."""
     if members.get("resourceType") == "Encounter":
-        is_ours = VISIT_ID.fullmatch(origin_event_in(members)) is not None
-        return is_ours and status_of(members) == "finished" and not origin_in(members).follows
-    is_given = members.get("resourceType") in GIVEN and status_of(members) == "completed"
+        is_ours = VISIT_ID_PATTERN.fullmatch(origin_event_in(members)) is not None
+        return (
+            is_ours
+            and resource_status(members) == "finished"
+            and not resource_origin(members).follows
+        )
+    is_given = members.get("resourceType") in GIVEN and resource_status(members) == "completed"
     return is_given and not is_empty(members)
 
 
@@ -145,7 +149,7 @@ def _orders(
     """Each medicine or whole infusion, with the codes or names of its products."""
     found = []
     for order in stored_infusions([members for _, members in given]):
-        names = [order_in(given[at][1]).product for at in order]
+        names = [medicine_order_in(given[at][1]).product for at in order]
         codes = {node.medicines.code_of(each) or each.casefold() for each in names}
         found.append((codes, [given[at] for at in order]))
     return found
@@ -184,13 +188,15 @@ def _compared(node: VisitsContext, kept: _Saving, copy: _Saving) -> Doubled | No
     return Doubled(record=copy.first, day=copy.day, medicines=medicines, visits=visits)
 
 
-def doubled_rows(node: VisitsContext, opened: OpenedChart, since_day: int) -> Iterator[Row]:
+def doubled_rows(node: VisitsContext, opened: OpenedChart, since_day: int) -> Iterator[DayListRow]:
     """One patient's questions for *Today*, which name no restricted medicine."""
     for each in doubled_in(node, opened):
         names = [_pair_text(opened, *pair) for pair in each.medicines]
         names += [say("Consultation fee")] if each.visits else []
         if (day := day_number_of(each.day) or 0) >= since_day:
-            yield Row(on=DayList.TWICE, record=each.record, day=day, text=join_parts("; ", names))
+            yield DayListRow(
+                on=DayList.TWICE, record=each.record, day=day, text=join_parts("; ", names)
+            )
 
 
 def _pair_text(
@@ -198,7 +204,7 @@ def _pair_text(
 ) -> str:
     if not opened.unrestricted.issuperset(record for record, _ in (*kept, *copy)):
         return say("Medicine")
-    first, second = order_in(kept[0][1]), order_in(copy[0][1])
+    first, second = medicine_order_in(kept[0][1]), medicine_order_in(copy[0][1])
     name = say_as("medicine", first.product)
     if first.amount == second.amount:
         return name
@@ -255,7 +261,7 @@ class DoubledEntries:
                         "first"
                     )
                 )
-            origin = replace(origin_in(members), event="", follows=origin_event_in(kept))
+            origin = replace(resource_origin(members), event="", follows=origin_event_in(kept))
             raw = with_origin(as_joined(items[copy].resource or b""), origin)
             written.add(raw, instead=copy, reason=TWICE)
         await self._add_answer(written, patient, record, "once")

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.medical.record.origins import (
     EntryOrigin,
-    first_record,
-    is_dose,
+    is_dose_under_order,
     origin_event_in,
-    origin_in,
+    original_order_id,
+    resource_origin,
     with_origin,
 )
 from p2pmed.medical.supply.medicines import unanswered
@@ -23,21 +23,27 @@ if TYPE_CHECKING:
 
 def doses_under(opened: OpenedChart, parts: Iterable[TimelineItem]) -> list[TimelineItem]:
     """The standing doses, in other events, of the orders among a visit's ``parts``."""
-    own = {each.id: first_record(each.id, opened.said.members[each.id]) for each in parts}
-    found = {at for at, e in opened.records if is_dose(e) and origin_in(e).order in own.values()}
+    own = {each.id: original_order_id(each.id, opened.said.members[each.id]) for each in parts}
+    found = {
+        at
+        for at, e in opened.records
+        if is_dose_under_order(e) and resource_origin(e).order in own.values()
+    }
     return [each for each in opened.items if each.id in found and each.id not in own]
 
 
 def origins_among(opened: OpenedChart, moved: Sequence[TimelineItem]) -> dict[bytes, EntryOrigin]:
     """Map records that move together to the origins by which they refer to each other."""
     members = {each.id: opened.said.members[each.id] for each in moved}
-    names = {first_record(*each): each[0] for each in members.items()}
+    names = {original_order_id(*each): each[0] for each in members.items()}
     found = {
-        e.id: EntryOrigin(follows=origin_in(members[e.id]).follows)
+        e.id: EntryOrigin(follows=resource_origin(members[e.id]).follows)
         for e in moved
         if e.kind == "Encounter"
     }
-    orders = {at: order for at, e in members.items() if (order := origin_in(e).order) in names}
+    orders = {
+        at: order for at, e in members.items() if (order := resource_origin(e).order) in names
+    }
     for name, at in names.items():
         # A copy's id is unknown until it is written, so it keeps the name that others use.
         if at in orders or name in orders.values():
@@ -60,8 +66,8 @@ class MovedDoses:
 
     def origin_of(self, order: TimelineItem) -> EntryOrigin:
         """A copy's id is unknown until it is written, so it keeps the name that its doses use."""
-        name = first_record(order.id, self._members.get(order.id, {}))
-        is_named = any(origin_in(self._members[each.id]).order == name for each in self.doses)
+        name = original_order_id(order.id, self._members.get(order.id, {}))
+        is_named = any(resource_origin(self._members[each.id]).order == name for each in self.doses)
         return EntryOrigin(corrects=name if is_named else b"")
 
     def withdrawn(self) -> list[TimelineItem]:
@@ -70,7 +76,8 @@ class MovedDoses:
         for items in self._events.values():
             rest = [each for each in items if each not in self.doses]
             if all(
-                e.kind == "DetectedIssue" or origin_in(self._members[e.id]).follows for e in rest
+                e.kind == "DetectedIssue" or resource_origin(self._members[e.id]).follows
+                for e in rest
             ):
                 found += rest
         return found
@@ -86,7 +93,7 @@ class MovedDoses:
 
     def _copy(self, item: TimelineItem, visit: str) -> bytes:
         members = self._members[item.id]
-        origin = origin_in(members)
+        origin = resource_origin(members)
         if item.kind != "Encounter":
             return with_origin(encode_json(unanswered(members)), EntryOrigin(order=origin.order))
         # The rest of a consultation stays, so its copy is only a later treatment.

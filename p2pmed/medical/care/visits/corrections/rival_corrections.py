@@ -13,7 +13,7 @@ from p2pmed.functions.views import OpenedRecord
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.record.attendance import is_joined
-from p2pmed.medical.record.records import first_version, record_row
+from p2pmed.medical.record.records import first_record_version, record_row
 
 WATCHED_DAYS: Final = 31
 """So long after it was written, a version is checked for a withdrawal on another device."""
@@ -38,5 +38,5 @@ def view_rows(record: OpenedRecord, day: int) -> Iterator[tuple[object, ...]]:
 
 def is_withdrawn_apart(state: Readable, record: bytes) -> bool:
     """Whether a visit was corrected on one device while another device withdrew it."""
-    first = first_version(state, record)
+    first = first_record_version(state, record)
     return first != record and bool((row := record_row(state, first)) and row.retracted)

@@ -15,8 +15,8 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.concurrent_writes import first_missing
 from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.record.links import links_of
-from p2pmed.medical.record.records import first_version
-from p2pmed.mesh.colleagues import JOINED
+from p2pmed.medical.record.records import first_record_version
+from p2pmed.mesh.colleagues import JOINED_FACILITY_TABLE
 from p2pmed.mesh.membership import is_revoked
 
 if TYPE_CHECKING:
@@ -86,11 +86,13 @@ def _timed(
 ) -> Iterator[TimedRecord]:
     state, has_notes = node.state(), shares_rows(node.desk)
     for record in dict.fromkeys(records):
-        if entry := node.find(record if as_named else first_version(state, record)):
+        if entry := node.find(record if as_named else first_record_version(state, record)):
             wall, author = entry.envelope.wall, entry.author
             came = wall if author == node.key else node.arrivals.came_ms(entry)
             knew = node.arrivals.received_before_ms(entry) if came - wall > LATE_MS else came
-            joined = min((row.hlc for _, row in JOINED.scan(state, author)), default=0)
+            joined = min(
+                (row.hlc for _, row in JOINED_FACILITY_TABLE.scan(state, author)), default=0
+            )
             links = (node.find(each.id) for each in links_of(state, entry.envelope.subject))
             linked = max((each.envelope.hlc for each in links if each), default=0)
             is_told = has_notes and not is_revoked(state, author)

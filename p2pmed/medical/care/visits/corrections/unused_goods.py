@@ -14,8 +14,8 @@ from p2pmed.medical.care.visits.orders.course_doses import Progress, ended_early
 from p2pmed.medical.care.visits.orders.stored_orders import StoredOrder
 from p2pmed.medical.care.visits.sheet import VisitSheet, own_visits
 from p2pmed.medical.care.visits.stored_visit import read_visit
-from p2pmed.medical.patient.chart import Chart, EndReason, origins_of
-from p2pmed.medical.supply.medicines import MedicationOrder, order_in
+from p2pmed.medical.patient.chart import Chart, EndReason, chart_origins
+from p2pmed.medical.supply.medicines import MedicationOrder, medicine_order_in
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
@@ -40,7 +40,10 @@ def unused_goods(
     """The unused goods of this facility's courses that a visit has stopped, or an allergy."""
     for course in ended_early(chart, sheet.day):
         [item] = course.parts
-        stored, event = order_in(item.resource), origins_of(opened).event.get(item.record, b"")
+        stored, event = (
+            medicine_order_in(item.resource),
+            chart_origins(opened).event.get(item.record, b""),
+        )
         used = _used(course)
         if used is None or used >= (quantity := stored.quantity or 0) or stored.gtin:
             continue

@@ -52,28 +52,28 @@ from p2pmed.medical.care.visits.visit_draft import (
     tested_products,
 )
 from p2pmed.medical.care.visits.withheld_findings import VisitRecords
-from p2pmed.medical.catalogue.lookup import words_of
-from p2pmed.medical.catalogue.medicines import codes_of
-from p2pmed.medical.catalogue.rows import SUBSTANCE
+from p2pmed.medical.catalogue.lookup import concept_wording
+from p2pmed.medical.catalogue.medicines import codes_of_system
+from p2pmed.medical.catalogue.rows import SUBSTANCE_SYSTEM
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.common_elements import status_of
-from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.common_elements import resource_status
+from p2pmed.medical.fhir.display.codes import concept_codes
 from p2pmed.medical.fhir.display.parts import json_objects, member_text, text_or_empty
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.chart import (
-    MEDICINE,
+    MEDICATION_FIELD,
     SourceRecord,
+    chart_origins,
     names_illness,
     not_among,
-    origins_of,
     passed_in,
     tested_in,
 )
 from p2pmed.medical.record.attendance import attendance_in
-from p2pmed.medical.record.origins import EntryOrigin, first_record, origin_in
+from p2pmed.medical.record.origins import EntryOrigin, original_order_id, resource_origin
 from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retractions import retraction
-from p2pmed.medical.supply.drugs import read_code
+from p2pmed.medical.supply.drugs import parse_scanned_pack
 from p2pmed.medical.supply.medicines import (
     LOT,
     CheckedMedicine,
@@ -82,7 +82,7 @@ from p2pmed.medical.supply.medicines import (
     booking_of,
     dispense_json,
     is_dispense_done,
-    order_in,
+    medicine_order_in,
     planned,
     read_orders,
     was_given,
@@ -97,7 +97,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
     from p2pmed.medical.context import Records
     from p2pmed.medical.patient.chart import OpenedChart
-    from p2pmed.medical.supply.medicines.lots.stock_deductions import Taken
+    from p2pmed.medical.supply.medicines.lots.stock_deductions import StockDeductions
 
 DRAFTED: Final = (
     *("measurements", "complaints", "diagnoses", "tests", "procedures", "note", "takes"),
@@ -129,7 +129,9 @@ def _follower(gone: Sequence[SourceRecord], reason: str) -> Callable[[bytes], di
         if subject is None or (before := earlier.pop(subject, None)) is None:
             return {}
         if is_dispense_done(before[1]):  # its stock returns with its retraction
-            origin = EntryOrigin(order=origin_in(before[1]).order, corrects=first_record(*before))
+            origin = EntryOrigin(
+                order=resource_origin(before[1]).order, corrects=original_order_id(*before)
+            )
             return {"about": before[0], "origin": origin}
         return {"instead": before[0], "reason": reason, "origin": _first_diagnosis(before[1])}
 
@@ -138,7 +140,7 @@ def _follower(gone: Sequence[SourceRecord], reason: str) -> Callable[[bytes], di
 
 def _first_diagnosis(members: Mapping[str, Any]) -> EntryOrigin:
     """What a referred patient's diagnosis continues; once the referral ends, nobody can look."""
-    was = origin_in(members)
+    was = resource_origin(members)
     return EntryOrigin(
         first_diagnosed=was.first_diagnosed,
         first_diagnosis=was.first_diagnosis,
@@ -149,17 +151,26 @@ def _first_diagnosis(members: Mapping[str, Any]) -> EntryOrigin:
 def _is_same_medicine(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
     """Whether two records have the same substances, or else the same name."""
     own, its = (
-        codes_of(e.get(MEDICINE), SUBSTANCE) or words_of(e.get(MEDICINE)) for e in (one, other)
+        codes_of_system(e.get(MEDICATION_FIELD), SUBSTANCE_SYSTEM)
+        or concept_wording(e.get(MEDICATION_FIELD))
+        for e in (one, other)
     )
     return own == its
 
 
 def _subject(members: Mapping[str, Any]) -> Hashable:
     """What a part of a visit is about; ``None`` for a flag or a warning."""
-    kind, concept = members.get("resourceType"), members.get("code") or members.get(MEDICINE)
+    kind, concept = (
+        members.get("resourceType"),
+        members.get("code") or members.get(MEDICATION_FIELD),
+    )
     if kind in ("Flag", "DetectedIssue"):
         return None
-    return kind, status_of(members) == "stopped", (*codes_in(concept),) or words_of(concept)
+    return (
+        kind,
+        resource_status(members) == "stopped",
+        (*concept_codes(concept),) or concept_wording(concept),
+    )
 
 
 class VisitCorrection:
@@ -177,7 +188,9 @@ class VisitCorrection:
         self._gone = [e for e in stored.orders if not any(e is kept for kept in self._kept)]
         ended = {*visit.stopped, *(e.replaces for o in visit.orders for e in (o, *o.additives))}
         stops = stored.parts["stopped"]
-        self._stops = [each for each in stops if words_of(each[1].get(MEDICINE)) in ended]
+        self._stops = [
+            each for each in stops if concept_wording(each[1].get(MEDICATION_FIELD)) in ended
+        ]
         self._draft: VisitDraft
         self._before: VisitDraft
 
@@ -220,7 +233,7 @@ class VisitCorrection:
 
         An order and its successor are one treatment, so they are not checked against each other.
         """
-        members, follows = opened.said.members, origins_of(self._stored.opened).order
+        members, follows = opened.said.members, chart_origins(self._stored.opened).order
         left_out = {record for each in self._gone for record, _ in each.given}
         left_out |= {each.prescription for each in self._gone}
         for record in (each.id for each in opened.items if each.id in follows):  # oldest first
@@ -277,12 +290,12 @@ class VisitCorrection:
         ]
 
     def _pack(self, code: str) -> tuple[str, str]:
-        pack = read_code(self._node.desk, code, needed=("serial",))
+        pack = parse_scanned_pack(self._node.desk, code, needed=("serial",))
         return pack.gtin, pack.serial
 
     def _changes(self) -> ClinicVisit:
         """The value without the orders and stops that are stored already."""
-        done = {words_of(members.get(MEDICINE)) for _, members in self._stops}
+        done = {concept_wording(members.get(MEDICATION_FIELD)) for _, members in self._stops}
         pairs = zip(self._visit.orders, self._matched, strict=True)
         new = [order for order, stored in pairs if stored is None]
         ends = (e.replaces for e in self._visit.orders if e not in new and not e.at_pharmacy)
@@ -300,7 +313,7 @@ class VisitCorrection:
             names |= fhir.PRESSURES if names & fhir.PRESSURES else set()
             new = [each for each in readings if each.name in names]
             now, was = ({_value(replace(e, meal=None)) for e in some} for some in (new, held))
-            if now == was and status_of(members) != "preliminary":
+            if now == was and resource_status(members) != "preliminary":
                 readings = [replace(e, question=None) if e in new else e for e in readings]
         return readings
 
@@ -320,16 +333,18 @@ class VisitCorrection:
                 record,
             )
         for record, members in parts["procedures"]:
-            yield fhir.procedure(about, words_of(members.get("code"))), record
+            yield fhir.procedure(about, concept_wording(members.get("code"))), record
         for record, members in parts["takes"]:
-            yield fhir.taken(about, words_of(members.get(MEDICINE))), record
+            yield fhir.taken(about, concept_wording(members.get(MEDICATION_FIELD))), record
         for record, members in parts["note"]:
             yield fhir.note(about, text_or_empty(members.get("summary")).strip()), record
         for record, members in parts["measurements"]:
             held = {*map(_value, fhir.readings_of(members))}
             for names, raw in self._draft.numbers:
                 is_same = held == {_value(e) for e in self._draft.readings if e.name in names}
-                if is_same and status_of(parse_json(raw, "record")) == status_of(members):
+                if is_same and resource_status(parse_json(raw, "record")) == resource_status(
+                    members
+                ):
                     yield raw, record
         yield from self._same_next_date()
 
@@ -381,10 +396,10 @@ class VisitCorrection:
         records = {record for _, record in same} | {record for record, _ in staying}
         return records | self._untouched, {raw for raw, _ in same}
 
-    def _returned(self) -> Taken:
+    def _returned(self) -> StockDeductions:
         return self._taken([members for each in self._gone for _, members in each.given])
 
-    def _taken(self, supplies: Sequence[Mapping[str, Any]]) -> Taken:
+    def _taken(self, supplies: Sequence[Mapping[str, Any]]) -> StockDeductions:
         numbers = {*map(booking_of, supplies)}
         since = (date.fromisoformat(self._stored.at[:10]) - DAY_ZERO).days
         return self._node.medicines.loose.taken_under(numbers - {b""}, since)
@@ -628,7 +643,7 @@ class VisitCorrection:
         What is known since, such as the allergy that stopped it, did not speak against it then.
         """
         for _, members in (part for each in self._gone for part in each.given):
-            was, now = order_in(members), ordered.order
+            was, now = medicine_order_in(members), ordered.order
             is_same = (was.name, was.order.directions()) == (ordered.text, now.directions())
             if is_same and now.amount <= (was.quantity or 0):
                 notes = (member_text(each, "text") for each in json_objects(members.get("note")))
@@ -654,7 +669,11 @@ class VisitCorrection:
     async def _against_kept(self) -> list[str]:
         """What the corrected facts newly say against the orders that stay, as a weight may."""
         kept = (each.order for each in self._kept if not each.to_sign)
-        herbs = (order_in(e).product for _, e in self._stored.parts[OTHER] if is_dispense_done(e))
+        herbs = (
+            medicine_order_in(e).product
+            for _, e in self._stored.parts[OTHER]
+            if is_dispense_done(e)
+        )
         given = (*kept, *(MedicationOrder(medicine=each) for each in herbs))
         # As if prescribed: they have left the stock already.
         orders = (replace(each, at_pharmacy=True, is_dose=False) for each in given)
@@ -723,7 +742,7 @@ async def _patient_before(
     about = replace(now.about, visit=answer.encounter, at=stored.at if is_same else now.about.at)
     start = stored.arrived if is_same else ""
     encounter = stored.opened.said.members[answer.record]
-    origin = replace(origin_in(encounter), event="")
+    origin = replace(resource_origin(encounter), event="")
     now = replace(now, origin=origin, attendance=attendance_in(encounter))
     return replace(now, about=about, arrived=answer.record, start=start, came_for=())
 

@@ -32,39 +32,39 @@ from p2pmed.medical.care.visits.orders.course_doses import courses_of
 from p2pmed.medical.care.visits.orders.signed_orders import is_signed_for
 from p2pmed.medical.care.visits.patient_context import patient_context_of
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.fhir.common_elements import own_codes
+from p2pmed.medical.fhir.common_elements import resource_codes
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import (
-    GONE,
-    MEDICINE,
+    MEDICATION_FIELD,
+    WITHDRAWN_MARKS,
     OpenedChart,
+    chart_origins,
     is_prescribed_at,
-    moment_of,
     orders_of,
-    origins_of,
+    resource_moment_ms,
 )
 from p2pmed.medical.patient.importing import restricting_after
 from p2pmed.medical.patient.timelines import TimelineItem
 from p2pmed.medical.record.access.record_batch import RecordBatch, must_be_short
 from p2pmed.medical.record.access.refiled_categories import as_refiled
-from p2pmed.medical.record.access.returned_records import SENT_BACK
+from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
 from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.record.operations import PLANNED
 from p2pmed.medical.record.origins import (
-    VISIT_ID,
+    VISIT_ID_PATTERN,
     EntryOrigin,
-    first_record,
-    is_dose,
+    is_dose_under_order,
     origin_event_in,
-    origin_in,
+    original_order_id,
+    resource_origin,
     with_origin,
 )
 from p2pmed.medical.record.public_reasons import CareReason
-from p2pmed.medical.record.unlinkable_notes import NOTE
+from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.medical.supply.medicines import unanswered
 from p2pmed.medical.supply.medicines.dispense_reversal import returning
 from p2pmed.sentences import say
@@ -76,7 +76,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
     from p2pmed.medical.context import Records
 
-WRITTEN: Final = frozenset({"record.add", "record.amend", SENT_BACK, PLANNED})
+WRITTEN: Final = frozenset({"record.add", "record.amend", RESULT_RETURN_TYPE, PLANNED})
 MOVED: Final = "wrong-patient"
 REQUEST: Final = "MedicationRequest"
 FORMULA: Final = "CarePlan"
@@ -207,7 +207,7 @@ class WholeVisits:
         wrong, old = whole.visit.patient, _visit_named(opened, whole.visit.id)
         if patient in (wrong, *node.linking.person(wrong)):
             raise Conflict("the visit is in this patient's record already")
-        if not VISIT_ID.fullmatch(old):
+        if not VISIT_ID_PATTERN.fullmatch(old):
             hint = "withdraw it, and add it to the right record"
             raise Invalid("only a visit that was recorded here can be moved", hint=hint)
         later = self._treatments_after(opened, old)
@@ -263,7 +263,7 @@ class WholeVisits:
             return b"", "", {}
         visit = opened.said.members[item.id]
         with reads_to("select"):
-            now = await patient_context_of(self._node, patient, moment_of(visit))
+            now = await patient_context_of(self._node, patient, resource_moment_ms(visit))
         period = visit.get("period", {})
         seen = period.get("end") or period.get("start", "")
         # If she came after that visit, she waits for another.
@@ -276,7 +276,11 @@ class WholeVisits:
         members, found = opened.said.members, dict[str, Whole]()
         for each in filter(partial(self.is_own, opened), events_after(opened, visit)):
             later = self.whole(opened, each)
-            doses = {is_dose(members[e.id]) for e in later.going if MEDICINE in members[e.id]}
+            doses = {
+                is_dose_under_order(members[e.id])
+                for e in later.going
+                if MEDICATION_FIELD in members[e.id]
+            }
             if doses != {True}:
                 found[_visit_named(opened, each.id)] = later
         return found
@@ -300,16 +304,21 @@ class WholeVisits:
         """
         members, visit = opened.said.members, whole.visit.id
         found = {each.id: doses.origin_of(each) for each in (*whole.parts, whole.visit)}
-        if not (given := [each.id for each in whole.parts if is_dose(members[each.id])]):
+        if not (
+            given := [each.id for each in whole.parts if is_dose_under_order(members[each.id])]
+        ):
             return found
         day, charts = date.fromisoformat(occurred_day(members[visit])), self._node.charts
         with reads_to("select"):
             courses = courses_of(await charts._build(await charts._open(patient), day=day))
-        hers = {e.name: first_record(e.record, e.resource) for c in courses[::-1] for e in c.parts}
-        found |= {
-            e: EntryOrigin(order=hers.get(concept_text(members[e][MEDICINE]), b"")) for e in given
+        hers = {
+            e.name: original_order_id(e.record, e.resource) for c in courses[::-1] for e in c.parts
         }
-        if origin_in(members[visit]).follows:  # it has no fee there either
+        found |= {
+            e: EntryOrigin(order=hers.get(concept_text(members[e][MEDICATION_FIELD]), b""))
+            for e in given
+        }
+        if resource_origin(members[visit]).follows:  # it has no fee there either
             found[visit] = EntryOrigin(follows=origin_event_in(members[visit]))
         return found
 
@@ -337,21 +346,23 @@ class WholeVisits:
         """
         if visit.kind != "Encounter":
             return Whole(visit=visit, parts=(), stays=())
-        current = [e for e in opened.items if e.id in opened.said and GONE.isdisjoint(e.marks)]
+        current = [
+            e for e in opened.items if e.id in opened.said and WITHDRAWN_MARKS.isdisjoint(e.marks)
+        ]
         name = _visit_named(opened, visit.id)
         before = {each.id: each.replaces for each in opened.items}
-        first, stands = [*_versions(before, visit.id)][-1], GONE.isdisjoint(visit.marks)
+        first, stands = [*_versions(before, visit.id)][-1], WITHDRAWN_MARKS.isdisjoint(visit.marks)
         twins = [
             each
             for each in current
             if stands and each.replaces and each.id != visit.id and _is_visit(opened, each)
             if [*_versions(before, each.id)][-1] == first
         ]
-        origins = origins_of(opened)
+        origins = chart_origins(opened)
         parts = [
             each
             for each in current
-            if VISIT_ID.fullmatch(name) and each.kind != "Encounter"
+            if VISIT_ID_PATTERN.fullmatch(name) and each.kind != "Encounter"
             if each.patient == visit.patient
             if (versions := list(_versions(before, each.id)))
             if _visit_named(opened, origins.event.get(versions[-1], b"")) == name
@@ -392,9 +403,11 @@ class WholeVisits:
 
     def left_to_do(self, opened: OpenedChart, whole: Whole, reason: str) -> list[str]:
         """List the manual follow-up tasks for the medicines of a visit that is withdrawn."""
-        names = (concept_text(opened.said.members[e.id].get(MEDICINE)) for e in whole.dispensed)
+        names = (
+            concept_text(opened.said.members[e.id].get(MEDICATION_FIELD)) for e in whole.dispensed
+        )
         found = [*map(dispensed_already, names)]
-        if not VISIT_ID.fullmatch(name := _visit_named(opened, whole.visit.id)):
+        if not VISIT_ID_PATTERN.fullmatch(name := _visit_named(opened, whole.visit.id)):
             return found
         plans = (e for e in opened.items if e.kind == FORMULA and not e.superseded)
         found += (
@@ -425,7 +438,7 @@ class WholeVisits:
     def _is_note_of(self, item: TimelineItem, prescriptions: Container[bytes]) -> bool:
         """Whether it is the stop of a medicine that one of ``prescriptions`` replaced."""
         entry = self._node.find(item.id)
-        refs = entry.envelope.refs if entry and entry.kind == NOTE else ()
+        refs = entry.envelope.refs if entry and entry.kind == RECORD_NOTE_TYPE else ()
         return any(each in prescriptions for each in refs)
 
     def _prescribed(
@@ -469,13 +482,15 @@ class WholeVisits:
         """Whether a prescription ends with a visit; not one that a colleague issued separately."""
         entries = filter(None, (self._node.find(each.id) for each in (issued, visit)))
         writers = {(each.author, each.envelope.actor) for each in entries}
-        is_separate = bool(origin_in(opened.said.members[issued.id]).follows)
+        is_separate = bool(resource_origin(opened.said.members[issued.id]).follows)
         return is_named and not (is_separate and len(writers) > 1)
 
     def is_own(self, opened: OpenedChart, item: TimelineItem) -> bool:
         """Whether a record is current, and all its versions were written at this facility."""
         before = {each.id: each.replaces for each in opened.items}
-        return GONE.isdisjoint(item.marks) and self._all_ours(list(_versions(before, item.id)))
+        return WITHDRAWN_MARKS.isdisjoint(item.marks) and self._all_ours(
+            list(_versions(before, item.id))
+        )
 
     def _all_ours(self, versions: Sequence[bytes]) -> bool:
         entries = map(self._node.find, versions)
@@ -505,13 +520,13 @@ class WholeVisits:
         """
         visit = as_refiled(self._node, visit)
         for item in (e for e in opened.items if e.id in opened.said and _is_visit(opened, e)):
-            is_it = GONE.isdisjoint(item.marks) and any(
+            is_it = WITHDRAWN_MARKS.isdisjoint(item.marks) and any(
                 each.id == visit for each in saved_versions(opened, item)
             )
             if (
                 is_it
                 and self.is_own(opened, item)
-                and VISIT_ID.fullmatch(_visit_named(opened, item.id))
+                and VISIT_ID_PATTERN.fullmatch(_visit_named(opened, item.id))
             ):
                 if must_be_it and item.id != visit:
                     raise Conflict("this visit was corrected in the meantime", hint="open it again")
@@ -543,7 +558,9 @@ class WholeVisits:
 
 def _last_visit_before(opened: OpenedChart, end_ms: int) -> int:
     """When the last standing visit before a moment was recorded; 0 if there is none."""
-    current = (e for e in opened.items if e.id in opened.said and GONE.isdisjoint(e.marks))
+    current = (
+        e for e in opened.items if e.id in opened.said and WITHDRAWN_MARKS.isdisjoint(e.marks)
+    )
     times = (each.recorded_ms for each in current if _is_visit(opened, each))
     return max((each for each in times if each < end_ms), default=0)
 
@@ -555,7 +572,7 @@ def _near(
     dispensed: Sequence[TimelineItem],
 ) -> tuple[TimelineItem, ...]:
     """Of ``stays``, what may be of an event. The day's other entries are no later treatment's."""
-    if not origin_in(opened.said.members[visit.id]).follows:
+    if not resource_origin(opened.said.members[visit.id]).follows:
         return tuple(stays)
     name = _visit_named(opened, visit.id)
     return tuple(e for e in stays if e in dispensed or _visit_named(opened, e.id) == name)
@@ -563,17 +580,23 @@ def _near(
 
 def events_after(opened: OpenedChart, visit: str) -> list[TimelineItem]:
     """The standing Encounters of the later treatments that follow the visit with this id."""
-    later = {at for at, e in opened.records if origin_in(e).follows == visit != origin_event_in(e)}
+    later = {
+        at for at, e in opened.records if resource_origin(e).follows == visit != origin_event_in(e)
+    }
     return [each for each in opened.items if each.id in later and each.kind == "Encounter"]
 
 
 def _later_treatments(opened: OpenedChart, visit: str, whole: Whole) -> Iterator[str]:
     """Name the medicines and doses that followed a visit, and stay when it goes."""
-    later = {origin_event_in(e) for _, e in opened.records if origin_in(e).follows == visit} - {
+    later = {
+        origin_event_in(e) for _, e in opened.records if resource_origin(e).follows == visit
+    } - {
         "",
         visit,
     }
-    found = {at for at, e in opened.records if MEDICINE in e and origin_event_in(e) in later}
+    found = {
+        at for at, e in opened.records if MEDICATION_FIELD in e and origin_event_in(e) in later
+    }
     own = (each for each in opened.items if _visit_named(opened, each.id) == visit)
     found |= {each.id for each in doses_under(opened, own)}
     found -= {each.id for each in whole.going}
@@ -660,7 +683,7 @@ def _is_visit(opened: OpenedChart, item: TimelineItem) -> bool:
 
 
 def _knows_no_allergy(opened: OpenedChart, item: TimelineItem) -> bool:
-    return item.kind == ALLERGY and NONE_KNOWN in own_codes(opened.said.members[item.id])
+    return item.kind == ALLERGY and NONE_KNOWN in resource_codes(opened.said.members[item.id])
 
 
 def _for_another(item: TimelineItem, origin: EntryOrigin) -> bytes:

@@ -1,6 +1,6 @@
 """The view behind the day's lists: what each record says of visits, plans and calls.
 
-``day_fact`` has each ``Fact``. Its summary has the days on which a patient may be on a list, so
+``day_fact`` has each ``DayFact``. Its summary has the days on which a patient may be on a list, so
 that a day reads the facts of a few patients, however many there are.
 """
 
@@ -26,8 +26,8 @@ from p2pmed.medical.care.visits.corrections import clashes, rival_corrections
 from p2pmed.medical.care.visits.day_lists import barred_refills, due_doses, overdue_births
 from p2pmed.medical.care.visits.day_lists.facts import (
     DATED,
-    Fact,
-    FactKind,
+    DayFact,
+    DayFactKind,
     facts_of,
     has_facts,
     kept,
@@ -35,7 +35,7 @@ from p2pmed.medical.care.visits.day_lists.facts import (
 from p2pmed.medical.care.visits.day_lists.lists import (
     LONG_DAYS,
     DayList,
-    Row,
+    DayListRow,
     awaited_day,
     expected_for,
     expected_row,
@@ -54,7 +54,7 @@ from p2pmed.medical.patient.chart import OVERDUE_WEEKS
 from p2pmed.medical.record.access.refiled_categories import finished_ms, written_ms
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.origins import VISIT_ID
+from p2pmed.medical.record.origins import VISIT_ID_PATTERN
 from p2pmed.mesh.membership import member
 from p2pmed.values import Redacted
 
@@ -68,10 +68,15 @@ AT_ONCE: Final = 8
 """Patients worked out before other tasks get their turn."""
 PATIENCE_S: Final = 2.0
 _OF_PERSON: Final = frozenset(
-    {FactKind.MEASURED, FactKind.VISIT, FactKind.PLANNED, FactKind.PREGNANCY_ENDED}
+    {
+        DayFactKind.MEASURED,
+        DayFactKind.VISIT,
+        DayFactKind.PLANNED,
+        DayFactKind.PREGNANCY_ENDED,
+    }
 )
 """A check-in and its danger signs stay with their registration, whose visit ends them."""
-_FACT: Final = msgspec.msgpack.Decoder(Fact)
+_FACT: Final = msgspec.msgpack.Decoder(DayFact)
 
 
 class RecordedVisit(Redacted):
@@ -100,10 +105,10 @@ def _facts(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
             mine=record.ours or record.taken_over,
         ):
             yield "day_fact", msgspec.msgpack.encode(fact, order="deterministic")
-            if fact.what is FactKind.VISIT and record.ours:
+            if fact.what is DayFactKind.VISIT and record.ours:
                 name = text_or_empty(parse_json(record.raw, "record").get("id"))
                 yield "day_visit", fact.day, name
-                if VISIT_ID.fullmatch(name):
+                if VISIT_ID_PATTERN.fullmatch(name):
                     yield from rival_corrections.view_rows(record, fact.day)
 
 
@@ -169,7 +174,7 @@ def recorded_visits(views: Views, *, since: int = 0, patient: bytes = b"") -> li
     return [RecordedVisit(*row) for row in views.query(DAYS, sql, (value,))]
 
 
-def _is_missed_plan(row: Row) -> bool:
+def _is_missed_plan(row: DayListRow) -> bool:
     return row.on is DayList.MISSED and not row.ran_out
 
 
@@ -180,7 +185,7 @@ class Agenda:
         self._node = node
         self.clashes = clashes.Clashes(node, DAYS)
         self._supplies = OtherSupplies(node)
-        self._rows: dict[bytes, tuple[tuple[bytes, int], tuple[Row, ...]]] = {}
+        self._rows: dict[bytes, tuple[tuple[bytes, int], tuple[DayListRow, ...]]] = {}
         """By patient: the version of the facts and the day, and the rows that follow from them."""
 
     def forget(self) -> None:
@@ -218,7 +223,7 @@ class Agenda:
                 return day
         return awaited_day([fact for each in names for fact in await self.of(each)], today)
 
-    async def of(self, patient: bytes) -> tuple[Fact, ...]:
+    async def of(self, patient: bytes) -> tuple[DayFact, ...]:
         """The facts of somebody who is here now: also of a stranger, and those that only a card, an
         emergency or a passphrase opens, which the view does not have.
         """
@@ -227,7 +232,7 @@ class Agenda:
             return self.facts([patient]).get(patient, ())
         with node.sessions.unattended():  # nobody asked to read these
             items = await node.timelines.held_items(patient, purpose=Purpose.UPKEEP)
-        facts = list[Fact]()
+        facts = list[DayFact]()
         for item in items:
             if item.resource and not (item.retracted or item.superseded or item.refusal):
                 reported = written_ms(node, item.id) or item.recorded_ms
@@ -239,25 +244,25 @@ class Agenda:
                 facts += await node.desk.by_size(len(item.resource), read, item.resource)
         return kept(facts, node.desk.days.this_day())
 
-    async def of_person(self, patient: bytes) -> tuple[Fact, ...]:
+    async def of_person(self, patient: bytes) -> tuple[DayFact, ...]:
         """Return a patient's facts, with measurements, visits and plans of linked registrations."""
-        facts, others = await self.of(patient), list[Fact]()
+        facts, others = await self.of(patient), list[DayFact]()
         for name in linked_pseudonyms(self._node.state(), patient):
             if name != patient:
                 with suppress(Denied, NotFound):
                     others += (each for each in await self.of(name) if each.what in _OF_PERSON)
         return kept([*facts, *others], self._node.desk.days.this_day()) if others else facts
 
-    def facts(self, patients: Iterable[bytes]) -> dict[bytes, tuple[Fact, ...]]:
+    def facts(self, patients: Iterable[bytes]) -> dict[bytes, tuple[DayFact, ...]]:
         """The facts of some patients, as far as they were read; none of those who have none."""
-        found: dict[bytes, list[Fact]] = {patient: [] for patient in patients}
+        found: dict[bytes, list[DayFact]] = {patient: [] for patient in patients}
         sql = "SELECT patient, fact FROM day_fact WHERE patient IN ({}) ORDER BY record, rowid"
         for patient, raw in rows_about(self._node.views, DAYS, sql, found):
             found[patient].append(_FACT.decode(raw))
         today = self._node.desk.days.this_day()
         return {patient: kept(facts, today) for patient, facts in found.items() if facts}
 
-    async def rows(self, today: int) -> dict[bytes, tuple[Row, ...]]:
+    async def rows(self, today: int) -> dict[bytes, tuple[DayListRow, ...]]:
         """Where patients stand today, by patient."""
         ran_out = []
         for number, (patient, version) in enumerate(self._listed(today), 1):
@@ -273,7 +278,9 @@ class Agenda:
             found[patient] = tuple(rows_of(kept([*facts, *supplied[patient]], today), today))
         return {patient: self._as_one_person(patient, e, today) for patient, e in found.items()}
 
-    def _as_one_person(self, patient: bytes, rows: tuple[Row, ...], today: int) -> tuple[Row, ...]:
+    def _as_one_person(
+        self, patient: bytes, rows: tuple[DayListRow, ...], today: int
+    ) -> tuple[DayListRow, ...]:
         """A visit or a new date under a linked registration ends an appointment too."""
         if not any(map(_is_missed_plan, rows)):
             return rows
@@ -289,16 +296,16 @@ class Agenda:
         sql = "SELECT DISTINCT patient, version FROM day_listed WHERE last >= ?1 AND first <= ?1"
         return sorted(self._node.views.query(DAYS, sql, (today,)))
 
-    def _rows_of(self, patient: bytes, version: bytes, today: int) -> tuple[Row, ...]:
+    def _rows_of(self, patient: bytes, version: bytes, today: int) -> tuple[DayListRow, ...]:
         held = self._rows.get(patient)
         if held is None or held[0] != (version, today):
             facts = self.facts([patient]).get(patient, ())
             held = self._rows[patient] = (version, today), tuple(rows_of(facts, today))
         return held[1]
 
-    async def overdue_births(self, today: int) -> dict[bytes, Row]:
+    async def overdue_births(self, today: int) -> dict[bytes, DayListRow]:
         """Build worklist rows for the women who are 41 or more weeks pregnant, by patient."""
-        node, found = self._node, dict[bytes, Row]()
+        node, found = self._node, dict[bytes, DayListRow]()
         span = overdue_births.last_periods(DAY_ZERO + timedelta(today))
         for patient, record in node.views.query(DAYS, overdue_births.CANDIDATES, span):
             with suppress(Denied, NotFound), reads_to("select"):
@@ -306,20 +313,24 @@ class Agenda:
                 if pregnancy.is_overdue and pregnancy.begun and pregnancy.due:
                     since = (pregnancy.begun - DAY_ZERO).days + 7 * OVERDUE_WEEKS
                     reported, day = node.desk.days.begins_ms(since), (pregnancy.due - DAY_ZERO).days
-                    due = Fact(
-                        what=FactKind.PLANNED, record=record, day=day, told=reported, urgent=True
+                    due = DayFact(
+                        what=DayFactKind.PLANNED,
+                        record=record,
+                        day=day,
+                        told=reported,
+                        urgent=True,
                     )
                     if row := overdue_birth(due, self.facts([patient]).get(patient, ()), today):
                         found[patient] = row
         return found
 
-    def changed_apart(self, today: int) -> list[tuple[bytes, Row]]:
+    def changed_apart(self, today: int) -> list[tuple[bytes, DayListRow]]:
         """List the recent visits that two devices edited concurrently, each with its patient."""
         node = self._node
         since = node.desk.days.begins_ms(today - rival_corrections.WATCHED_DAYS)
         found = node.views.query(DAYS, rival_corrections.CANDIDATES, (since,))
         return [
-            (patient, Row(on=DayList.APART, record=record, day=day))
+            (patient, DayListRow(on=DayList.APART, record=record, day=day))
             for patient, record, day, versions in found
             if versions > 1 or rival_corrections.is_withdrawn_apart(node.state(), record)
         ]
@@ -328,7 +339,7 @@ class Agenda:
         """List this clinic's latest diagnoses with the patients' ages, as indexed so far."""
         return self._node.views.query(DAYS, common_diagnoses.NEWEST)
 
-    async def still_expected(self, today: int) -> dict[bytes, Row]:
+    async def still_expected(self, today: int) -> dict[bytes, DayListRow]:
         """Who should come by today and is not overdue, or agreed to come. Call ``rows`` first."""
         found = {who: row for who, (_, rows) in self._rows.items() for row in rows if row.agreed}
         sql = "SELECT patient FROM day_plan WHERE day BETWEEN ? AND ? ORDER BY patient"
@@ -344,7 +355,7 @@ class Agenda:
         """Whether one of these danger signs puts a patient first, and not only next."""
         facts = await self.of(patient) if dangers else ()
         return any(
-            e.what is FactKind.DANGER and e.code == "first" and e.said in dangers for e in facts
+            e.what is DayFactKind.DANGER and e.code == "first" and e.said in dangers for e in facts
         )
 
     def in_queue(self, waiting: Iterable[Listed]) -> set[bytes]:
@@ -353,13 +364,13 @@ class Agenda:
         return {
             patient
             for patient, facts in self.facts(rows).items()
-            if any(e.what is FactKind.ARRIVED and e.record == rows[patient] for e in facts)
+            if any(e.what is DayFactKind.ARRIVED and e.record == rows[patient] for e in facts)
         }
 
     def is_seen(self, patient: bytes, flag: bytes) -> bool:
         """Whether ``flag`` is a danger sign whose visit is saved."""
         facts = self.facts([patient]).get(patient, ())
-        visits = {each.visit for each in facts if each.what is FactKind.VISIT and each.visit}
+        visits = {each.visit for each in facts if each.what is DayFactKind.VISIT and each.visit}
         return any(each.record == flag and each.visit in visits for each in facts)
 
     def expected(self, day: int) -> dict[bytes, str]:

@@ -12,7 +12,7 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.functions.views import OpenedRecord, View
-from p2pmed.medical.care.visits.day_lists.lists import Row
+from p2pmed.medical.care.visits.day_lists.lists import DayListRow
 from p2pmed.medical.care.visits.day_lists.patient_rows import rows_about
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.json import encode_json, parse_json
@@ -45,7 +45,9 @@ def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
             yield "day_barring", bearing is FactState.MAYBE, encode_json(kept)
 
 
-def _linked(node: VisitsContext, rows: Sequence[tuple[bytes, Row]]) -> dict[bytes, Sequence[bytes]]:
+def _linked(
+    node: VisitsContext, rows: Sequence[tuple[bytes, DayListRow]]
+) -> dict[bytes, Sequence[bytes]]:
     """By patient whose medicine has run out, all her registrations."""
     return {patient: node.linking.person(patient) for patient, row in rows if row.ran_out}
 
@@ -62,8 +64,8 @@ def _barring(
 
 
 def with_warnings(
-    node: VisitsContext, view: View, rows: Sequence[tuple[bytes, Row]]
-) -> list[tuple[bytes, Row]]:
+    node: VisitsContext, view: View, rows: Sequence[tuple[bytes, DayListRow]]
+) -> list[tuple[bytes, DayListRow]]:
     """Add a warning to each overdue-refill row whose medicine is contraindicated.
 
     The patient stays listed, because she may need another medicine.
@@ -74,7 +76,7 @@ def with_warnings(
     every = {*chain.from_iterable(names.values())}
     barring = _barring(node, view, every, with_uncoded=has_own_allergies(catalogue))
 
-    def is_barred(patient: bytes, row: Row) -> bool:
+    def is_barred(patient: bytes, row: DayListRow) -> bool:
         records = [each for name in names[patient] for each in barring[name]]
         chart = chart_of({}, records, clinic_today(node), catalogue=catalogue) if records else None
         return any(

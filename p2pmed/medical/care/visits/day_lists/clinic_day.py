@@ -27,7 +27,7 @@ from p2pmed.medical.care.visits.argument_types import COMING_DAY
 from p2pmed.medical.care.visits.day_lists.agenda import DAYS, Agenda
 from p2pmed.medical.care.visits.day_lists.barred_refills import with_warnings
 from p2pmed.medical.care.visits.day_lists.facts import kept
-from p2pmed.medical.care.visits.day_lists.lists import DayList, Row, order, rows_of
+from p2pmed.medical.care.visits.day_lists.lists import DayList, DayListRow, order, rows_of
 from p2pmed.medical.care.visits.day_lists.patient_rows import rows_about
 from p2pmed.medical.care.visits.privacy import IN_THE_RECORD, is_private
 from p2pmed.medical.care.visits.unfinished_forms import Unfinished
@@ -36,7 +36,7 @@ from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.search import PAGE, Cursor, Limit
-from p2pmed.medical.record.access.people import Life, entries_in
+from p2pmed.medical.record.access.people import Life, entries_of_histories
 from p2pmed.medical.record.access.recall_contacts import Contact, contacts
 from p2pmed.medical.record.access.role_limit import role_limit
 from p2pmed.medical.record.keys.keyring import Category
@@ -65,7 +65,7 @@ DECLINED: Final = say("The hospital has declined the referral")
 UNANSWERED: Final = say("The hospital has closed the referral without an answer")
 CLOSED: Final = say("The hospital has answered, and closed the referral")
 
-Listing = Sequence[tuple[bytes, Row]]
+Listing = Sequence[tuple[bytes, DayListRow]]
 
 
 class _Known(Redacted, kw_only=True):
@@ -201,9 +201,9 @@ class DayLists:
             patients=tuple(found), more=bool(page.cursor), cursor=page.cursor, closed=closed
         )
 
-    async def _by_list(self, today: int) -> dict[str, list[tuple[bytes, Row]]]:
+    async def _by_list(self, today: int) -> dict[str, list[tuple[bytes, DayListRow]]]:
         rows = [(who, e) for who, some in (await self.agenda.rows(today)).items() for e in some]
-        lists: dict[str, list[tuple[bytes, Row]]] = {each.value: [] for each in DayList}
+        lists: dict[str, list[tuple[bytes, DayListRow]]] = {each.value: [] for each in DayList}
         for patient, row in (*rows, *await self.agenda.clashes.unsettled()):
             if not self._came_as(patient, row, today):
                 lists[row.on].append((patient, row))
@@ -272,7 +272,7 @@ class DayLists:
             )
         )
 
-    def _came_as(self, patient: bytes, row: Row, today: int) -> bool:
+    def _came_as(self, patient: bytes, row: DayListRow, today: int) -> bool:
         """Whether somebody who is missed or waits was seen under another of her registrations."""
         if row.on not in (DayList.MISSED, DayList.WAITING, DayList.OPEN):
             return False
@@ -306,13 +306,13 @@ class DayLists:
         await self.announce(record for each in held.values() for record in each.records)
         found = {patient: each.person for patient, each in held.items()}
         if histories := node.people.lives(unread):
-            async with node.reader.reading(entries_in(histories)):
+            async with node.reader.reading(entries_of_histories(histories)):
                 for patient, history in histories.items():
                     if raw := await node.people.brief(history):
                         found[patient] = _person(patient, raw, day.isoformat())
                         self._people[patient] = unread[patient](person=found[patient])
             reader = node.reader.viewer()
-            self._shown |= {(reader, entry.id): None for entry in entries_in(histories)}
+            self._shown |= {(reader, entry.id): None for entry in entries_of_histories(histories)}
         return {patient: found[patient] for patient in wanted if patient in found}
 
     async def _rights_mark(self, day: date) -> object:
@@ -399,7 +399,7 @@ class DayLists:
                 sent.append((each.patient, _referral_row(each, day, reported, row.to)))
         return came, sent
 
-    def _ended(self, seen: Set[str]) -> Iterator[tuple[bytes, Row]]:
+    def _ended(self, seen: Set[str]) -> Iterator[tuple[bytes, DayListRow]]:
         """Referrals from here whose end somebody must see. An answer to a routine one says it."""
         node = self._node
         ours = facility_places(node.state(), place) if (place := own_place(node.desk)) else ()
@@ -409,7 +409,7 @@ class DayLists:
                 if each.row.urgency or (end.is_recent and not is_served):
                     yield each.patient, _ended_row(each, end, is_served=is_served)
 
-    def _cancelled(self) -> list[tuple[bytes, Row]]:
+    def _cancelled(self) -> list[tuple[bytes, DayListRow]]:
         """Referrals to this place whose end somebody must see, each with the day of its letter."""
         rows = []
         for each, end in self._node.referrals._senders_endings.unseen():
@@ -432,12 +432,12 @@ def _without_findings(line: Listed) -> Listed:
     )
 
 
-def _without_dead(rows: Listing, unseen: Sequence[Unseen]) -> list[tuple[bytes, Row]]:
+def _without_dead(rows: Listing, unseen: Sequence[Unseen]) -> list[tuple[bytes, DayListRow]]:
     dead = {each.patient for each in unseen if each.reports_death}
     return [(patient, row) for patient, row in rows if patient not in dead]
 
 
-def _result_row(unseen: Unseen, is_hidden: Callable[[str], bool]) -> Row:
+def _result_row(unseen: Unseen, is_hidden: Callable[[str], bool]) -> DayListRow:
     """A patient's unseen items, as others may read them on the screen."""
     headlines = tuple(
         each
@@ -445,7 +445,7 @@ def _result_row(unseen: Unseen, is_hidden: Callable[[str], bool]) -> Row:
         else replace(each, text=say(IN_THE_RECORD), is_complete=False)
         for each in unseen.headlines
     )
-    return Row(
+    return DayListRow(
         on=DayList.RESULT,
         record=headlines[0].id,
         day=(local_datetime(unseen.written_ms).date() - DAY_ZERO).days,
@@ -457,14 +457,14 @@ def _result_row(unseen: Unseen, is_hidden: Callable[[str], bool]) -> Row:
     )
 
 
-def _referral_row(referral: Referral, day: int, reported: int, text: str) -> Row:
+def _referral_row(referral: Referral, day: int, reported: int, text: str) -> DayListRow:
     level = ("", "next", "first")[referral.row.urgency]
-    return Row(
+    return DayListRow(
         on=DayList.WAITING, record=referral.id, day=day, told=reported, text=text, level=level
     )
 
 
-def _ended_row(referral: Referral, end: ReferralEnding, *, is_served: bool) -> Row:
+def _ended_row(referral: Referral, end: ReferralEnding, *, is_served: bool) -> DayListRow:
     text = DECLINED if end.is_declined else CLOSED if is_served else UNANSWERED
     row = _referral_row(
         referral, (local_datetime(end.at_ms).date() - DAY_ZERO).days, end.at_ms, text

@@ -18,13 +18,13 @@ from p2pmed.medical.care.inbox import TASKS, seen_record
 from p2pmed.medical.care.visits.measurements.units import Measurement
 from p2pmed.medical.care.visits.privacy import is_private
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
-from p2pmed.medical.catalogue import result_in, shipped_catalogue
+from p2pmed.medical.catalogue import lab_result_in, shipped_catalogue
 from p2pmed.medical.catalogue.medicines import ProductCode
-from p2pmed.medical.fhir.common_elements import own_codes, status_of, time_of
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.common_elements import resource_codes, resource_status, resource_time
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record import flag_texts
-from p2pmed.medical.fhir.display.record_status import is_of_another, stands_in_summary
+from p2pmed.medical.fhir.display.record_status import belongs_in_summary, is_about_other_person
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.stored_summary import death_of
 from p2pmed.medical.fhir.json import parse_json
@@ -33,7 +33,7 @@ from p2pmed.medical.fhir.observations import number_in, observations_in
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
 from p2pmed.medical.fhir.subject import names_own_patient
 from p2pmed.medical.patient.chart import (
-    MEDICINES,
+    MEDICATION_TYPES,
     appointments,
     is_impossible,
     measured_codes,
@@ -61,7 +61,7 @@ SIGN: Final = "danger-sign"
 LABORATORY: Final = "laboratory"
 
 
-class FactKind(IntEnum):
+class DayFactKind(IntEnum):
     """Kinds of facts."""
 
     ARRIVED = 1
@@ -83,30 +83,36 @@ class FactKind(IntEnum):
 
 
 KEPT: Final = {
-    FactKind.ARRIVED: 8,
-    FactKind.DANGER: 8,
-    FactKind.MEASURED: 8,  # two visits, each with several readings
-    FactKind.PLANNED: 32,  # a program may book a series
-    FactKind.CALLED: 8,
-    FactKind.SEEN: 32,
-    FactKind.ASKED: 8,
-    FactKind.SIGN: 16,
-    FactKind.SUPPLY: 12,
+    DayFactKind.ARRIVED: 8,
+    DayFactKind.DANGER: 8,
+    DayFactKind.MEASURED: 8,  # two visits, each with several readings
+    DayFactKind.PLANNED: 32,  # a program may book a series
+    DayFactKind.CALLED: 8,
+    DayFactKind.SEEN: 32,
+    DayFactKind.ASKED: 8,
+    DayFactKind.SIGN: 16,
+    DayFactKind.SUPPLY: 12,
 }
 """The newest of each kind and code; of the others two, in case one is taken back."""
 
 
 DATED: Final = frozenset(
-    {FactKind.VISIT, FactKind.MEASURED, FactKind.PERIOD, FactKind.PREGNANCY_ENDED, FactKind.SUPPLY}
+    {
+        DayFactKind.VISIT,
+        DayFactKind.MEASURED,
+        DayFactKind.PERIOD,
+        DayFactKind.PREGNANCY_ENDED,
+        DayFactKind.SUPPLY,
+    }
 )
 """Kinds of which the newest is what was last, and not what was written last: old records may come
 late."""
 
 
-class Fact(Redacted, kw_only=True):
+class DayFact(Redacted, kw_only=True):
     """One of them, with the record that says it."""
 
-    what: FactKind
+    what: DayFactKind
     record: bytes
     day: int
     """The day on which it was, by its author's calendar; of a plan, the day that is planned."""
@@ -167,7 +173,9 @@ def _packed(result: dict[str, Any]) -> dict[str, Any]:
     return result | {"text": str(text), "parts": packed(text)}
 
 
-def facts_of(raw: bytes, *, record: bytes, told: int, mine: bool, finished: int = 0) -> list[Fact]:
+def facts_of(
+    raw: bytes, *, record: bytes, told: int, mine: bool, finished: int = 0
+) -> list[DayFact]:
     """What the resource ``raw`` says, written at ``told`` by the transaction ``record``.
 
     A corrected visit keeps the time at which it was ``finished``, so it ends no later check-in.
@@ -177,16 +185,16 @@ def facts_of(raw: bytes, *, record: bytes, told: int, mine: bool, finished: int 
     except InvalidTransaction:  # taken in by the rules of another day
         return []
     kind = text_or_empty(members.get("resourceType"))
-    if not has_facts(kind) or status_of(members) in ("entered-in-error", "cancelled"):
+    if not has_facts(kind) or resource_status(members) in ("entered-in-error", "cancelled"):
         return []
     day, ours = _day(occurred_day(members)), mine and names_own_patient(members)
-    times = {FactKind.VISIT: finished or told}
+    times = {DayFactKind.VISIT: finished or told}
     return [
-        Fact(
+        DayFact(
             what=what,
             record=record,
             told=times.get(what, told),
-            begun=(finished or told) if what is FactKind.ARRIVED else 0,
+            begun=(finished or told) if what is DayFactKind.ARRIVED else 0,
             mine=ours,
             **{"day": day, **_packed(more)},
         )
@@ -194,27 +202,27 @@ def facts_of(raw: bytes, *, record: bytes, told: int, mine: bool, finished: int 
     ]
 
 
-def when(fact: Fact) -> tuple[int, int, int]:
+def when(fact: DayFact) -> tuple[int, int, int]:
     """By which facts of one kind follow each other, the oldest first."""
     return (fact.day, fact.at, fact.told) if fact.what in DATED else (0, 0, fact.told)
 
 
-def until(facts: Sequence[Fact], today: int) -> tuple[Fact, ...]:
+def until(facts: Sequence[DayFact], today: int) -> tuple[DayFact, ...]:
     """Without visits and measurements of a day that has begun nowhere: a wrong clock dated them."""
     return tuple(each for each in facts if each.what not in DATED or each.day <= today + 1)
 
 
-def kept(facts: Sequence[Fact], today: int | None = None) -> tuple[Fact, ...]:
+def kept(facts: Sequence[DayFact], today: int | None = None) -> tuple[DayFact, ...]:
     """Those that may still matter, in a fixed order; none dated after ``today`` ousts another."""
     if today is not None:
         come = until(facts, today)
         if len(come) < len(facts):
             return (*kept(come), *kept([each for each in facts if each not in come]))
-    found: list[Fact] = []
+    found: list[DayFact] = []
     newest_first = sorted(
         sorted(_not_overtaken(facts), key=lambda e: e.record), key=when, reverse=True
     )
-    shelves: dict[tuple[FactKind, str], list[Fact]] = {}
+    shelves: dict[tuple[DayFactKind, str], list[DayFact]] = {}
     for each in newest_first:
         shelves.setdefault((each.what, _shelf(each)), []).append(each)
     for what, shelf in sorted(shelves):
@@ -222,22 +230,22 @@ def kept(facts: Sequence[Fact], today: int | None = None) -> tuple[Fact, ...]:
     return tuple(found)
 
 
-def _not_overtaken(facts: Sequence[Fact]) -> list[Fact]:
+def _not_overtaken(facts: Sequence[DayFact]) -> list[DayFact]:
     """Without a check-in whose visit is saved, though one of the two computers did not know it."""
-    visits = [each for each in facts if each.what is FactKind.VISIT and each.mine]
+    visits = [each for each in facts if each.what is DayFactKind.VISIT and each.mine]
     done, last = (
         {each.visit for each in visits} - {""},
         dict(sorted((e.day, e.told) for e in visits)),
     )
 
-    def is_over(came: Fact) -> bool:
+    def is_over(came: DayFact) -> bool:
         return came.code in done or (came.mine and came.begun < last.get(came.day, 0))
 
-    return [each for each in facts if not (each.what is FactKind.ARRIVED and is_over(each))]
+    return [each for each in facts if not (each.what is DayFactKind.ARRIVED and is_over(each))]
 
 
-def _shelf(fact: Fact) -> str:
-    return fact.code if fact.what in (FactKind.MEASURED, FactKind.SUPPLY) else str(fact.mine)
+def _shelf(fact: DayFact) -> str:
+    return fact.code if fact.what in (DayFactKind.MEASURED, DayFactKind.SUPPLY) else str(fact.mine)
 
 
 def _day(text: str) -> int:
@@ -262,7 +270,7 @@ def _reasons(members: Members) -> dict[str, Any]:
     """Why somebody comes, and whether others may see it."""
     concepts = json_objects(members.get("reasonCode"))
     text = _text_of(concepts)
-    codes = [code for each in concepts for code in codes_in(each)]
+    codes = [code for each in concepts for code in concept_codes(each)]
     private = any(code.startswith(usual_clinic_values().private) for code in codes) or is_private(
         text
     )
@@ -276,33 +284,35 @@ def _inner(members: Any, *names: str) -> Any:
     return members
 
 
-Read: TypeAlias = Iterator[tuple[FactKind, dict[str, Any]]]
+Read: TypeAlias = Iterator[tuple[DayFactKind, dict[str, Any]]]
 
 
 def _encounter(members: Members) -> Read:
     reported = {"at": _at(_inner(members, "period", "start")), **_reasons(members)}
-    if status_of(members) in ("arrived", "triaged", "in-progress"):
+    if resource_status(members) in ("arrived", "triaged", "in-progress"):
         staff = (
             _inner(e, "individual", "display") for e in json_objects(members.get("participant"))
         )
         yield (
-            FactKind.ARRIVED,
+            DayFactKind.ARRIVED,
             reported
             | {"code": text_or_empty(members.get("id")), "by": text_or_empty(next(staff, ""))},
         )
-    elif status_of(members) == "finished":
-        yield FactKind.VISIT, reported | {"visit": text_or_empty(members.get("id"))}
+    elif resource_status(members) == "finished":
+        yield DayFactKind.VISIT, reported | {"visit": text_or_empty(members.get("id"))}
     yield from _pregnancy_end(members)
 
 
 def _pregnancy_end(members: Members) -> Read:
     for day in appointments.pregnancy_ends(members):
-        yield FactKind.PREGNANCY_ENDED, {"day": day}
+        yield DayFactKind.PREGNANCY_ENDED, {"day": day}
 
 
 def _observation(members: Members) -> Read:
     for each in observations_in(members):
-        if stands_in_summary(each) and not is_of_another(each):  # a baby's weight is not hers
+        if belongs_in_summary(each) and not is_about_other_person(
+            each
+        ):  # a baby's weight is not hers
             day = _day(occurred_day(each))
             yield from (
                 (what, reported | {"day": day}) for what, reported in _one_observation(each)
@@ -310,15 +320,17 @@ def _observation(members: Members) -> Read:
 
 
 def _one_observation(members: Members) -> Read:
-    if LAST_PERIOD in own_codes(members):
-        yield FactKind.PERIOD, {"until": _day(text_or_empty(members.get("valueDateTime")))}
-    if SIGN in own_codes(members):
-        yield FactKind.SIGN, {"text": text_or_empty(members.get("valueString"))}
+    if LAST_PERIOD in resource_codes(members):
+        yield DayFactKind.PERIOD, {"until": _day(text_or_empty(members.get("valueDateTime")))}
+    if SIGN in resource_codes(members):
+        yield DayFactKind.SIGN, {"text": text_or_empty(members.get("valueString"))}
     protein = (
-        result_in(shipped_catalogue(), members).counts_as() if PROTEIN in own_codes(members) else ""
+        lab_result_in(shipped_catalogue(), members).counts_as()
+        if PROTEIN in resource_codes(members)
+        else ""
     )
     if sign := usual_clinic_values().results.get(protein):
-        yield FactKind.SIGN, {"text": sign}
+        yield DayFactKind.SIGN, {"text": sign}
     if is_from_home(members):  # it takes the place of no visit, and is no laboratory's result
         return
     by_code, number = (
@@ -328,10 +340,17 @@ def _one_observation(members: Members) -> Read:
     text = number.text if number else text_or_empty(members.get("valueString"))
     for known in filter(None, map(by_code.get, measured_codes(members) if text else ())):
         value = _comparable(members, known)
-        result: dict[str, Any] = {"at": _at(time_of(members)), "code": known.name, "text": text}
+        result: dict[str, Any] = {
+            "at": _at(resource_time(members)),
+            "code": known.name,
+            "text": text,
+        }
         result["value"] = value
         result["meal"] = meal_in(members) if known.name == "sugar" else None
-        yield FactKind.MEASURED, result | {"doubted": status_of(members) == "preliminary"}
+        yield (
+            DayFactKind.MEASURED,
+            result | {"doubted": resource_status(members) == "preliminary"},
+        )
 
 
 def _comparable(members: Members, known: Measurement) -> Decimal | None:
@@ -350,12 +369,14 @@ def has_fever(members: Members) -> bool:
 
 
 def _appointment(members: Members) -> Read:
-    if status_of(members) not in appointments.OPEN:
+    if resource_status(members) not in appointments.OPEN:
         return
     by_code = {each.code: each.name for each in usual_clinic_values().measurements}
-    due = [code for each in json_objects(members.get("serviceType")) for code in codes_in(each)]
+    due = [
+        code for each in json_objects(members.get("serviceType")) for code in concept_codes(each)
+    ]
     yield (
-        FactKind.PLANNED,
+        DayFactKind.PLANNED,
         {
             "code": " ".join(by_code[code] for code in due if code in by_code),
             **_reasons(members),
@@ -368,12 +389,12 @@ def _appointment(members: Members) -> Read:
 
 
 def _flag(members: Members) -> Read:
-    codes = {code for each in json_objects(members.get("category")) for code in codes_in(each)}
-    if status_of(members) == "active" and "safety" in codes:
-        level = next(own_codes(members), "first")
+    codes = {code for each in json_objects(members.get("category")) for code in concept_codes(each)}
+    if resource_status(members) == "active" and "safety" in codes:
+        level = next(resource_codes(members), "first")
         reported = {"at": _at(_inner(members, "period", "start")), "code": level}
         visit = text_or_empty(_inner(members, "encounter", "reference")).rpartition("/")[2]
-        yield FactKind.DANGER, reported | {"text": flag_texts(members), "visit": visit}
+        yield DayFactKind.DANGER, reported | {"text": flag_texts(members), "visit": visit}
 
 
 def _task(members: Members) -> Read:
@@ -382,9 +403,9 @@ def _task(members: Members) -> Read:
     said = next(iter(json_objects(members.get("output"))), {}).get("valueCode")
     if "call" in ours:
         until = _day(text_or_empty(_inner(members, "restriction", "period", "start")))
-        yield FactKind.CALLED, {"code": text_or_empty(said), "until": until}
+        yield DayFactKind.CALLED, {"code": text_or_empty(said), "until": until}
     elif record := seen_record(members):
-        yield FactKind.SEEN, {"code": record, "text": text_or_empty(said)}
+        yield DayFactKind.SEEN, {"code": record, "text": text_or_empty(said)}
 
 
 def _communication(members: Members) -> Read:
@@ -394,15 +415,15 @@ def _communication(members: Members) -> Read:
         for each in json_objects(members.get("inResponseTo"))
     ]
     for record in answered:
-        yield FactKind.SEEN, {"code": record, "text": "answered"}
-    kinds = {code for each in json_objects(members.get("category")) for code in codes_in(each)}
+        yield DayFactKind.SEEN, {"code": record, "text": "answered"}
+    kinds = {code for each in json_objects(members.get("category")) for code in concept_codes(each)}
     if not answered and NEEDS_NO_ANSWER.code not in kinds:
         words = [
             text_or_empty(each.get("contentString"))
             for each in json_objects(members.get("payload"))
         ]
         urgent = members.get("priority") in ("urgent", "asap", "stat")
-        yield FactKind.ASKED, {"text": " ".join(filter(None, words)), "urgent": urgent}
+        yield DayFactKind.ASKED, {"text": " ".join(filter(None, words)), "urgent": urgent}
 
 
 def _medicine(members: Members) -> Read:
@@ -410,12 +431,12 @@ def _medicine(members: Members) -> Read:
         product, dose, days = supply
         at = _at(members.get("whenHandedOver") or members.get("effectiveDateTime"))
         reported = {"code": f"{product.base}|{product.form}", "text": dose, "product": product}
-        yield FactKind.SUPPLY, reported | {"until": days, "at": at, "private": True}
+        yield DayFactKind.SUPPLY, reported | {"until": days, "at": at, "private": True}
 
 
 def _patient(members: Members) -> Read:
     if death_of(members):
-        yield FactKind.DIED, {}
+        yield DayFactKind.DIED, {}
 
 
 _READERS: Final[Mapping[str, Callable[[Members], Read]]] = {
@@ -427,5 +448,5 @@ _READERS: Final[Mapping[str, Callable[[Members], Read]]] = {
     "Task": _task,
     "Communication": _communication,
     "Patient": _patient,
-    **dict.fromkeys(MEDICINES, _medicine),
+    **dict.fromkeys(MEDICATION_TYPES, _medicine),
 }

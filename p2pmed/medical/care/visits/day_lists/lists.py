@@ -12,7 +12,7 @@ from itertools import islice
 from typing import Final
 
 from p2pmed.medical.care.inbox import Headline
-from p2pmed.medical.care.visits.day_lists.facts import Fact, FactKind, until, when
+from p2pmed.medical.care.visits.day_lists.facts import DayFact, DayFactKind, until, when
 from p2pmed.medical.care.visits.privacy import (
     IN_THE_RECORD,
     is_private,
@@ -39,7 +39,7 @@ from p2pmed.values import Redacted, replace
 __all__ = [
     "IN_THE_RECORD",
     "DayList",
-    "Row",
+    "DayListRow",
     "expected_for",
     "expected_row",
     "last_plan",
@@ -86,7 +86,7 @@ class DayList(StrEnum):
     """Two devices entered the same medicine, or a fee each, without knowing of each other."""
 
 
-class Row(Redacted, kw_only=True):
+class DayListRow(Redacted, kw_only=True):
     """One line of a list."""
 
     on: DayList
@@ -114,15 +114,17 @@ class Row(Redacted, kw_only=True):
     other: bytes | None = None
 
 
-def rows_of(facts: Sequence[Fact], today: int) -> Iterator[Row]:
+def rows_of(facts: Sequence[DayFact], today: int) -> Iterator[DayListRow]:
     """Where one patient stands today."""
     facts = until(facts, today)
     yield from _question_rows(facts)
-    calls = _of(facts, FactKind.CALLED)
-    died = _of(facts, FactKind.DIED)
+    calls = _of(facts, DayFactKind.CALLED)
+    died = _of(facts, DayFactKind.DIED)
     reported = calls[0] if calls and calls[0].code == "died" else None
     if reported is not None and not died:
-        yield Row(on=DayList.CONFIRM, record=reported.record, day=reported.day, told=reported.told)
+        yield DayListRow(
+            on=DayList.CONFIRM, record=reported.record, day=reported.day, told=reported.told
+        )
     if died or reported is not None:
         return
     yield from _waiting(facts, today)
@@ -130,7 +132,7 @@ def rows_of(facts: Sequence[Fact], today: int) -> Iterator[Row]:
     yield from _to_call(facts)
 
 
-def order(row: Row) -> tuple[int, ...]:
+def order(row: DayListRow) -> tuple[int, ...]:
     """How rows of one list follow each other."""
     urgent = {"first": 0, "next": 1}.get(row.level, 2)
     match row.on:
@@ -139,18 +141,18 @@ def order(row: Row) -> tuple[int, ...]:
     return (urgent, row.day, row.at or row.told)
 
 
-def _of(facts: Sequence[Fact], what: FactKind) -> list[Fact]:
+def _of(facts: Sequence[DayFact], what: DayFactKind) -> list[DayFact]:
     """Those of one kind, the newest first."""
     found = sorted((each for each in facts if each.what is what), key=lambda each: each.record)
     return sorted(found, key=when, reverse=True)
 
 
-def _question_rows(facts: Sequence[Fact]) -> Iterator[Row]:
-    seen = {each.code for each in _of(facts, FactKind.SEEN)}
-    for fact in _of(facts, FactKind.ASKED):
+def _question_rows(facts: Sequence[DayFact]) -> Iterator[DayListRow]:
+    seen = {each.code for each in _of(facts, DayFactKind.SEEN)}
+    for fact in _of(facts, DayFactKind.ASKED):
         if fact.mine and fact.record.hex() not in seen:
             text = IN_THE_RECORD if is_private(fact.text) else fact.text
-            yield Row(
+            yield DayListRow(
                 on=DayList.ASKED,
                 record=fact.record,
                 day=fact.day,
@@ -160,30 +162,32 @@ def _question_rows(facts: Sequence[Fact]) -> Iterator[Row]:
             )
 
 
-def _to_call(facts: Sequence[Fact]) -> Iterator[Row]:
+def _to_call(facts: Sequence[DayFact]) -> Iterator[DayListRow]:
     requested = [
-        each for each in _of(facts, FactKind.SEEN) if each.mine and each.text in ("call", "visit")
+        each
+        for each in _of(facts, DayFactKind.SEEN)
+        if each.mine and each.text in ("call", "visit")
     ]
-    done = [*_of(facts, FactKind.CALLED), *_of(facts, FactKind.VISIT)]
+    done = [*_of(facts, DayFactKind.CALLED), *_of(facts, DayFactKind.VISIT)]
     for fact in requested[:1]:
         if not any(each.told > fact.told for each in done):
-            yield Row(on=DayList.CALL, record=fact.record, day=fact.day, told=fact.told)
+            yield DayListRow(on=DayList.CALL, record=fact.record, day=fact.day, told=fact.told)
 
 
-def _waiting(facts: Sequence[Fact], today: int) -> Iterator[Row]:
-    dangers = [each for each in _of(facts, FactKind.DANGER) if each.mine]
+def _waiting(facts: Sequence[DayFact], today: int) -> Iterator[DayListRow]:
+    dangers = [each for each in _of(facts, DayFactKind.DANGER) if each.mine]
     level = "first" if any(each.code == "first" for each in dangers) else "next" if dangers else ""
     danger = tuple(dict.fromkeys(shown_danger(each.said) for each in dangers))
-    came = [each for each in _of(facts, FactKind.ARRIVED) if each.mine]
+    came = [each for each in _of(facts, DayFactKind.ARRIVED) if each.mine]
     now = [each for each in came if each.day >= today]
     for fact in now[:1] or dangers[:1]:
-        yield Row(
+        yield DayListRow(
             on=DayList.WAITING,
             record=fact.record,
             day=fact.day,
             at=fact.at,
             told=fact.told,
-            text=_shown(fact) if fact.what is FactKind.ARRIVED else "",
+            text=_shown(fact) if fact.what is DayFactKind.ARRIVED else "",
             level=level,
             danger=danger,
             taken_by=fact.by,
@@ -191,22 +195,22 @@ def _waiting(facts: Sequence[Fact], today: int) -> Iterator[Row]:
     for fact in came:
         if fact.day < today:
             text, at = _shown(fact), fact.at
-            yield Row(on=DayList.OPEN, record=fact.record, day=fact.day, at=at, text=text)
+            yield DayListRow(on=DayList.OPEN, record=fact.record, day=fact.day, at=at, text=text)
 
 
-def _shown(fact: Fact) -> str:
+def _shown(fact: DayFact) -> str:
     """Why somebody comes, as others may read it on the screen."""
     if not fact.private and is_usual_reason(fact.text):
         return fact.text
-    return PLANNED if fact.what is FactKind.PLANNED else IN_THE_RECORD
+    return PLANNED if fact.what is DayFactKind.PLANNED else IN_THE_RECORD
 
 
-def expected_for(facts: Sequence[Fact], day: int) -> str | None:
+def expected_for(facts: Sequence[DayFact], day: int) -> str | None:
     """Why somebody is to come on a day; ``None`` if no appointment is for it."""
     return next((_shown(each) for each in open_plans(facts) if each.day == day), None)
 
 
-def _booking(plan: Fact) -> Booking:
+def _booking(plan: DayFact) -> Booking:
     return Booking(
         record=plan.record,
         day=plan.day,
@@ -218,35 +222,39 @@ def _booking(plan: Fact) -> Booking:
     )
 
 
-def needed_plans(facts: Sequence[Fact]) -> list[Fact]:
+def needed_plans(facts: Sequence[DayFact]) -> list[DayFact]:
     """The appointments of any place, without those for a pregnancy that has ended."""
-    ends = [(each.day, each.told) for each in facts if each.what is FactKind.PREGNANCY_ENDED]
-    return [e for e in facts if e.what is FactKind.PLANNED and not needless_on(_booking(e), ends)]
+    ends = [(each.day, each.told) for each in facts if each.what is DayFactKind.PREGNANCY_ENDED]
+    return [
+        e for e in facts if e.what is DayFactKind.PLANNED and not needless_on(_booking(e), ends)
+    ]
 
 
-def open_plans(facts: Sequence[Fact]) -> list[Fact]:
+def open_plans(facts: Sequence[DayFact]) -> list[DayFact]:
     """This place's appointments that still stand, by the chart's rule; the earliest first."""
-    own = {_booking(each): each for each in _of(facts, FactKind.PLANNED) if each.mine and each.day}
+    own = {
+        _booking(each): each for each in _of(facts, DayFactKind.PLANNED) if each.mine and each.day
+    }
     needed = needed_plans(facts)
     left = (each for it, each in own.items() if each in needed and not moved_on(it, own))
     return sorted(left, key=lambda each: each.day)
 
 
-def last_plan(facts: Sequence[Fact]) -> Fact | None:
+def last_plan(facts: Sequence[DayFact]) -> DayFact | None:
     """The visit that this place planned last."""
     return max(open_plans(facts), key=lambda each: _booking(each).made, default=None)
 
 
-def awaited_day(facts: Sequence[Fact], today: int) -> int:
+def awaited_day(facts: Sequence[DayFact], today: int) -> int:
     """The first planned day that is still to come, or on which the patient has not come; else 0."""
     facts = until(facts, today)
     awaited = (e for e in open_plans(facts) if e.day > today or not _was_seen(e, facts, today))
     return next((each.day for each in awaited), 0)
 
 
-def _was_seen(plan: Fact, facts: Sequence[Fact], today: int) -> bool:
+def _was_seen(plan: DayFact, facts: Sequence[DayFact], today: int) -> bool:
     """Also by a visit without the planned measurement: nobody waits for her after it."""
-    was_here = any(e.mine and e.day >= plan.day for e in _of(facts, FactKind.VISIT))
+    was_here = any(e.mine and e.day >= plan.day for e in _of(facts, DayFactKind.VISIT))
     return was_here or _has_come(plan, facts, today)
 
 
@@ -259,10 +267,10 @@ def longest_grace() -> int:
     )
 
 
-def _grace(plan: Fact, facts: Sequence[Fact]) -> int:
+def _grace(plan: DayFact, facts: Sequence[DayFact]) -> int:
     """Days after the planned one on which nobody is late yet."""
     needs, expects = plan.code.split(), usual_clinic_values().pregnancy
-    period = next((each.until for each in _of(facts, FactKind.PERIOD)), 0)
+    period = next((each.until for each in _of(facts, DayFactKind.PERIOD)), 0)
     if period and 0 < plan.day - period <= expects.days:
         is_near = plan.day - period >= 7 * expects.late_from_week
         return expects.late_near_birth if is_near else expects.late
@@ -270,11 +278,11 @@ def _grace(plan: Fact, facts: Sequence[Fact]) -> int:
     return min(late, default=GRACE_DAYS)
 
 
-def _calls(facts: Sequence[Fact], plan: Fact) -> list[Fact]:
-    return [each for each in _of(facts, FactKind.CALLED) if each.told > plan.told]
+def _calls(facts: Sequence[DayFact], plan: DayFact) -> list[DayFact]:
+    return [each for each in _of(facts, DayFactKind.CALLED) if each.told > plan.told]
 
 
-def _hidden_until(calls: Sequence[Fact]) -> int:
+def _hidden_until(calls: Sequence[DayFact]) -> int:
     """The day from which on somebody calls again, by the last call."""
     if not calls:
         return 0
@@ -283,13 +291,13 @@ def _hidden_until(calls: Sequence[Fact]) -> int:
     return (last.until if last.code == "comes" else 0) or last.day + usually
 
 
-def _missed(facts: Sequence[Fact], today: int) -> Iterator[Row]:
+def _missed(facts: Sequence[DayFact], today: int) -> Iterator[DayListRow]:
     late = (e for e in open_plans(facts) if _grace(e, facts) < today - e.day <= LONG_DAYS)
     missed = (each for each in late if not _has_come(each, facts, today))
     return islice((row for each in missed for row in _overdue(each, facts, today)), 1)
 
 
-def expected_row(facts: Sequence[Fact], today: int) -> Row | None:
+def expected_row(facts: Sequence[DayFact], today: int) -> DayListRow | None:
     """The row of somebody whose planned day has come, and who is neither seen nor overdue yet."""
     facts = until(facts, today)
     due = (e for e in open_plans(facts) if 0 <= today - e.day <= _grace(e, facts))
@@ -299,29 +307,29 @@ def expected_row(facts: Sequence[Fact], today: int) -> Row | None:
     return next(_overdue(plan, facts, today), None)
 
 
-def may_have_died(facts: Sequence[Fact]) -> bool:
+def may_have_died(facts: Sequence[DayFact]) -> bool:
     """Whether a death is recorded, or was reported at the last call."""
-    return bool(_of(facts, FactKind.DIED)) or "died" in [
-        e.code for e in _of(facts, FactKind.CALLED)[:1]
+    return bool(_of(facts, DayFactKind.DIED)) or "died" in [
+        e.code for e in _of(facts, DayFactKind.CALLED)[:1]
     ]
 
 
-def _has_come(plan: Fact, facts: Sequence[Fact], today: int) -> bool:
+def _has_come(plan: DayFact, facts: Sequence[DayFact], today: int) -> bool:
     contacts = (
         Contact(each.day, "" if each.mine else "/", each.code)
         for each in facts
-        if each.what in (FactKind.VISIT, FactKind.MEASURED)
+        if each.what in (DayFactKind.VISIT, DayFactKind.MEASURED)
     )
     return bool(came_on(_booking(plan), contacts, today))
 
 
-def supplies_end(facts: Sequence[Fact]) -> list[Fact]:
+def supplies_end(facts: Sequence[DayFact]) -> list[DayFact]:
     """The last supply of each lasting treatment from here, dated on the day on which it runs out.
 
     A visit changes nothing: only a refill or a stop does.
     """
-    treatments: dict[str, list[Fact]] = {}
-    for fact in reversed(_of(facts, FactKind.SUPPLY)):
+    treatments: dict[str, list[DayFact]] = {}
+    for fact in reversed(_of(facts, DayFactKind.SUPPLY)):
         treatments.setdefault(fact.code, []).append(fact)
     ends = []
     for some in treatments.values():
@@ -337,7 +345,7 @@ def supplies_end(facts: Sequence[Fact]) -> list[Fact]:
     return sorted((each for each in ends if each.mine and each.day), key=when)
 
 
-def _ran_out(facts: Sequence[Fact], today: int) -> Iterator[Row]:
+def _ran_out(facts: Sequence[DayFact], today: int) -> Iterator[DayListRow]:
     """The list does not say which medicine: others see the screen."""
     due = [each for each in supplies_end(facts) if GRACE_DAYS < today - each.day <= LONG_DAYS]
     products = tuple(each.product for each in due if each.product)
@@ -345,7 +353,7 @@ def _ran_out(facts: Sequence[Fact], today: int) -> Iterator[Row]:
         yield replace(row, text=say("Medicine has run out"), ran_out=products)
 
 
-def overdue_birth(due: Fact, facts: Sequence[Fact], today: int) -> Row | None:
+def overdue_birth(due: DayFact, facts: Sequence[DayFact], today: int) -> DayListRow | None:
     """Build the worklist row for a woman who is past her ``due`` date.
 
     The row does not mention the pregnancy, because other people see it.
@@ -356,19 +364,19 @@ def overdue_birth(due: Fact, facts: Sequence[Fact], today: int) -> Row | None:
     return row and replace(row, text=say("Must be seen today: the chart says why"))
 
 
-def _overdue(plan: Fact, facts: Sequence[Fact], today: int) -> Iterator[Row]:
+def _overdue(plan: DayFact, facts: Sequence[DayFact], today: int) -> Iterator[DayListRow]:
     """The row of somebody who should have come on the day of ``plan``, unless a call settled it."""
     calls = _calls(facts, plan)
     ended = bool(calls) and calls[0].code in CALLED_OFF
     if ended or today < _hidden_until(calls):
         return
     codes = [each.code for each in calls]
-    last = {each.code: each for each in reversed(_of(facts, FactKind.MEASURED))}
+    last = {each.code: each for each in reversed(_of(facts, DayFactKind.MEASURED))}
     serious = any(
         (found := last.get(name)) is not None and found.value is not None and found.value >= least
         for name, least in SERIOUS.items()
     )
-    yield Row(
+    yield DayListRow(
         on=DayList.MISSED,
         record=plan.record,
         day=plan.day,
@@ -381,7 +389,7 @@ def _overdue(plan: Fact, facts: Sequence[Fact], today: int) -> Iterator[Row]:
     )
 
 
-def _due(plan: Fact, last: dict[str, Fact]) -> str:
+def _due(plan: DayFact, last: dict[str, DayFact]) -> str:
     """Why the person should have come, and what was measured last."""
     needs, reported = plan.code.split(), ""
     if plan.private:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.care.prescriptions import HAND_OVERS
-from p2pmed.medical.care.visits.day_lists.facts import Fact, FactKind, facts_of
+from p2pmed.medical.care.visits.day_lists.facts import DayFact, DayFactKind, facts_of
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
@@ -23,14 +23,14 @@ class OtherSupplies:
 
     def __init__(self, node: VisitsContext) -> None:
         self._node = node
-        self._known: dict[bytes, tuple[object, set[bytes], list[Fact]]] = {}
+        self._known: dict[bytes, tuple[object, set[bytes], list[DayFact]]] = {}
         """By patient: the newest hand-over of anybody, her own ones, and their facts."""
 
     def forget(self) -> None:
         """Drop what was decrypted."""
         self._known.clear()
 
-    async def of(self, patients: Sequence[bytes]) -> dict[bytes, list[Fact]]:
+    async def of(self, patients: Sequence[bytes]) -> dict[bytes, list[DayFact]]:
         """The supplies and stops of those ``patients`` who have any."""
         if not patients:
             return {}
@@ -39,7 +39,7 @@ class OtherSupplies:
         found = {e: await self._of_one(e, newest) async for e in self._node.desk.paced(patients, 8)}
         return {patient: facts for patient, facts in found.items() if facts}
 
-    async def _of_one(self, patient: bytes, newest: object) -> list[Fact]:
+    async def _of_one(self, patient: bytes, newest: object) -> list[DayFact]:
         views = self._node.views
         seen, entries, facts = self._known.get(patient, ([], set(), []))
         if seen != newest:
@@ -53,7 +53,7 @@ class OtherSupplies:
             self._known[patient] = newest, now, facts
         return facts
 
-    async def _read(self, patient: bytes, entries: set[bytes]) -> list[Fact]:
+    async def _read(self, patient: bytes, entries: set[bytes]) -> list[DayFact]:
         items = []
         with suppress(Denied, NotFound), reads_to("select"):
             items = await self._node.timelines.held_items(patient, only=entries)
@@ -63,5 +63,5 @@ class OtherSupplies:
             if each.resource and not (each.retracted or each.superseded)
             # The treatment stays this clinic's to follow up.
             for fact in facts_of(each.resource, record=each.id, told=each.recorded_ms, mine=True)
-            if fact.what is FactKind.SUPPLY
+            if fact.what is DayFactKind.SUPPLY
         ]

@@ -11,7 +11,13 @@ from typing import Final
 
 from p2pmed.functions.views import OpenedRecord
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.patient.chart import LONGEST_DAYS, OVERDUE_WEEKS, TOLD_IN, Says, clues_in
+from p2pmed.medical.patient.chart import (
+    LONGEST_DAYS,
+    OVERDUE_WEEKS,
+    TOLD_IN,
+    Says,
+    pregnancy_clues_in,
+)
 
 TABLES: Final = {"day_pregnancy": "says INT, day INT, begun INT"}
 """The chart's clues; days are ordinals."""
@@ -29,7 +35,7 @@ _KEPT: Final = (Says.PREGNANT, Says.PERIOD, Says.ENDED)
 def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
     """Yield an index row for each pregnancy, last period or pregnancy's end in a record."""
     if record.type in TOLD_IN:
-        for clue in clues_in(record.id, parse_json(record.raw, "record")):
+        for clue in pregnancy_clues_in(record.id, parse_json(record.raw, "record")):
             if clue.says in _KEPT:
                 yield "day_pregnancy", clue.says.value, clue.day, clue.begun
 

@@ -31,17 +31,17 @@ from p2pmed.medical.care.visits.measurements.urgency import danger_with_check_in
 from p2pmed.medical.care.visits.patient_context import PatientContext, patient_context_of
 from p2pmed.medical.care.visits.privacy import IN_THE_RECORD
 from p2pmed.medical.care.visits.usual_values import Level
-from p2pmed.medical.catalogue import result_in, typed_diagnosis
-from p2pmed.medical.fhir.common_elements import own_codes, time_of
+from p2pmed.medical.catalogue import lab_result_in, typed_diagnosis
+from p2pmed.medical.fhir.common_elements import resource_codes, resource_time
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record import flag_texts
-from p2pmed.medical.fhir.display.record_status import is_of_another, stands_in_summary
+from p2pmed.medical.fhir.display.record_status import belongs_in_summary, is_about_other_person
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.patient.chart import Pregnancy, SourceRecord
 from p2pmed.medical.record.access.record_batch import RecordBatch
-from p2pmed.medical.record.origins import VISIT_ID, origin_event_in
-from p2pmed.medical.record.records import later_versions, record_row
+from p2pmed.medical.record.origins import VISIT_ID_PATTERN, origin_event_in
+from p2pmed.medical.record.records import later_record_versions, record_row
 from p2pmed.medical.supply.medicines import read_ahead
 from p2pmed.sentences import first_term, terms_of
 from p2pmed.values import Redacted, replace
@@ -91,7 +91,7 @@ async def _follow(
 ) -> None:
     opened = await node.charts._open(patient)
     after = _own_records(node, opened)
-    versions = {each for record in gone for each in later_versions(node.state(), record)}
+    versions = {each for record in gone for each in later_record_versions(node.state(), record)}
     earlier = {each: opened.said.members[each] for each in gone if each in opened.said.members}
     before, newer = _apart(after, versions)
     touched = [*earlier.values(), *newer]
@@ -100,7 +100,7 @@ async def _follow(
         return
     await read_ahead(node.desk)
     written = RecordBatch(node, patient)
-    for day in filter(None, {day_number_of(time_of(each)[:10]) for each in touched}):
+    for day in filter(None, {day_number_of(resource_time(each)[:10]) for each in touched}):
         now = await patient_context_of(node, patient, node.desk.days.begins_ms(day))
         judge = _DayOfAlarms(node, now, await pregnancy_of(node, now, (), opened), after)
         judge.rewrite(written, [*before, *earlier.values()], after.values(), may_raise=may_raise)
@@ -123,7 +123,7 @@ def _apart(
 
 def _is_of_visit_or_form(members: Members) -> bool:
     """Whether it was judged when it was saved. What another program adds raises no flag."""
-    return bool(VISIT_ID.fullmatch(origin_event_in(members))) or "derivedFrom" in members
+    return bool(VISIT_ID_PATTERN.fullmatch(origin_event_in(members))) or "derivedFrom" in members
 
 
 def _is_alarm(members: Members) -> bool:
@@ -132,8 +132,8 @@ def _is_alarm(members: Members) -> bool:
 
 
 def _counts(members: Members) -> bool:
-    is_hers = members.get("resourceType") == "Observation" and not is_of_another(members)
-    return is_hers and stands_in_summary(members) and not is_from_home(members)
+    is_hers = members.get("resourceType") == "Observation" and not is_about_other_person(members)
+    return is_hers and belongs_in_summary(members) and not is_from_home(members)
 
 
 def _period(flag: Members, name: str) -> str:
@@ -145,7 +145,7 @@ def _flag_texts(flags: Iterable[SourceRecord]) -> list[str]:
 
 
 def _level(flags: Iterable[SourceRecord]) -> Level | None:
-    codes = {code for _, each in flags for code in own_codes(each)}
+    codes = {code for _, each in flags for code in resource_codes(each)}
     return next((each for each in (Level.FIRST, Level.NEXT) if each in codes), None)
 
 
@@ -244,18 +244,18 @@ class _DayOfAlarms:
     def _observed(self, resources: Iterable[Members]) -> dict[Occasion, _Observed]:
         found: dict[Occasion, list[Members]] = {}
         for each in resources:
-            if time_of(each)[:10] == self._day and _counts(each):
-                found.setdefault((time_of(each), origin_event_in(each)), []).append(each)
+            if resource_time(each)[:10] == self._day and _counts(each):
+                found.setdefault((resource_time(each), origin_event_in(each)), []).append(each)
         return {occasion: self._read(some) for occasion, some in found.items()}
 
     def _read(self, observations: Sequence[Members]) -> _Observed:
         now, readings = self._now, list[MeasuredValue]()
         catalogue, is_grave = now.about.catalogue, self._node.medicines.tables.is_grave
-        tests = [result_in(catalogue, each) for each in observations]
+        tests = [lab_result_in(catalogue, each) for each in observations]
         for members, test in zip(observations, tests, strict=True):
             readings += fhir.readings_of(members) or measured_by(catalogue, [test])
         reported = (
-            text_or_empty(e.get("valueString")) for e in observations if SIGN in own_codes(e)
+            text_or_empty(e.get("valueString")) for e in observations if SIGN in resource_codes(e)
         )
         expects = self._pregnancy.alarms or PREGNANT in now.told
         results = signs_of(catalogue, tests, is_grave, now.age, pregnant=expects)
@@ -313,7 +313,10 @@ def _flag(about: fhir.VisitSubject, danger: Danger, answered: Members | None) ->
 
 
 def _replace_flags(
-    written: RecordBatch, about: fhir.VisitSubject, flags: Sequence[SourceRecord], danger: Danger
+    written: RecordBatch,
+    about: fhir.VisitSubject,
+    flags: Sequence[SourceRecord],
+    danger: Danger,
 ) -> None:
     """Put one flag in the place of an occasion's. It keeps their answer unless it is graver."""
     is_answered = _are_answered(flags) and RANK[danger.level] <= RANK[_level(flags)]

@@ -16,7 +16,7 @@ from p2pmed.medical.care.visits.measurements.entered_values import METER_WORDS
 from p2pmed.medical.care.visits.measurements.growth import GrowthTables, coarse_limit, z_score
 from p2pmed.medical.care.visits.measurements.number_checks import MeasuredValue, likely_values
 from p2pmed.medical.care.visits.usual_values import Alarm, Level, Who, usual_clinic_values
-from p2pmed.medical.catalogue import Catalogue, LabResult, result_of
+from p2pmed.medical.catalogue import ConceptCatalogue, LabResult, lab_result_of
 from p2pmed.medical.catalogue.results import number_in_words
 from p2pmed.medical.patient.chart import TICK_WORDS, Age
 from p2pmed.sentences import say, say_as
@@ -103,7 +103,7 @@ def grave_sign(result: LabResult) -> str:
     return say_as("measured", say("{0} {1}", say_as("name", result.row.name()), result.said))
 
 
-def measured_by(catalogue: Catalogue, tests: Iterable[LabResult]) -> Iterator[MeasuredValue]:
+def measured_by(catalogue: ConceptCatalogue, tests: Iterable[LabResult]) -> Iterator[MeasuredValue]:
     """The tests that are measurements too, for their danger signs.
 
     A number that waits for its unit warns as if it were in ours, if anybody can have that much.
@@ -112,7 +112,7 @@ def measured_by(catalogue: Catalogue, tests: Iterable[LabResult]) -> Iterator[Me
         if test.row and each.code in test.codes:
             given = test.given or number_in_words(test.said)
             bare = replace(given, unit=each.unit) if given and not given.unit else ""
-            ours = result_of(catalogue, test.row, bare).value
+            ours = lab_result_of(catalogue, test.row, bare).value
             value = (
                 ours
                 if ours and ours <= usual_clinic_values().limits(each.name, None)[3]
@@ -123,7 +123,7 @@ def measured_by(catalogue: Catalogue, tests: Iterable[LabResult]) -> Iterator[Me
 
 
 def signs_of(
-    catalogue: Catalogue,
+    catalogue: ConceptCatalogue,
     tests: Sequence[LabResult],
     is_grave: Callable[[LabResult, Age], bool],
     age: Age,

@@ -1,8 +1,8 @@
 """Judge a visit's measurements by the patient's age and history, and ask about slips. Pure.
 
 Rule: a slip is never put right silently and never stops a visit. An unusual value is recorded, and
-becomes a ``Question`` that offers what may have been meant. What nobody can have is kept as it was
-given, a value as a value and a text as a text, and cannot be confirmed.
+becomes a ``Question`` that offers what may have been meant. What nobody can have is kept as
+it was given, a value as a value and a text as a text, and cannot be confirmed.
 """
 
 from __future__ import annotations

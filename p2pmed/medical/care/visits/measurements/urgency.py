@@ -24,11 +24,11 @@ from p2pmed.medical.care.visits.measurements.number_checks import MeasuredValue,
 from p2pmed.medical.care.visits.patient_context import PatientContext, time_of_fact
 from p2pmed.medical.care.visits.privacy import flag_text, is_secret_sign
 from p2pmed.medical.care.visits.usual_values import Level
-from p2pmed.medical.catalogue import LabResult, result_of
+from p2pmed.medical.catalogue import LabResult, lab_result_of
 from p2pmed.medical.catalogue.proposals import proposed_test
-from p2pmed.medical.fhir.common_elements import own_codes
+from p2pmed.medical.fhir.common_elements import resource_codes
 from p2pmed.medical.fhir.display.record import flag_texts
-from p2pmed.medical.patient.chart import FactState, OpenedChart, Pregnancy, could_bear
+from p2pmed.medical.patient.chart import FactState, OpenedChart, Pregnancy, could_be_pregnant
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.origins import origin_event_in
 from p2pmed.sentences import say, say_as
@@ -50,7 +50,7 @@ async def pregnancy_of(
     opened: OpenedChart | None = None,
 ) -> Pregnancy:
     """Work out the patient's pregnancy from her record and from resources not yet written."""
-    if not could_bear(now.person.gender, now.age):
+    if not could_be_pregnant(now.person.gender, now.age):
         return Pregnancy(state=FactState.NONE)
     opened, day = (
         opened or await node.charts._open(now.about.patient),
@@ -101,7 +101,10 @@ def doubts_of_names(
     for test in (each for each in tests if each.said and not each.row):
         # A question also goes to a health worker's phone, so it names no confidential test.
         if (row := proposed_test(catalogue, test).row) and not row.secret:
-            meant, is_grave = [result_of(catalogue, row, test.said)], node.medicines.tables.is_grave
+            meant, is_grave = (
+                [lab_result_of(catalogue, row, test.said)],
+                node.medicines.tables.is_grave,
+            )
             signs = signs_of(catalogue, meant, is_grave, now.age, pregnant=False)
             if find_danger(signs, [*measured_by(catalogue, meant)], months=now.age).level:
                 text = say(
@@ -129,7 +132,7 @@ async def measured_at_door(
         opened = opened or await node.charts._open(now.about.patient)
     own = [each for _, each in opened.records if origin_event_in(each) == now.about.visit]
     # Ended flags too: what was answered is not raised again.
-    flags = (e for e in own if e.get("resourceType") == "Flag" and Level.FIRST in own_codes(e))
+    flags = (e for e in own if e.get("resourceType") == "Flag" and Level.FIRST in resource_codes(e))
     flagged = ", ".join(map(flag_texts, flags))
     found = chain(*map(fhir.readings_of, own))
     return [e for e in found if e.name in names and f"{e.label} {e.text}" not in flagged]

@@ -18,26 +18,31 @@ from p2pmed.errors import InvalidArgument
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.purposes import reads_to
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.catalogue.medicines import codes_of
+from p2pmed.medical.catalogue.medicines import codes_of_system
 from p2pmed.medical.clinic_time import if_timed, local_time
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import (
-    MEDICINE,
+    MEDICATION_FIELD,
     Chart,
     ChartItem,
     EndReason,
     SourceRecord,
+    fhir_date_start,
     fills_order,
-    first_day,
     is_single_dose,
-    moment_of,
+    resource_moment_ms,
 )
-from p2pmed.medical.record.origins import first_record, is_dose, origin_event_in, origin_in
+from p2pmed.medical.record.origins import (
+    is_dose_under_order,
+    origin_event_in,
+    original_order_id,
+    resource_origin,
+)
 from p2pmed.medical.supply.medicines import (
     INSULIN,
-    LIST,
     LOT,
+    MEDICINE_LIST_SYSTEM,
     Dose,
     FindingLevel,
     Frequency,
@@ -54,10 +59,10 @@ from p2pmed.medical.supply.medicines import (
     is_unedited,
     marks_in,
     marks_of,
-    order_in,
+    medicine_order_in,
     stored_infusions,
 )
-from p2pmed.medical.supply.stockbook import unfit
+from p2pmed.medical.supply.stockbook import why_lot_unfit
 from p2pmed.sentences import error_text, say, say_as
 from p2pmed.values import Redacted, replace
 
@@ -107,7 +112,7 @@ class Progress(Redacted, kw_only=True):
         has_ended = not self.is_open or any(each.ended for each in self.parts)
         if has_ended or not self.is_given_here or self.order.frequency is Frequency.AS_NEEDED:
             return None
-        if (last := first_day(max(self.given, default=""))) is None:
+        if (last := fhir_date_start(max(self.given, default=""))) is None:
             return _begins(self.parts[0])
         phase = _phase(self.parts[0], last)
         if last == self.day and self.given.count(str(last)) < phase.times:
@@ -145,7 +150,7 @@ def first_dose(item: ChartItem) -> GivenDose | None:
     order = _order(item)
     if not (order.frequency and is_given_by_staff(order) and _began_at_once(item)):
         return None
-    at_ms = if_timed(moment_of(item.resource))
+    at_ms = if_timed(resource_moment_ms(item.resource))
     return GivenDose(day=item.day, at_ms=at_ms, number=1, total=dose_count(order))
 
 
@@ -176,12 +181,12 @@ def recent_doses(chart: Chart) -> list[bytes]:
     """The records of the doses since yesterday, and of each current medicine's last dose."""
     found = [record for record, _ in doses_given(chart, str(chart.day - timedelta(1)))]
     doses = _doses_by_order(chart.records)
-    courses = (doses.get(first_record(e.record, e.resource)) for e in chart.medicines.items)
+    courses = (doses.get(original_order_id(e.record, e.resource)) for e in chart.medicines.items)
     return [*found, *(max(each, key=_time_of)[0] for each in courses if each)]
 
 
 def _time_of(dose: SourceRecord) -> tuple[str, int]:
-    return occurred_day(dose[1]), moment_of(dose[1])
+    return occurred_day(dose[1]), resource_moment_ms(dose[1])
 
 
 def courses_of(chart: Chart) -> list[Progress]:
@@ -190,7 +195,7 @@ def courses_of(chart: Chart) -> list[Progress]:
     One that an allergy has ended is among them, so that the check can say why its dose is stopped.
     """
     items = [e for e in (*chart.medicines.items, *chart.medicines.past) if _runs(e, chart.day)]
-    items.sort(key=lambda each: (each.day, moment_of(each.resource), each.record))
+    items.sort(key=lambda each: (each.day, resource_moment_ms(each.resource), each.record))
     doses, events = _doses_by_order(chart.records if items else ()), defaultdict(list)
     for each in items:
         events[_saved_with(each)].append(each)
@@ -201,8 +206,8 @@ def courses_of(chart: Chart) -> list[Progress]:
 def _doses_by_order(records: Sequence[SourceRecord]) -> dict[bytes, list[SourceRecord]]:
     found = defaultdict[bytes, list[SourceRecord]](list)
     for record, members in records:
-        if is_dose(members) and given_in(members):
-            found[origin_in(members).order].append((record, members))
+        if is_dose_under_order(members) and given_in(members):
+            found[resource_origin(members).order].append((record, members))
     return found
 
 
@@ -223,11 +228,11 @@ def _orders(items: Sequence[ChartItem]) -> Iterator[list[ChartItem]]:
 
 
 def _order(item: ChartItem) -> MedicineOrder:
-    return order_in(item.resource, item.name).order
+    return medicine_order_in(item.resource, item.name).order
 
 
 def _first(item: ChartItem) -> date:
-    return first_day(max(item.day, _order(item).start)) or date.max
+    return fhir_date_start(max(item.day, _order(item).start)) or date.max
 
 
 def _end(item: ChartItem) -> date:
@@ -238,7 +243,7 @@ def _runs(item: ChartItem, day: date) -> bool:
     members = item.resource
     if _end(item) < day or item.ended is EndReason.RECORD or is_single_dose(members):
         return False
-    stored = order_in(members, item.name)
+    stored = medicine_order_in(members, item.name)
     is_timed = stored.order.frequency is not None
     if not (is_timed and all(each.doses for each in stored.order.phases)) or day < _first(item):
         return False
@@ -255,7 +260,7 @@ def _may_go_on(course: Progress) -> bool:
 def _progress(
     parts: Sequence[ChartItem], doses: dict[bytes, list[SourceRecord]], day: date
 ) -> Progress:
-    own = [doses.get(first_record(each.record, each.resource), []) for each in parts]
+    own = [doses.get(original_order_id(each.record, each.resource), []) for each in parts]
     given = [members for _, members in max(own, key=len)]
     if _began_at_once(parts[0]):
         given.append(parts[0].resource)
@@ -263,7 +268,7 @@ def _progress(
         parts=tuple(parts),
         day=day,
         given=tuple(sorted(map(occurred_day, given))),
-        moments=tuple(map(moment_of, given)),
+        moments=tuple(map(resource_moment_ms, given)),
         total=dose_count(_order(parts[0])),
         marks=tuple(mark for _, members in chain(*own) for mark in marks_in(members)),
     )
@@ -278,7 +283,7 @@ def _began_at_once(item: ChartItem) -> bool:
 
 
 def _begins(item: ChartItem) -> date:
-    return item.covers[0] if item.covers and origin_in(item.resource).order else _first(item)
+    return item.covers[0] if item.covers and resource_origin(item.resource).order else _first(item)
 
 
 def due_under(courses: Sequence[Progress], name: str) -> list[Progress]:
@@ -307,7 +312,7 @@ def dose_numbers(chart: Chart) -> dict[bytes, tuple[int, int]]:
     """By the record of each dose, its number and how many doses its course has."""
     doses, found = _doses_by_order(chart.records), dict[bytes, tuple[int, int]]()
     for item in _every_order(chart) if doses else ():
-        if own := doses.get(first_record(item.record, item.resource)):
+        if own := doses.get(original_order_id(item.record, item.resource)):
             course = _progress([item], doses, chart.day)
             own.sort(key=_time_of)
             numbered = enumerate(own, len(course.given) - len(own) + 1)
@@ -335,7 +340,7 @@ def _phase(item: ChartItem, day: date) -> MedicineOrder:
 
 
 def _dose_of(item: ChartItem, course: Progress) -> MedicationOrder:
-    stored, phase = order_in(item.resource, item.name), _phase(item, course.day)
+    stored, phase = medicine_order_in(item.resource, item.name), _phase(item, course.day)
     dose = phase.doses[course.given.count(str(course.day)) % len(phase.doses)]
     once = MedicineOrder(
         product=phase.product,
@@ -351,7 +356,7 @@ def _dose_of(item: ChartItem, course: Progress) -> MedicationOrder:
 
 def _is_supplied(item: ChartItem, dose: Dose, number: int) -> bool:
     """Whether the order's amount covers this dose. With the amount 0 the patient has her own."""
-    stored = order_in(item.resource, item.name)
+    stored = medicine_order_in(item.resource, item.name)
     if (
         not stored.quantity
         or fills_order(item.resource)
@@ -401,7 +406,9 @@ async def read_with_doses(
     with reads_to("select"):
         opened = opened or await node.charts._open(now.about.patient)
         chart = await node.charts._build(opened, day=DAY_ZERO + timedelta(now.day))
-    return under_courses(node, chart, orders, moment_of({"effectiveDateTime": now.about.at}))
+    return under_courses(
+        node, chart, orders, resource_moment_ms({"effectiveDateTime": now.about.at})
+    )
 
 
 def under_courses(
@@ -442,7 +449,7 @@ def _course_for(node: VisitsContext, order: MedicationOrder, left: Sequence[Prog
 
 
 def _fits(node: VisitsContext, said: ProductOrder, part: ChartItem) -> bool:
-    stored, dose = order_in(part.resource, part.name), said.order.dose
+    stored, dose = medicine_order_in(part.resource, part.name), said.order.dose
     is_named = said.medicine in (part.name, stored.product)
     if not (is_named or (said.row and said.row.code == node.medicines.code_of(stored.product))):
         return False
@@ -465,7 +472,7 @@ def _under(
         objections += _unfit_lots(node, part, chart.day)
     return replace(
         dose,
-        under=first_record(part.record, part.resource),
+        under=original_order_id(part.record, part.resource),
         course=_order(part),
         answered=(*marks_of(chart, [part.name]), *marks_in(part.resource), *course.marks),
         objections=tuple(objections),
@@ -477,9 +484,9 @@ def _unfit_lots(
 ) -> Iterator[tuple[FindingLevel, str]]:
     """The goods that were set aside for a course may have been recalled since, or have expired."""
     numbers = json_objects(part.resource.get("identifier"))
-    for code in codes_of(part.resource.get(MEDICINE), LIST):
+    for code in codes_of_system(part.resource.get(MEDICATION_FIELD), MEDICINE_LIST_SYSTEM):
         for lot in (
             text_or_empty(each.get("value")) for each in numbers if each.get("system") == LOT
         ):
-            if why := unfit(node.desk, code, lot, (day - DAY_ZERO).days):
+            if why := why_lot_unfit(node.desk, code, lot, (day - DAY_ZERO).days):
                 yield FindingLevel.STOP, say("Lot {0}. {1}", lot, error_text(why))

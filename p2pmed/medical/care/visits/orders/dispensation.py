@@ -24,7 +24,7 @@ from p2pmed.medical.patient.chart import (
     treatments_by_day,
 )
 from p2pmed.medical.record.access.record_batch import RecordBatch
-from p2pmed.medical.record.origins import EntryOrigin, first_record
+from p2pmed.medical.record.origins import EntryOrigin, original_order_id
 from p2pmed.medical.supply.drugs import UnitStatus
 from p2pmed.medical.supply.medicines import (
     WAITS,
@@ -38,7 +38,7 @@ from p2pmed.medical.supply.medicines import (
     reworded,
     with_whole_infusions,
 )
-from p2pmed.medical.supply.medicines.lots.stock_deductions import Taken
+from p2pmed.medical.supply.medicines.lots.stock_deductions import StockDeductions
 from p2pmed.medical.supply.medicines.skin_tests import is_positive
 from p2pmed.sentences import error_text, say, say_as
 from p2pmed.values import Redacted, replace
@@ -82,7 +82,7 @@ class Wanted(Redacted):
     overrides: Overrides
     opened: OpenedChart | None = None
     """The record, if it is open already; in a correction, without what is withdrawn."""
-    returned: Taken | None = None
+    returned: StockDeductions | None = None
     """In a correction, the loose goods that come back."""
     reworded: Mapping[str, Mapping[str, Any]] = {}
     """In a correction, by its code, the record of each pack that stays with another dose."""
@@ -146,7 +146,7 @@ async def earlier_orders(
     with reads_to("select"):
         chart = await node.charts._build(opened or await node.charts._open(about.patient))
     by_day = treatments_by_day(chart.medicines)
-    last = {e.name: first_record(e.record, e.resource) for e in by_day if e.name in names}
+    last = {e.name: original_order_id(e.record, e.resource) for e in by_day if e.name in names}
     return {name: stops_of(node, about, chart, {name}) for name in sorted(replaced)}, last
 
 

@@ -26,18 +26,18 @@ from p2pmed.medical.supply.medicines import (
     DoseStep,
     DoseUnit,
     Frequency,
+    MedicineLookup,
     MedicineOrder,
     Part,
     PrescriptionTerms,
     ProductOrder,
     Route,
-    RowOf,
     apart,
     infusions_of,
     joined,
     must_be_one,
     order_of_row,
-    read_order,
+    read_medicine_order,
     read_orders,
     with_infusions,
 )
@@ -45,7 +45,7 @@ from p2pmed.medical.supply.medicines.dosing import quantities
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 
-Typed: TypeAlias = Mapping[str, Sequence[str]]
+TypedFieldTexts: TypeAlias = Mapping[str, Sequence[str]]
 Row: TypeAlias = dict[str, str]
 
 STEP: Final = "step"
@@ -67,7 +67,7 @@ class Proposal(Redacted):
     is_infusion: bool = False
 
 
-def texts_of(typed: Typed, *names: str) -> tuple[str, ...]:
+def typed_field_lines(typed: TypedFieldTexts, *names: str) -> tuple[str, ...]:
     """What stands in fields of these names; each line of a long one by itself."""
     lines = [
         line.strip() for n in names for value in typed.get(n, ()) for line in value.split("\n")
@@ -75,7 +75,7 @@ def texts_of(typed: Typed, *names: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(filter(None, lines)))
 
 
-def rows_in(typed: Typed) -> list[Row]:
+def rows_in(typed: TypedFieldTexts) -> list[Row]:
     """Parse a form's medicine rows, dropping the blank rows at the end.
 
     A row that the user has left out is returned empty.
@@ -84,7 +84,7 @@ def rows_in(typed: Typed) -> list[Row]:
     return _without_blank_end(rows)
 
 
-def shown_rows(typed: Typed) -> list[Row]:
+def shown_rows(typed: TypedFieldTexts) -> list[Row]:
     """The rows to show again. One that is left out stays for a skin test, with ``drop`` set."""
     columns = zip_longest(*(typed.get(name, ()) for name in ROW), fillvalue="")
     rows = [dict(zip(ROW, map(str.strip, each), strict=True)) for each in columns]
@@ -111,8 +111,8 @@ def _without_blank_end(rows: list[Row]) -> list[Row]:
 
 
 def skin_tests_in(
-    typed: Typed, assign: Callable[[Sequence[MedicationOrder]], AssignedTests]
-) -> tuple[Typed, tuple[MedicationOrder, ...]]:
+    typed: TypedFieldTexts, assign: Callable[[Sequence[MedicationOrder]], AssignedTests]
+) -> tuple[TypedFieldTexts, tuple[MedicationOrder, ...]]:
     """The form with each skin test in its substance's row, and the tested rows that are left out.
 
     Raises ``Invalid`` to ask whose a carrier's result is.
@@ -150,7 +150,7 @@ def as_fields(rows: Sequence[Row]) -> dict[str, list[str]]:
     return {name: [row.get(name, "") for row in rows] for name in ROW}
 
 
-def _entered(typed: Typed, chart: Chart | None) -> list[tuple[int, MedicationOrder]]:
+def _entered(typed: TypedFieldTexts, chart: Chart | None) -> list[tuple[int, MedicationOrder]]:
     """An order for each product, with the number of its row. An incomplete step is left out.
 
     An additive of the ``chart`` that is changed stays in its infusion, or in what replaces that.
@@ -170,11 +170,11 @@ def _entered(typed: Typed, chart: Chart | None) -> list[tuple[int, MedicationOrd
             )
             found += [(at, each) for each in orders]
             above = above if row["route"] == ADDITIVE else row["medicine"][:200]
-    paired = _paired([order for _, order in found], texts_of(typed, "change"))
+    paired = _paired([order for _, order in found], typed_field_lines(typed, "change"))
     return [(at, order) for (at, _), order in zip(found, paired, strict=True)]
 
 
-def _order(row: Row, bag: str, typed: Typed) -> MedicationOrder:
+def _order(row: Row, bag: str, typed: TypedFieldTexts) -> MedicationOrder:
     order = order_of_row(row, bag)
     return replace(
         order,
@@ -217,7 +217,7 @@ def _paired(orders: Sequence[MedicationOrder], changed: Sequence[str]) -> list[M
     return found
 
 
-def must_be_complete(typed: Typed) -> None:
+def must_be_complete(typed: TypedFieldTexts) -> None:
     """Raise ``Invalid`` if a form's medicine rows are incomplete or its choices conflict."""
     rows, orders = [*filter(_is_begun, rows_in(typed))], [e for _, e in _entered(typed, None)]
     for row in rows:
@@ -226,16 +226,25 @@ def must_be_complete(typed: Typed) -> None:
         must_be_one(row["medicine"])
     if sum(row["route"] == STEP for row in rows) != sum(len(each.steps) for each in orders):
         raise Invalid(say("each step needs its dose and its days"))
-    ticks = [name for tick in ("give", "anew", "change", "stop") for name in texts_of(typed, tick)]
+    ticks = [
+        name
+        for tick in ("give", "anew", "change", "stop")
+        for name in typed_field_lines(typed, tick)
+    ]
     if twice := next((name for name in ticks if ticks.count(name) > 1), ""):
         raise Invalid(say("{0}: choose one of Same, Change and Stop", twice))
     replaced = {each.replaces for each in orders}
-    if missing := next((name for name in texts_of(typed, "change") if name not in replaced), ""):
+    if missing := next(
+        (name for name in typed_field_lines(typed, "change") if name not in replaced), ""
+    ):
         raise Invalid(say("{0}: enter what is taken instead, or choose Stop", missing))
 
 
 def orders_in(
-    typed: Typed, row_of: RowOf, chart: Chart | None = None, shown: Sequence[MedicationOrder] = ()
+    typed: TypedFieldTexts,
+    row_of: MedicineLookup,
+    chart: Chart | None = None,
+    shown: Sequence[MedicationOrder] = (),
 ) -> tuple[MedicationOrder, ...]:
     """Parse a form's medication orders, from its medicine rows and its repeat checkboxes.
 
@@ -247,24 +256,24 @@ def orders_in(
     parts = [*same, *map(Part, new)]
     again = [(each, orders_in(fields_of([each], row_of), row_of)) for each in shown]
     kept = [next((old for old, now in again if now == (e,)), None) for e in joined(parts)]
-    packs = _with_packs(parts, kept, texts_of(typed, "pack"))
+    packs = _with_packs(parts, kept, typed_field_lines(typed, "pack"))
     found = (old or each for old, each in zip(kept, joined(parts), strict=True))
     return (*doses, *found, *(MedicationOrder(medicine="", pack=code) for code in packs))
 
 
 def _ticked(
-    typed: Typed, chart: Chart, new: Sequence[MedicationOrder], row_of: RowOf
+    typed: TypedFieldTexts, chart: Chart, new: Sequence[MedicationOrder], row_of: MedicineLookup
 ) -> tuple[list[MedicationOrder], list[Part]]:
     """While a course is given here, its tick is one dose, and ``anew`` orders it again."""
     courses = courses_of(chart)
-    due = {name: due_under(courses, name) for name in texts_of(typed, "give")}
+    due = {name: due_under(courses, name) for name in typed_field_lines(typed, "give")}
     # The form showed a dose, and a colleague has given the last one, or stopped it, meanwhile.
-    if late := next((e for e in texts_of(typed, "running") if due.get(e) == []), ""):
+    if late := next((e for e in typed_field_lines(typed, "running") if due.get(e) == []), ""):
         raise Invalid(say("{0}: all doses of this course have already been given", late))
-    same = [*(name for name, some in due.items() if not some), *texts_of(typed, "anew")]
+    same = [*(name for name, some in due.items() if not some), *typed_field_lines(typed, "anew")]
     ticked = [*chain(*due.values())]  # a bag and its additive name one course
     doses = [next_dose(each) for each in courses if each in ticked]
-    return doses, repeats(chart, same, texts_of(typed, "stop"), new, row_of)
+    return doses, repeats(chart, same, typed_field_lines(typed, "stop"), new, row_of)
 
 
 def _with_packs(
@@ -280,20 +289,20 @@ def _with_packs(
     return ()
 
 
-def _terms(row: Row, typed: Typed) -> PrescriptionTerms | None:
+def _terms(row: Row, typed: TypedFieldTexts) -> PrescriptionTerms | None:
     if (count := whole_number(row["repeats"] or "0", "repeats")) is None:
         raise Invalid(say("{0}: not a whole number", "repeats"), code="not-a-number")
     terms = PrescriptionTerms(
         repeats=count,
         controlled=bool(row["controlled"]),
         fixed=bool(row["fixed"]),
-        pharmacy="".join(texts_of(typed, "pharmacy")[:1]),
-        phone="".join(texts_of(typed, "phone")[:1]),
+        pharmacy="".join(typed_field_lines(typed, "pharmacy")[:1]),
+        phone="".join(typed_field_lines(typed, "phone")[:1]),
     )
     return None if terms == PrescriptionTerms() else terms
 
 
-def fields_of(orders: Sequence[MedicationOrder], row_of: RowOf) -> dict[str, list[str]]:
+def fields_of(orders: Sequence[MedicationOrder], row_of: MedicineLookup) -> dict[str, list[str]]:
     """Convert medication orders to form fields, as the inverse of ``orders_in``."""
     terms = [each.terms for each in orders if each.terms]
     return as_fields([row for each in orders for row in rows_of(each, row_of)]) | {
@@ -302,7 +311,7 @@ def fields_of(orders: Sequence[MedicationOrder], row_of: RowOf) -> dict[str, lis
     }
 
 
-def rows_of(order: MedicationOrder, row_of: RowOf) -> Iterator[Row]:
+def rows_of(order: MedicationOrder, row_of: MedicineLookup) -> Iterator[Row]:
     """Yield an order's form rows: the main row, then one per dose step and per additive."""
     bag, *mixed = read_orders([order], row_of)[0]
     terms = order.terms or PrescriptionTerms()
@@ -359,13 +368,15 @@ def _timing(order: MedicineOrder) -> Row:
 
 
 def proposals_in(
-    typed: Typed,
-    row_of: RowOf,
+    typed: TypedFieldTexts,
+    row_of: MedicineLookup,
     dispensed: Callable[[ProductOrder], MedicineOrder] = lambda one: one.order,
 ) -> list[Proposal]:
     """The proposed amount for each row of medicines in a form, as it would be ``dispensed`` out."""
     found, entered = [Proposal()] * len(rows_in(typed)), _entered(typed, None)
-    products = with_infusions([read_order(replace(e, amount=None), row_of) for _, e in entered])
+    products = with_infusions(
+        [read_medicine_order(replace(e, amount=None), row_of) for _, e in entered]
+    )
     for (at, _), one in zip(entered, products, strict=True):
         amount, unit = dispensed(one).quantity or one.order.proposed, one.order.product.unit
         found[at] = Proposal(amount, one.text, unit.word(2), _takes_additives(one))

@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 
 from p2pmed.errors import Invalid
 from p2pmed.medical.care.prescriptions import is_own_request
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.dose_timing import figure, inner
 from p2pmed.medical.patient.chart import (
@@ -21,14 +21,14 @@ from p2pmed.medical.patient.chart import (
     orders_of,
     without_extra_doses,
 )
-from p2pmed.medical.record.origins import is_dose
+from p2pmed.medical.record.origins import is_dose_under_order
 from p2pmed.medical.supply.medicines import (
     Frequency,
     MedicationOrder,
+    MedicineLookup,
     MedicineOrder,
     Part,
     ProductOrder,
-    RowOf,
     StoredMedicine,
     Unit,
     booking_of,
@@ -39,8 +39,8 @@ from p2pmed.medical.supply.medicines import (
     is_repeatable,
     is_unedited,
     marks_of,
-    order_in,
-    read_order,
+    medicine_order_in,
+    read_medicine_order,
     stored_infusions,
     with_days,
 )
@@ -62,7 +62,7 @@ def _last(chart: Chart, name: str) -> ChartItem | None:
 def infusion_of(chart: Chart, name: str) -> str:
     """The infusion into which a medicine of the chart was last mixed; empty if into none."""
     last = _last(chart, name)
-    return order_in(last.resource, name).order.added_to if last else ""
+    return medicine_order_in(last.resource, name).order.added_to if last else ""
 
 
 def additives_in(chart: Chart, name: str) -> list[str]:
@@ -78,7 +78,7 @@ def repeats(
     ticked: Sequence[str],
     stopped: Container[str] = (),
     new: Sequence[MedicationOrder] = (),
-    row_of: RowOf = _unlisted,
+    row_of: MedicineLookup = _unlisted,
 ) -> list[Part]:
     """Build repeat orders for the chart's medicines that the user ticked as *Same*.
 
@@ -100,7 +100,9 @@ def repeats(
     return [*found.values()]
 
 
-def _with_infusion(chart: Chart, name: str, bag: str, row_of: RowOf) -> list[tuple[str, Part]]:
+def _with_infusion(
+    chart: Chart, name: str, bag: str, row_of: MedicineLookup
+) -> list[tuple[str, Part]]:
     """The repeats of a medicine and of the rest of its infusion, by their names on the chart."""
     parts = [bag, *additives_in(chart, bag)]
     if name not in parts:
@@ -111,18 +113,18 @@ def _with_infusion(chart: Chart, name: str, bag: str, row_of: RowOf) -> list[tup
     return [(each, Part(repeated(chart, each, row_of))) for each in known]
 
 
-def _several_bags(chart: Chart, name: str, row_of: RowOf) -> list[Part]:
+def _several_bags(chart: Chart, name: str, row_of: MedicineLookup) -> list[Part]:
     """The infusions of one name, if their last visit gave several: no additive changes its bag."""
     last = _last(chart, name)
     visit = last.resource.get("context") if last else None
     given = [e for _, e in chart.records if visit and e.get("context") == visit]
-    given = [*filterfalse(is_dose, filter(is_dispense_done, given))]
+    given = [*filterfalse(is_dose_under_order, filter(is_dispense_done, given))]
     groups = ([given[at] for at in each] for each in stored_infusions(given))
-    orders = [each for each in groups if order_in(each[0]).name == name]
+    orders = [each for each in groups if medicine_order_in(each[0]).name == name]
     return _numbered(orders, row_of) if orders[1:] and max(map(len, orders)) > 1 else []
 
 
-def _numbered(infusions: Sequence[Sequence[Members]], row_of: RowOf) -> list[Part]:
+def _numbered(infusions: Sequence[Sequence[Members]], row_of: MedicineLookup) -> list[Part]:
     numbered = enumerate(infusions, 1)
     return [Part(_again(each, "", row_of), number) for number, some in numbered for each in some]
 
@@ -137,11 +139,11 @@ def _source(chart: Chart, name: str) -> ChartItem | None:
 
 
 def _is_dosed_order(item: ChartItem) -> bool:
-    is_open = status_of(item.resource) in ("active", "completed")
+    is_open = resource_status(item.resource) in ("active", "completed")
     return item.is_order and is_open and bool(dosages_of(item.resource))
 
 
-def words_only(chart: Chart, name: str, row_of: RowOf = _unlisted) -> str:
+def words_only(chart: Chart, name: str, row_of: MedicineLookup = _unlisted) -> str:
     """A medicine's dosage in words, if no order can repeat it; else empty.
 
     So it is with another program's that was read only in part, and after the list has changed the
@@ -151,9 +153,11 @@ def words_only(chart: Chart, name: str, row_of: RowOf = _unlisted) -> str:
     if last is None or not dosages_of(last.resource):
         return ""
     members = with_days(last.resource)
-    stored = order_in(members, name, row_of)
+    stored = medicine_order_in(members, name, row_of)
     if stored.is_coded:
-        is_same = _is_same_product(stored.order, read_order(entered_in(members, name), row_of))
+        is_same = _is_same_product(
+            stored.order, read_medicine_order(entered_in(members, name), row_of)
+        )
         is_same &= is_unedited(members, stored.order) or is_repeatable(members, stored)
     else:
         is_same = _is_ours(members) or is_repeatable(members, stored)
@@ -178,7 +182,7 @@ def _is_ours(members: Members) -> bool:
     return is_free_text(members) or is_own_request(members) or is_deducted(members)
 
 
-def repeated(chart: Chart, name: str, row_of: RowOf = _unlisted) -> MedicationOrder:
+def repeated(chart: Chart, name: str, row_of: MedicineLookup = _unlisted) -> MedicationOrder:
     """The order that repeats a chart's medicine as it was last handed out or prescribed.
 
     Raises ``Invalid`` if its dosage stays words.
@@ -196,7 +200,7 @@ def repeated(chart: Chart, name: str, row_of: RowOf = _unlisted) -> MedicationOr
     return replace(order, at_pharmacy=True, amount=_prescribed(source.resource, order, row_of))
 
 
-def _again(members: Members, name: str, row_of: RowOf) -> MedicationOrder:
+def _again(members: Members, name: str, row_of: MedicineLookup) -> MedicationOrder:
     """A record's order from today on, without its skin test, which was that day's.
 
     A lasting one that had steps goes on at its last dose.
@@ -207,7 +211,9 @@ def _again(members: Members, name: str, row_of: RowOf) -> MedicationOrder:
         days = order.days + sum(each.days for each in order.steps)
         last = {"dose": order.steps[-1].dose, "times": times[-1] if times else 0}
         order = replace(order, **last, days=days, steps=())
-    return replace(order, amount=_dispensed_items(members, order_in(members, name, row_of), order))
+    return replace(
+        order, amount=_dispensed_items(members, medicine_order_in(members, name, row_of), order)
+    )
 
 
 def _dispensed_items(
@@ -227,12 +233,15 @@ def _is_rounded_up(amount: int, order: MedicineOrder) -> bool:
     return amount > order.proposed and not order.steps
 
 
-def _prescribed(request: Members, order: MedicationOrder, row_of: RowOf) -> int | None:
+def _prescribed(request: Members, order: MedicationOrder, row_of: MedicineLookup) -> int | None:
     """The prescribed amount, where no dose says it and it is counted as it was."""
     amount = inner(inner(request, "dispenseRequest"), "quantity")
-    count, unit = int(figure(amount.get("value"))), read_order(order, row_of).order.product.unit
+    count, unit = (
+        int(figure(amount.get("value"))),
+        read_medicine_order(order, row_of).order.product.unit,
+    )
     is_kept = _needs_amount(order) or _is_rounded_up(
-        count, order_in(with_days(request), "", row_of).order
+        count, medicine_order_in(with_days(request), "", row_of).order
     )
     return count if count and amount.get("unit") == unit.word(count) and is_kept else None
 

@@ -27,7 +27,7 @@ from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -149,7 +149,7 @@ def _keys(node: Records, patient: bytes, name: bytes) -> Iterator[bytes]:
     of_visits = [*open_category_keys(node, patient, Category.GENERAL), None]
     for pair in product(medicine_keys(node, patient), of_visits):
         parts = (key.derive(salt=name, info=b"p2pmed/1 unsigned order") for key in pair if key)
-        yield digest("name", b"".join(parts))
+        yield labelled_digest("name", b"".join(parts))
 
 
 def _rows(node: Records, note: _OrdersNote) -> Iterator[tuple[bytes, bytes | None]]:

@@ -11,7 +11,7 @@ from typing import Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.local import LocalTable
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 SIGNED: Final = LocalTable(b"visit.rx", erased="never")
 
@@ -27,4 +27,4 @@ def is_signed_for(desk: Desk, encounter: str, prescription: bytes) -> bool:
 
 
 def _name(encounter: str, prescription: bytes) -> bytes:
-    return digest("shown", prescription + encounter.encode())[:16]
+    return labelled_digest("shown", prescription + encounter.encode())[:16]

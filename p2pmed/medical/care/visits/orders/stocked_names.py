@@ -11,8 +11,8 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import INPUT_ERRORS
-from p2pmed.medical.care.visits.orders.medicine_fields import Typed, texts_of
-from p2pmed.medical.countries import GENERAL
+from p2pmed.medical.care.visits.orders.medicine_fields import TypedFieldTexts, typed_field_lines
+from p2pmed.medical.countries import GENERAL_COUNTRY
 from p2pmed.medical.countries.folders import brand_in
 from p2pmed.medical.supply.medicines import ProductFinder, Unit, read_name, starter
 from p2pmed.medical.supply.medicines.formulary import name_like
@@ -24,14 +24,14 @@ if TYPE_CHECKING:
 _GRAMS: Final = re.compile(r"(?<![a-z])(?:g|gram(?:me)?s?)\b|(?<![毫微])克", re.IGNORECASE)
 
 
-def with_stocked_names(medicines: Medicines, typed: Typed) -> Typed:
+def with_stocked_names(medicines: Medicines, typed: TypedFieldTexts) -> TypedFieldTexts:
     """The form with 苯磺酸氨氯地平片 5mg for 氨氯地平片 5mg, if that is on the shelf."""
     # A saved order keeps its name, and a text that is closed by hand is found by its words.
-    if "medicine" not in typed or texts_of(typed, "corrects", "close_text", "open_text"):
+    if "medicine" not in typed or typed_field_lines(typed, "corrects", "close_text", "open_text"):
         return typed
     found = dict[str, str]()
-    is_weighed = any(map(_GRAMS.search, texts_of(typed, "dose", "unit")))
-    for name in texts_of(typed, "medicine"):
+    is_weighed = any(map(_GRAMS.search, typed_field_lines(typed, "dose", "unit")))
+    for name in typed_field_lines(typed, "medicine"):
         with suppress(*INPUT_ERRORS):  # the check names the fault
             found[name] = _stocked(medicines, name, is_weighed=is_weighed)
     return {**typed, "medicine": [found.get(each.strip(), each) for each in typed["medicine"]]}
@@ -59,7 +59,7 @@ def _mixture_in_sachets(medicines: Medicines, name: str) -> Medicine | None:
 
     That weight is no strength. The general set's sachets are left out: they come in several sizes.
     """
-    general = {each.code for each in starter.medicines("", GENERAL)}
+    general = {each.code for each in starter.medicines("", GENERAL_COUNTRY)}
     sachets = (e for e in medicines.rows().values() if e.unit is Unit.SACHET and not e.withdrawn)
     rows = (e for e in sachets if not e.strength and e.code not in general)
     finder = ProductFinder(rows, medicines.tables)

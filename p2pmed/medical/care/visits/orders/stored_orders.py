@@ -14,10 +14,10 @@ from p2pmed.medical.care.prescriptions import prescriptions_of
 from p2pmed.medical.care.visits.corrections.whole_visit import Whole
 from p2pmed.medical.care.visits.orders import unsigned_orders
 from p2pmed.medical.care.visits.value import MedicationOrder
-from p2pmed.medical.fhir.common_elements import status_of
+from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.display.values import is_ingredient
 from p2pmed.medical.patient.chart import SourceRecord
-from p2pmed.medical.record.origins import is_dose, origin_in
+from p2pmed.medical.record.origins import is_dose_under_order, resource_origin
 from p2pmed.medical.supply.medicines import (
     PrescriptionTerms,
     additive_of,
@@ -25,8 +25,8 @@ from p2pmed.medical.supply.medicines import (
     is_dispense_done,
     is_from_its_order,
     marks_in,
+    medicine_order_in,
     named_lot,
-    order_in,
     stored_infusions,
     with_days,
 )
@@ -83,11 +83,11 @@ def _given(node: VisitsContext, parts: Sequence[SourceRecord]) -> MedicationOrde
 
 def _product(node: VisitsContext, members: Mapping[str, Any]) -> MedicationOrder:
     order = entered_in(members, row_of=node.medicines.row_of)
-    if is_dose(members):
+    if is_dose_under_order(members):
         order = replace(order, is_dose=True, amount=0 if is_from_its_order(members) else None)
     if pack := node.drugs.pack_in(members):
         code = f"(01){pack.gtin}(21){pack.serial}"
-        if (stored := order_in(members)).is_coded:
+        if (stored := medicine_order_in(members)).is_coded:
             # A pack's own ``quantity`` counts a part that was cut from it, and is no order.
             return replace(order, pack=code, amount=None if "quantity" in members else order.amount)
         return MedicationOrder(medicine=str(stored.name), pack=code)  # its name has its dose
@@ -96,7 +96,9 @@ def _product(node: VisitsContext, members: Mapping[str, Any]) -> MedicationOrder
 
 def _signed(node: VisitsContext, opened: OpenedChart, whole: Whole) -> Iterator[StoredOrder]:
     """The open prescriptions, and those that a pharmacy has filled."""
-    filled = (e for e in whole.dispensed if status_of(opened.said.members[e.id]) == "completed")
+    filled = (
+        e for e in whole.dispensed if resource_status(opened.said.members[e.id]) == "completed"
+    )
     if not (records := [each.id for each in (*whole.prescriptions, *filled)]):
         return
     with reads_to("select"):
@@ -113,7 +115,7 @@ def _signed(node: VisitsContext, opened: OpenedChart, whole: Whole) -> Iterator[
             phone=rx.prescribed.phone,
         )
         order = entered_in(members, row_of=row_of)
-        proposed = order_in(with_days(members), row_of=row_of).order.proposed
+        proposed = medicine_order_in(with_days(members), row_of=row_of).order.proposed
         read_back = replace(
             order,
             medicine=rx.prescribed.medicine,
@@ -121,5 +123,5 @@ def _signed(node: VisitsContext, opened: OpenedChart, whole: Whole) -> Iterator[
             at_pharmacy=True,
             terms=None if terms == PrescriptionTerms() else terms,
         )
-        is_separate = bool(origin_in(members).follows)
+        is_separate = bool(resource_origin(members).follows)
         yield StoredOrder(order=read_back, prescription=record, is_separate=is_separate)

@@ -34,7 +34,7 @@ from p2pmed.medical.supply.medicines import (
     ProductOrder,
     as_entered,
     order_in_json,
-    read_order,
+    read_medicine_order,
     read_part,
 )
 from p2pmed.sentences import say
@@ -255,7 +255,7 @@ def move(
     moved = (each.entered for each in kept(node, patient)[0] if each.encounter in events)
     orders = (replace(each, replaces="", is_repeat=False) for each in moved)
     new = [
-        order_of(node, about, read_order(each, node.medicines.row_of), is_saved=True)
+        order_of(node, about, read_medicine_order(each, node.medicines.row_of), is_saved=True)
         for each in orders
     ]
     if new:

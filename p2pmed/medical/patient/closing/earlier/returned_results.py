@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.patient.closing.answers import ExposedEntry
 from p2pmed.medical.patient.closing.findings import derived_from
-from p2pmed.medical.record.access.returned_records import SENT_BACK
+from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.sentences import say
 
@@ -24,7 +24,9 @@ async def exposed_results(node: ClosingContext, patient: bytes) -> list[ExposedE
     They are of a restricted panel.
     Only the two facilities read them, but lists and printed summaries show them.
     """
-    entries = {each.id: each for each in node.desk.about(patient) if each.kind == SENT_BACK}
+    entries = {
+        each.id: each for each in node.desk.about(patient) if each.kind == RESULT_RETURN_TYPE
+    }
     if not entries:
         return []
     with reads_to("select"):

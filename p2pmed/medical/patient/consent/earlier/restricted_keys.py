@@ -24,7 +24,7 @@ from p2pmed.medical.record.consent import patient_grants
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.facilities import facility_keys
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.patients import PATIENT_TABLE
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES, Audience
 from p2pmed.mesh.successors import acts_as_device
 from p2pmed.sentences import say
@@ -51,7 +51,7 @@ class RestrictedKeys:
         stamp = shared_key(self._node.desk, self._node.key), self._categories(is_asked=False)
         if stamp == self._none_at or stamp[0] is None or len(self._readers()) < 2:
             return False
-        rows = PATIENTS.scan(state := self._node.state())
+        rows = PATIENT_TABLE.scan(state := self._node.state())
         own = (
             patient for patient, row in rows if acts_as_device(state, self._node.key, row.author)
         )
@@ -116,7 +116,7 @@ class RestrictedKeys:
 
     def _registered_here(self) -> Iterator[bytes]:
         is_ours = cache(clinic_of(self._node.desk).had)
-        return (key for key, row in PATIENTS.scan(self._node.state()) if is_ours(row.author))
+        return (key for key, row in PATIENT_TABLE.scan(self._node.state()) if is_ours(row.author))
 
     def _missing_categories(self, patient: bytes, categories: Sequence[Category]) -> set[Category]:
         """Those of ``categories`` that this device has, and its facility lacks."""

@@ -12,9 +12,9 @@ from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.rights import is_void_grant
 from p2pmed.medical.record.cards import PIN_COST, CardIssue, cards_of
 from p2pmed.medical.record.consent import active_grants
-from p2pmed.medical.record.facilities import HOLDERS, facility_keys
+from p2pmed.medical.record.facilities import KEY_HOLDER_TABLE, facility_keys
 from p2pmed.medical.record.patients import SOURCES, patient_row
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
 
@@ -86,7 +86,9 @@ async def earlier_rights(node: Records) -> EarlierRights:
         cards=cards,
         void_grants=void_grants,
         void_changes=void_changes,
-        has_old_facility_key=any(HOLDERS.get(state, each.entry) is None for each in newest),
+        has_old_facility_key=any(
+            KEY_HOLDER_TABLE.get(state, each.entry) is None for each in newest
+        ),
     )
 
 
@@ -118,7 +120,7 @@ def _void_change(node: Records, entry: Entry) -> Iterator[VoidChange]:
     places = {author.place}
     if patient and (row := patient_row(node.state(), patient)):
         places.add(desk.describe(row.author).place)
-        for _, sent in REFERRALS.scan(node.state(), patient):
+        for _, sent in REFERRAL_TABLE.scan(node.state(), patient):
             places |= {sent.place, sent.to}
     if own_place(desk) in places:
         name = author.name or ""

@@ -17,7 +17,7 @@ from p2pmed.medical.record.access.guests import kept_keys, past_days
 from p2pmed.medical.record.consent import patient_grants as all_grants
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
 from p2pmed.medical.record.records import reseals
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.registration.context import RegistrationContext
@@ -86,7 +86,9 @@ class PassedAccess:
         node, state = self._node, self._node.state()
         own, places = node.opener.secrets(), own_places(node)
         every = [e.row.entry for e in all_grants(state, self._patient) if e.row.grantee in own]
-        every += (name for name, row in REFERRALS.scan(state, self._patient) if row.to in places)
+        every += (
+            name for name, row in REFERRAL_TABLE.scan(state, self._patient) if row.to in places
+        )
         return any(map(self._is_passed, set(every) - self.openers))
 
     def opens(self, entry: Entry, item: TimelineItem | None = None) -> bool:

@@ -13,7 +13,7 @@ from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.patient.timelines import TimelineItem
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.records import record_row
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ def entries(node: RegistrationContext, patient: bytes, types: Container[str]) ->
     """A patient's referrals and claims, as far as ``types`` has their FHIR types."""
     names = list[bytes]()
     if "ServiceRequest" in types:
-        names += (name for name, _ in REFERRALS.scan(node.state(), patient))
+        names += (name for name, _ in REFERRAL_TABLE.scan(node.state(), patient))
     if "Claim" in types:
         names += (each.claim for each in node.service("claims").cover(patient).claims)
         names += (each.claim for each in node.service("scheme").book.of_patient(patient))

@@ -30,7 +30,7 @@ from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.revisions import revision, revision_count
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.clinic_time import clinic_today
-from p2pmed.medical.patient.chart import CLINICAL_TABLES, first_day
+from p2pmed.medical.patient.chart import CLINICAL_TABLES, fhir_date_start
 from p2pmed.medical.patient.registration.feed.current_records import CurrentRecords
 from p2pmed.medical.patient.registration.feed.events import (
     CaughtUp,
@@ -346,7 +346,7 @@ def _cause_of(entry: Entry, *, must_report: bool = False) -> _Cause:
 
 def _days_in(trust: bytes) -> tuple[date | None, date | None]:
     day, _, since = trust[HASH_BYTES:].decode(errors="replace").partition(" ")
-    return first_day(day), first_day(since)
+    return fhir_date_start(day), fhir_date_start(since)
 
 
 def _hash(*values: object) -> bytes:

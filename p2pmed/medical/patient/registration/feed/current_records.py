@@ -25,9 +25,9 @@ from p2pmed.medical.record.declines import DECLINE
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.links import linked_pseudonyms, links_of
 from p2pmed.medical.record.patients import patient_row
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.medical.record.timeline import TimelineMark
-from p2pmed.mesh.files import FILES, AttachmentDrop, may_be_encrypted
+from p2pmed.mesh.files import FILE_TABLE, AttachmentDrop, may_be_encrypted
 from p2pmed.values import asdict, replace
 
 if TYPE_CHECKING:
@@ -57,7 +57,9 @@ class CurrentRecords:
         if not (was_open or items or even_empty):
             return None
         wanted = (each for each in items if each.kind in self._types and each.resource)
-        records = [await self._merged(e) for e in wanted if chart.GONE.isdisjoint(e.marks)]
+        records = [
+            await self._merged(e) for e in wanted if chart.WITHDRAWN_MARKS.isdisjoint(e.marks)
+        ]
         is_partial = self._is_incomplete(patient, items)  # before the next reading resets the count
         opened = await self._open(patient, items, records)
         return PatientChanged(
@@ -108,7 +110,7 @@ class CurrentRecords:
         )
         visits = dict[bytes, bytes]()
         if opened:
-            origins, visits = chart.origins_of(opened), _visits_of(opened)
+            origins, visits = chart.chart_origins(opened), _visits_of(opened)
             # Of a visit that two laptops corrected apart, ``visits.read`` gives one version.
             versions = (each.id for each in items if each.kind == "Encounter")
             others = (each for each in versions if origins.event.get(each, each) != each)
@@ -156,7 +158,7 @@ class CurrentRecords:
         keys, places = node.opener.secrets(), set(own_places(node))
         return (
             any(each.row.grantee in keys for each in patient_grants(state, patient))
-            or any(places & {row.place, row.to} for _, row in REFERRALS.scan(state, patient))
+            or any(places & {row.place, row.to} for _, row in REFERRAL_TABLE.scan(state, patient))
             or any(e.kind in node.timelines.apart.kinds for e in node.timelines.entries(patient))
         )
 
@@ -165,13 +167,13 @@ class CurrentRecords:
         body = self._node.body(entry) if entry and entry.kind == "attachment.drop" else None
         if not isinstance(body, AttachmentDrop) or OF_FILES.isdisjoint(self._types):
             return False
-        row = FILES.get(self._node.state(), body.file, body.added_by)
+        row = FILE_TABLE.get(self._node.state(), body.file, body.added_by)
         return row is not None and may_be_encrypted(row.size)
 
     def times(self, patient: bytes) -> Iterator[int]:
         """The moments at which a patient's records change by the clock alone, past ones too."""
         node = self._node
-        yield from (row.until for _, row in REFERRALS.scan(node.state(), patient))
+        yield from (row.until for _, row in REFERRAL_TABLE.scan(node.state(), patient))
         yield from grant_times(node, patient)
 
     async def concerned(self, kind: str, subject: bytes, entry: Entry | None) -> list[bytes]:
@@ -219,5 +221,5 @@ class CurrentRecords:
 
 def _visits_of(opened: OpenedChart) -> dict[bytes, bytes]:
     """By record: the id with which its visit was first saved."""
-    origins = chart.origins_of(opened)
+    origins = chart.chart_origins(opened)
     return {at: origins.first_saved.get(of, of) for at, of in origins.visit.items()}

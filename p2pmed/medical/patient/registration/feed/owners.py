@@ -7,9 +7,9 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.ledger.transaction import Entry, LogKey
-from p2pmed.medical.record.patients import PATIENTS, patient_row
+from p2pmed.medical.record.patients import PATIENT_TABLE, patient_row
 from p2pmed.medical.record.records import RecordRetract
-from p2pmed.medical.record.unlinkable_notes import NOTE
+from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.registration.context import RegistrationContext
@@ -41,7 +41,7 @@ class Owners:
     async def of(self, entry: Entry) -> bytes:
         """The patient's pseudonym; empty if no keys here lead to the entry."""
         node = self._node
-        if entry.kind == NOTE and not entry.envelope.refs:
+        if entry.kind == RECORD_NOTE_TYPE and not entry.envelope.refs:
             return b""  # a note aside is in no timeline, so all patients would be searched in vain
         log_key, seq = node.desk.logs.position(entry.id) or (entry.log_key, entry.seq)
         is_searched = seq < self._searched.get(log_key, 0)
@@ -63,8 +63,8 @@ class Owners:
 def patients_after(node: RegistrationContext, last: bytes) -> Iterator[bytes]:
     """The registered pseudonyms above ``last``, in order; the state may change between two."""
     for number in range(last[0] if last else 0, 256):
-        rows = node.state().scan(PATIENTS.key(bytes([number])))
-        some = [key[len(PATIENTS.prefix) :] for key, _ in rows]
+        rows = node.state().scan(PATIENT_TABLE.key(bytes([number])))
+        some = [key[len(PATIENT_TABLE.prefix) :] for key, _ in rows]
         yield from (patient for patient in some if patient > last)
 
 

@@ -18,7 +18,7 @@ from typing import Final
 
 from p2pmed.errors import DecodeError
 from p2pmed.medical.runtime.proofs.evidence_page.shapes import all_shapes
-from p2pmed.storage.named_files import read_given
+from p2pmed.storage.named_files import read_named_file
 from p2pmed.wire.saved_text import marked_encoding
 
 SCRIPTS: Final = ("formats.js", "ledger.js", "claims.js", "show.js")
@@ -49,8 +49,8 @@ def read_evidence(path: Path, limit: int, what: str, hint: str = "") -> bytes:
     Raises ``ConfigError`` or ``DecodeError``.
     """
     if path.suffix.lower() not in ENDINGS:
-        return read_given(path, limit, what, hint)
-    page = read_given(path, limit * 3 // 2 + PAGE_BYTES, what, hint)
+        return read_named_file(path, limit, what, hint)
+    page = read_named_file(path, limit * 3 // 2 + PAGE_BYTES, what, hint)
     try:
         [text] = HELD.findall(page.decode(marked_encoding(page), "replace").encode())
         return base64.b64decode(text.translate(None, b" \t\n\r\v\f"), validate=True)

@@ -70,7 +70,7 @@ __all__ = [
     "Checked",
     "CheckedOrder",
     "SafetyFinding",
-    "check",
+    "check_order_safety",
 ]
 
 DIED: Final = "The record says that this person has died."
@@ -82,7 +82,7 @@ _OF_HER_MEDICINES: Final = frozenset({"the same medicine twice", "interactions"}
 ON_THE_CARD: Final = "Record a vaccine on the vaccination card: only there it counts."
 
 
-def check(order: CheckedOrder, known: PatientFacts, book: RuleBook) -> Checked:
+def check_order_safety(order: CheckedOrder, known: PatientFacts, book: RuleBook) -> Checked:
     """Everything that ``book`` and the record say of ``order``.
 
     An entry from a laptop that has left the clinic may add a finding, and takes none away.
@@ -160,7 +160,9 @@ def _despite_leavers(
     checked: Checked, order: CheckedOrder, known: PatientFacts, book: RuleBook
 ) -> Checked:
     """Add what is found without the entries of laptops that have left, and that a change waits."""
-    own = check(order, known.without_leavers, book) if known.without_leavers else checked
+    own = (
+        check_order_safety(order, known.without_leavers, book) if known.without_leavers else checked
+    )
     more = [each for each in own.found if each not in checked.found]
     more += [SafetyFinding(level=FindingLevel.NOTE, text=CHANGE_WAITS)] * known.has_waiting_change
     if not more:

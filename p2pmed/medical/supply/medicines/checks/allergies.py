@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from p2pmed.medical.catalogue.medicines import OTHER, ProductCode, stands_in
+from p2pmed.medical.catalogue.medicines import OTHER_MEDICINE_CODE, ProductCode, stands_in
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.checks.findings import (
     ALLERGY_QUESTION,
@@ -124,7 +124,7 @@ def _is_missing_allergens(
     Its herbs were not compared, so the check stays unknown. Some hold opium or salicylates.
     """
     row = starter.medicines_by_code().get(order.product)
-    if row is None or {*row.ingredients, *order.substances} != {OTHER}:
+    if row is None or {*row.ingredients, *order.substances} != {OTHER_MEDICINE_CODE}:
         return False
     barred = [resolver.allergen(e.concept, e.words) for e in known.allergies if e.to_medicine]
     rows = [resolver.tables.get(code) for each in barred for code in each.suspects]

@@ -7,7 +7,7 @@ from fractions import Fraction
 
 from p2pmed.medical.supply.medicines.checks.findings import CheckedOrder
 from p2pmed.medical.supply.medicines.forms import DoseUnit
-from p2pmed.medical.supply.medicines.name_spelling import plainly
+from p2pmed.medical.supply.medicines.name_spelling import lower_unaccented
 from p2pmed.medical.supply.medicines.rulebook.rule import SafetyRule
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.values import replace
@@ -31,8 +31,10 @@ def parts_of(order: CheckedOrder, own: Sequence[Substance]) -> list[tuple[Substa
     if not 1 < len(own) == len(order.parts_once):
         return []
     ranked = []
-    for text in map(plainly, (*order.ingredients[:1], order.medicine, " ".join(order.substances))):
-        found = [[text.find(plainly(name)) for name in (e.code, *e.names)] for e in own]
+    for text in map(
+        lower_unaccented, (*order.ingredients[:1], order.medicine, " ".join(order.substances))
+    ):
+        found = [[text.find(lower_unaccented(name)) for name in (e.code, *e.names)] for e in own]
         places = [min((at for at in each if at >= 0), default=-1) for each in found]
         if len({*places} - {-1}) == len(own):
             ranked = [each for _, each in sorted(zip(places, own, strict=True))]

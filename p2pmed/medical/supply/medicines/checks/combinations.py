@@ -26,7 +26,7 @@ from p2pmed.medical.supply.medicines.checks.findings import (
 )
 from p2pmed.medical.supply.medicines.name_spelling import herb_key
 from p2pmed.medical.supply.medicines.names import MedicineResolver
-from p2pmed.medical.supply.medicines.patient_facts import PastSupply, PatientFacts, Taken
+from p2pmed.medical.supply.medicines.patient_facts import PastSupply, PatientFacts, PatientMedicine
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.rule import RuleKind, SafetyRule
 from p2pmed.medical.supply.medicines.table_import.descriptions import names_only
@@ -57,7 +57,9 @@ def check_others(
     takes = codes_text(others) or _no_other(known)
     takes = takes if order.is_last else say("see the next medicine")
 
-    def together(one: Taken, its: ProductCode, other: Substance) -> Iterator[SafetyFinding]:
+    def together(
+        one: PatientMedicine, its: ProductCode, other: Substance
+    ) -> Iterator[SafetyFinding]:
         for mine in own:
             for found in _together(order, [mine], one, other, known, book):
                 yield _as_question(_as_question(found, its, [other]), product, [mine])
@@ -100,7 +102,9 @@ def check_others(
     )
 
 
-def _in_no_table(taken: Iterable[tuple[Taken, ProductCode]], codes: MedicineResolver) -> list[str]:
+def _in_no_table(
+    taken: Iterable[tuple[PatientMedicine, ProductCode]], codes: MedicineResolver
+) -> list[str]:
     strange = ", ".join(e.words[0] for e, its in taken if not codes.is_in_tables(its))[:120]
     named = join_sentences(", ", (say_as("medicine", each) for each in strange.split(", ")))
     return [say("interactions with {0}: in no table here", named)] if strange else []
@@ -109,7 +113,7 @@ def _in_no_table(taken: Iterable[tuple[Taken, ProductCode]], codes: MedicineReso
 def _to_look_up(
     order: CheckedOrder,
     product: ProductCode,
-    taken: Sequence[tuple[Taken, ProductCode]],
+    taken: Sequence[tuple[PatientMedicine, ProductCode]],
     codes: MedicineResolver,
 ) -> list[str]:
     """The gap that a page shows. A repeat makes no new pair, and no medicine meets itself.
@@ -154,7 +158,7 @@ def _no_other(known: PatientFacts) -> str:
 
 def _assumed_over(
     own: Sequence[Substance], known: PatientFacts, codes: MedicineResolver
-) -> list[tuple[Taken, tuple[Substance, ...]]]:
+) -> list[tuple[PatientMedicine, tuple[Substance, ...]]]:
     """What may still be taken, with its substances. A used-up supply of the same is refilled."""
     rows = (
         rows_in(codes.product(e.words[0], e.substances), codes.tables) for e in known.assumed_over
@@ -166,12 +170,12 @@ def _assumed_over(
 def _clashes_if_taken(
     order: CheckedOrder,
     own: Sequence[Substance],
-    over: Sequence[tuple[Taken, Sequence[Substance]]],
+    over: Sequence[tuple[PatientMedicine, Sequence[Substance]]],
     known: PatientFacts,
     book: RuleBook,
 ) -> tuple[list[str], list[SafetyFinding]]:
     """The gap and the questions about medicines that are assumed to be over, and would interact."""
-    clashing, doubts = list[Taken](), list[SafetyFinding]()
+    clashing, doubts = list[PatientMedicine](), list[SafetyFinding]()
     for one, rows in over:
         found = [e for row in rows for e in _together(order, own, one, row, known, book) if e.level]
         if found and _may_be_running(one):
@@ -181,17 +185,17 @@ def _clashes_if_taken(
     return [gap("interactions", ask_if_over(clashing))] if clashing else [], doubts
 
 
-def _may_be_running(one: Taken) -> bool:
+def _may_be_running(one: PatientMedicine) -> bool:
     """Whether an order would still be taken if it was begun a little late; model-made."""
     late_days = SHORT_DAYS if one.is_course else LONG_DAYS
     return one.guessed_days_ago is not None and one.guessed_days_ago < late_days
 
 
-def _ask_if_running(one: Taken) -> str:
+def _ask_if_running(one: PatientMedicine) -> str:
     return say("Ask whether {0} is still taken.", medicine_label(one.words[0]))
 
 
-def ask_if_over(over: Iterable[Taken]) -> str:
+def ask_if_over(over: Iterable[PatientMedicine]) -> str:
     """Name the medicines that are only assumed to be over; empty without any."""
     orders, supplies = list[str](), list[str]()
     for each in over:
@@ -211,7 +215,9 @@ def ask_if_over(over: Iterable[Taken]) -> str:
     return join_sentences("; ", said) if said[1:] else next(iter(said), "")
 
 
-def products_taken(known: PatientFacts, codes: MedicineResolver) -> list[tuple[Taken, ProductCode]]:
+def products_taken(
+    known: PatientFacts, codes: MedicineResolver
+) -> list[tuple[PatientMedicine, ProductCode]]:
     """What the patient takes, each with what is in it."""
     taken = (each for each in known.taken if not each.never)
     return [(e, codes.product(e.words[0], e.substances, further_names(e))) for e in taken]
@@ -220,7 +226,7 @@ def products_taken(known: PatientFacts, codes: MedicineResolver) -> list[tuple[T
 def _together(
     order: CheckedOrder,
     own: Sequence[Substance],
-    taken: Taken,
+    taken: PatientMedicine,
     other: Substance,
     known: PatientFacts,
     book: RuleBook,
@@ -296,7 +302,7 @@ def _with_earlier(
 def doubled(
     order: CheckedOrder,
     product: ProductCode,
-    others: Iterable[tuple[Taken, ProductCode]],
+    others: Iterable[tuple[PatientMedicine, ProductCode]],
     tables: Mapping[str, Substance],
 ) -> Iterator[SafetyFinding]:
     """The same medicine twice, or two of one class."""
@@ -347,7 +353,7 @@ def _may_share(one: ProductCode, other: ProductCode) -> bool:
     return bool(one.suspects & other.suspects) or stands_in(one.name, other.name)
 
 
-def _overlaps(order: CheckedOrder, taken: Taken) -> bool:
+def _overlaps(order: CheckedOrder, taken: PatientMedicine) -> bool:
     """A formula is taken from today on, so its ingredient comes on top of an earlier course."""
     return order.is_ingredient and bool(taken.days) and not taken.is_beside
 
@@ -358,7 +364,7 @@ def _is_same_herb(one: ProductCode, other: ProductCode) -> bool:
 
 
 def _twice(
-    taken: Taken, pair: tuple[str, ...], *, asks: bool, is_repeat: bool = False
+    taken: PatientMedicine, pair: tuple[str, ...], *, asks: bool, is_repeat: bool = False
 ) -> SafetyFinding:
     name = medicine_label(taken.words[0])
     days = None if taken.is_later else taken.days  # they would include those before its order

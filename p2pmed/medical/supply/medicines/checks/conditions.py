@@ -8,7 +8,11 @@ from typing import Final
 
 from p2pmed.medical.supply.medicines.checks.findings import CheckedOrder, unread
 from p2pmed.medical.supply.medicines.orders import IN_ALL, IN_IU, Intake
-from p2pmed.medical.supply.medicines.patient_facts import CHILD_MONTHS, PatientFacts, Taken
+from p2pmed.medical.supply.medicines.patient_facts import (
+    CHILD_MONTHS,
+    PatientFacts,
+    PatientMedicine,
+)
 from p2pmed.medical.supply.medicines.rulebook.rule import SafetyRule
 
 ADULT_MONTHS: Final = 216
@@ -40,9 +44,11 @@ def is_over(
     return much * 1_000 > per_kg * grams if per_kg else much * ADULT_GRAMS > threshold * grams
 
 
-def meets(rule: SafetyRule, each: CheckedOrder | Taken, known: PatientFacts) -> bool | None:
+def meets(
+    rule: SafetyRule, each: CheckedOrder | PatientMedicine, known: PatientFacts
+) -> bool | None:
     """Whether a medicine's dose and duration meet the conditions of an interaction rule."""
-    if isinstance(each, Taken):
+    if isinstance(each, PatientMedicine):
         intakes, days = (each.daily, *each.given_today), each.course_days
         largest = each.once
     elif regimen := each.regimen:

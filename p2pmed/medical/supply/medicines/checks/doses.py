@@ -49,7 +49,11 @@ from p2pmed.medical.supply.medicines.dosing.salts import (
 )
 from p2pmed.medical.supply.medicines.forms import INFUSION, Dose, DoseUnit
 from p2pmed.medical.supply.medicines.orders import Frequency, Intake
-from p2pmed.medical.supply.medicines.patient_facts import CHILD_MONTHS, PatientFacts, Taken
+from p2pmed.medical.supply.medicines.patient_facts import (
+    CHILD_MONTHS,
+    PatientFacts,
+    PatientMedicine,
+)
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.rule import RuleKind, RuleRoute, SafetyRule
 from p2pmed.medical.supply.medicines.rulebook.sheet import unit_of_doses
@@ -98,7 +102,7 @@ def check_dose(
     order: CheckedOrder,
     own: Sequence[Substance],
     known: PatientFacts,
-    same: Mapping[str, Sequence[Taken]],
+    same: Mapping[str, Sequence[PatientMedicine]],
     book: RuleBook,
 ) -> Look:
     """``same`` is what the patient has already of each of its substances."""
@@ -136,9 +140,9 @@ def check_dose(
 def _as_labelled(
     order: CheckedOrder,
     own: Sequence[Substance],
-    same: Mapping[str, Sequence[Taken]],
+    same: Mapping[str, Sequence[PatientMedicine]],
     book: RuleBook,
-) -> tuple[Sequence[Substance], Mapping[str, Sequence[Taken]]]:
+) -> tuple[Sequence[Substance], Mapping[str, Sequence[PatientMedicine]]]:
     """Zinc gluconate meets the limits of zinc if its label counts that; other labels convert."""
     if all(each.code != GLUCONATE for each in own):
         return own, same
@@ -153,7 +157,7 @@ def _as_labelled(
     return [book[each] for each in codes if each in book], {**same, code: taken} if same else {}
 
 
-def _scaled(taken: Taken, factor: Fraction) -> Taken:
+def _scaled(taken: PatientMedicine, factor: Fraction) -> PatientMedicine:
     def scaled(intake: Intake) -> Intake:
         return {name: much * factor for name, much in intake.items()}
 
@@ -304,7 +308,7 @@ def _of_one(
     order: CheckedOrder,
     own: Sequence[Substance],
     known: PatientFacts,
-    same: Mapping[str, Sequence[Taken]],
+    same: Mapping[str, Sequence[PatientMedicine]],
     book: RuleBook,
 ) -> Look:
     """Check one medicine's dose; if none of its rules' limits applies, that is a question."""
@@ -356,7 +360,7 @@ def _compared(
     order: CheckedOrder,
     own: Sequence[Substance],
     known: PatientFacts,
-    same: Mapping[str, Sequence[Taken]],
+    same: Mapping[str, Sequence[PatientMedicine]],
     rules: Sequence[SafetyRule],
     *,
     in_iu: bool,

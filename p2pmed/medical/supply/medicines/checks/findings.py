@@ -12,7 +12,7 @@ from p2pmed.medical.supply.medicines.answers import CheckResult
 from p2pmed.medical.supply.medicines.checks.checked_order import CheckedOrder as CheckedOrder
 from p2pmed.medical.supply.medicines.checks.checked_order import Entered as Entered
 from p2pmed.medical.supply.medicines.dosing.quantities import number_text
-from p2pmed.medical.supply.medicines.patient_facts import PatientFacts, Taken
+from p2pmed.medical.supply.medicines.patient_facts import PatientFacts, PatientMedicine
 from p2pmed.medical.supply.medicines.rulebook.rule import RuleRoute, SafetyRule
 from p2pmed.medical.supply.medicines.tables import FindingLevel, Substance
 from p2pmed.sentences import error_text, first_term, join_sentences, say, say_as
@@ -181,7 +181,7 @@ def is_caveat(stored: str) -> bool:
     return stored.startswith(before) and stored.endswith(after)
 
 
-def further_names(each: CheckedOrder | Taken) -> tuple[str, ...]:
+def further_names(each: CheckedOrder | PatientMedicine) -> tuple[str, ...]:
     """Further names count unless its substances were chosen: a vaccine's tell its antigens."""
     return () if each.substances else each.words[1:]
 
@@ -258,12 +258,12 @@ def for_route(rules: Iterable[SafetyRule], order: CheckedOrder) -> list[SafetyRu
     return [each for each in rules if not route or each.route in routes]
 
 
-def is_local(each: CheckedOrder | Taken) -> bool:
+def is_local(each: CheckedOrder | PatientMedicine) -> bool:
     """Whether a medicine is applied to the skin, the eye, the ear, the nose or the vagina."""
     return _ROUTES.get(each.route) is RuleRoute.LOCAL
 
 
-def covers_route(route: RuleRoute, each: CheckedOrder | Taken) -> bool:
+def covers_route(route: RuleRoute, each: CheckedOrder | PatientMedicine) -> bool:
     """Whether a drug interaction rule may apply to a medicine's route of administration.
 
     One for the whole body holds for no local form. An unknown route may be any.

@@ -10,16 +10,18 @@ from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit
 from p2pmed.medical.supply.medicines.forms import Route
 from p2pmed.medical.supply.medicines.gate import CheckedMedicine
-from p2pmed.medical.supply.medicines.lots.stock_deductions import Taken
+from p2pmed.medical.supply.medicines.lots.stock_deductions import StockDeductions
 from p2pmed.medical.supply.medicines.orders import Frequency
-from p2pmed.medical.supply.stockbook import item_at, lot_item, lots_to_give
+from p2pmed.medical.supply.stockbook import lot_item, lots_to_give, stock_item_at
 from p2pmed.values import replace
 
 BOTTLE_ML_MAX: Final = 250
 """A larger container is taken to be one from which the pharmacy pours."""
 
 
-def in_whole_bottles(desk: Desk, one: CheckedMedicine, returned: Taken | None) -> CheckedMedicine:
+def in_whole_bottles(
+    desk: Desk, one: CheckedMedicine, returned: StockDeductions | None
+) -> CheckedMedicine:
     """Round up the amount that is worked out. An amount that was given stays."""
     order = one.order
     is_syrup = one.unit is Unit.ML and (order.route or order.product.form.route) is Route.ORAL
@@ -38,7 +40,7 @@ def in_whole_bottles(desk: Desk, one: CheckedMedicine, returned: Taken | None) -
 
 def bottle_size(desk: Desk, code: str, lot: str = "") -> int:
     """The millilitres in a bottle that is handed over whole; 0 for any other."""
-    item = item_at(desk, code)
+    item = stock_item_at(desk, code)
     row = starter.medicines_by_code().get(code)
     if item and row and (vial := starter.holds(row.name)):  # a box of vials is no bottle
         return int(vial.number)

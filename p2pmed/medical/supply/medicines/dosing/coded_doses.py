@@ -27,8 +27,8 @@ from p2pmed.medical.supply.medicines.dosing.dosage import (
     with_times_of_day,
 )
 from p2pmed.medical.supply.medicines.dosing.notations import ONCE_ONLY
-from p2pmed.medical.supply.medicines.dosing.quantities import decimal
-from p2pmed.medical.supply.medicines.order_reader import RowOf, read_part, with_dose
+from p2pmed.medical.supply.medicines.dosing.quantities import json_decimal
+from p2pmed.medical.supply.medicines.order_reader import MedicineLookup, read_part, with_dose
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
@@ -60,7 +60,7 @@ def without_doses(members: Members, name: str) -> MedicationOrder:
 
 
 def copied_order(
-    members: Members, name: str, row_of: RowOf, *, is_old: bool
+    members: Members, name: str, row_of: MedicineLookup, *, is_old: bool
 ) -> ProductOrder | None:
     """The order of one coded dose, of times of day, or of numbered steps; else ``None``."""
     dosages = given_dosages(members)
@@ -95,7 +95,7 @@ def _timed(said: MedicationOrder, dosage: Members) -> MedicationOrder:
 def _dose_in(dosage: Members) -> CodedDose | None:
     dose = dose_quantity(dosage)
     number, unit = figure(dose.get("value")), unit_word(dose)
-    return CodedDose(decimal(number), unit) if number else None
+    return CodedDose(json_decimal(number), unit) if number else None
 
 
 def _days_of(dosage: Members) -> int:

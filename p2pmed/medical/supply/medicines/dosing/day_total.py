@@ -7,7 +7,7 @@ from fractions import Fraction
 from typing import TYPE_CHECKING
 
 from p2pmed.medical.supply.medicines.orders import IN_ALL, IN_IU, Intake
-from p2pmed.medical.supply.medicines.patient_facts import Taken
+from p2pmed.medical.supply.medicines.patient_facts import PatientMedicine
 from p2pmed.medical.supply.medicines.wishes import parts_of
 
 if TYPE_CHECKING:
@@ -15,7 +15,10 @@ if TYPE_CHECKING:
 
 
 def other_doses(
-    order: CheckedOrder, same: Sequence[Taken], substance: str = "", own: Fraction | None = None
+    order: CheckedOrder,
+    same: Sequence[PatientMedicine],
+    substance: str = "",
+    own: Fraction | None = None,
 ) -> list[tuple[str, Fraction | None]]:
     """Names and amounts of what adds to ``order`` today; ``None`` where a record does not say.
 
@@ -42,7 +45,7 @@ def other_doses(
 
 
 def _going_on(
-    order: CheckedOrder, taken: Taken, is_own_dose: Callable[[Intake], bool]
+    order: CheckedOrder, taken: PatientMedicine, is_own_dose: Callable[[Intake], bool]
 ) -> Sequence[Intake]:
     """The daily amounts of a medicine that are taken beside ``order``."""
     if taken.is_beside:
@@ -58,7 +61,7 @@ def _going_on(
 
 
 def _not_renewed(
-    order: CheckedOrder, taken: Taken, is_own_dose: Callable[[Intake], bool]
+    order: CheckedOrder, taken: PatientMedicine, is_own_dose: Callable[[Intake], bool]
 ) -> Sequence[Intake]:
     """What goes on beside more of the same strength, for which nobody said *Same* or *Change*."""
     if taken.ordered_today:
@@ -72,7 +75,7 @@ def _starts_later(order: CheckedOrder) -> bool:
     return bool(order.regimen and order.regimen.start)
 
 
-def _is_more_of(order: CheckedOrder, taken: Taken) -> bool:
+def _is_more_of(order: CheckedOrder, taken: PatientMedicine) -> bool:
     """More of the same strength may be a refill; a single dose, or one as needed, comes on top."""
     told_by = 1 if order.iu_once is None else 2  # insulins of one strength differ by their names
     same = parts_of(taken.words[0])[:told_by]

@@ -10,7 +10,7 @@ from datetime import timedelta
 from fractions import Fraction
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.codes import concept_codes, concept_text
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects, text_or_empty
 from p2pmed.medical.fhir.display.parts import member_text as words_of
 from p2pmed.medical.fhir.display.values import dosage_text, timing_text
@@ -28,8 +28,8 @@ from p2pmed.medical.fhir.dose_timing import (
 from p2pmed.medical.patient.chart import (
     COURSE,
     dosages_of,
+    fhir_date_start,
     fills_order,
-    first_day,
     ordered_days,
     says_lasting,
     start_of,
@@ -37,7 +37,12 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.record.typed.fields import DOSE_UNITS, SNOMED_CT, without_empty
 from p2pmed.medical.supply.medicines.dosing.notations import frequency_in, route_in
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit, decimal, fraction, how_often
+from p2pmed.medical.supply.medicines.dosing.quantities import (
+    Unit,
+    fraction,
+    how_often,
+    json_decimal,
+)
 from p2pmed.medical.supply.medicines.forms import SYMBOLS, Dose, DoseUnit, MedicineProduct, Route
 from p2pmed.medical.supply.medicines.order_reader import dose_unit, is_word_for, with_slots
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder, SkinTest, interval_of
@@ -74,7 +79,7 @@ def days_json(days: int) -> dict[str, Any]:
 
 def amount_json(count: int | Fraction, unit: Unit) -> dict[str, Any]:
     """A FHIR Quantity of a product, exact to six decimals."""
-    return {"value": decimal(count), "unit": unit.word(count)}
+    return {"value": json_decimal(count), "unit": unit.word(count)}
 
 
 def course_json(order: MedicineOrder) -> list[dict[str, str]] | None:
@@ -169,7 +174,7 @@ def _extensions(order: MedicineOrder, phase: MedicineOrder) -> Iterator[dict[str
 def _bounds(order: MedicineOrder, *, is_step: bool) -> dict[str, Any]:
     is_once = order.frequency is Frequency.ONCE
     if order.start:
-        first, is_open = first_day(order.start), order.lasting and not is_step
+        first, is_open = fhir_date_start(order.start), order.lasting and not is_step
         last = first + timedelta(order.days - 1) if first and order.days and not is_open else ""
         return {"boundsPeriod": without_empty(start=order.start, end=str(last))}
     is_course = order.times and order.lasting is False and not is_once
@@ -200,13 +205,13 @@ def dose_json(dose: Dose) -> dict[str, Any]:
     """A dose as a FHIR Quantity, with its unit in UCUM or else in our own system."""
     system = UCUM if dose.unit in SYMBOLS else DOSE_UNITS
     coded = {"system": system, "code": SYMBOLS.get(dose.unit, dose.unit.value)}
-    return {"value": decimal(dose.number), "unit": dose.unit.word(dose.number), **coded}
+    return {"value": json_decimal(dose.number), "unit": dose.unit.word(dose.number), **coded}
 
 
 def dose_in(quantity: Mapping[str, Any]) -> Dose | None:
     """The inverse of ``dose_json``."""
     number, unit = figure(quantity.get("value")), _UNITS.get(text_or_empty(quantity.get("code")))
-    return Dose(fraction(decimal(number)), unit) if number and unit else None
+    return Dose(fraction(json_decimal(number)), unit) if number and unit else None
 
 
 def unit_word(quantity: Mapping[str, Any]) -> str:
@@ -294,7 +299,7 @@ def _dose_of(dosage: Mapping[str, Any], product: MedicineProduct) -> Dose | None
 
 def route_of(dosage: Mapping[str, Any]) -> Route | None:
     """A Dosage's route, by its code or else by its words."""
-    codes = {*codes_in(route := dosage.get("route"))}
+    codes = {*concept_codes(route := dosage.get("route"))}
     return next((e for e in Route if e.snomed in codes), None) or route_in(concept_text(route))
 
 
@@ -349,7 +354,9 @@ def _minutes_in(repeat: Mapping[str, Any]) -> int:
 def _days_in(repeat: Mapping[str, Any]) -> int:
     """The length of a dosage by its own bounds; 0 if it has none."""
     period = inner(repeat, "boundsPeriod")
-    first, last = (first_day(text_or_empty(period.get(name))[:10]) for name in ("start", "end"))
+    first, last = (
+        fhir_date_start(text_or_empty(period.get(name))[:10]) for name in ("start", "end")
+    )
     if first and last:
         return (last - first).days + 1
     return supply_days({"daysSupply": repeat.get("boundsDuration")}) or 0
@@ -422,7 +429,7 @@ def _coded(dosage: Mapping[str, Any], phase: MedicineOrder) -> dict[str, Any]:
 def _is_plain_code(dosage: Mapping[str, Any]) -> bool:
     """Whether a Timing's code, such as ``BID``, and its text say how often and no more."""
     code = inner(inner(dosage, "timing"), "code")
-    if not coded_repeat(dosage) or {"AM", "PM", "BED"}.intersection(codes_in(code)):
+    if not coded_repeat(dosage) or {"AM", "PM", "BED"}.intersection(concept_codes(code)):
         return False
     return (
         "text" not in code or frequency_in(text_or_empty(code["text"]))[1] == rate_of(dosage).times

@@ -15,7 +15,7 @@ from fractions import Fraction
 from typing import Final
 
 from p2pmed.errors import INPUT_ERRORS
-from p2pmed.medical.supply.medicines.dosing.quantities import decimal, exact
+from p2pmed.medical.supply.medicines.dosing.quantities import json_decimal, parse_exact_number
 from p2pmed.medical.supply.medicines.forms import Route
 from p2pmed.medical.supply.medicines.order_values import Amount, MedicationOrder
 from p2pmed.medical.supply.medicines.orders import Frequency, interval_of
@@ -321,17 +321,19 @@ def _with_slots(said: MedicationOrder, slots: Sequence[Fraction]) -> MedicationO
         return said
     if not (_agrees(said.dose, first) and _agrees(said.evening_dose, slots[-1])):
         return None
-    said = replace(said, dose=decimal(first))
+    said = replace(said, dose=json_decimal(first))
     if {*later} <= {first}:
         return said
     if (said.frequency, said.every) != (Frequency.DAILY, 1) or said.steps:
         return None
     if not any(slots[1:-1]):
-        return replace(said, evening_dose=decimal(later[0]))
-    return replace(said, dose="-".join(str(decimal(each)) for each in slots), evening_dose=None)
+        return replace(said, evening_dose=json_decimal(later[0]))
+    return replace(
+        said, dose="-".join(str(json_decimal(each)) for each in slots), evening_dose=None
+    )
 
 
 def _agrees(dose: Amount, number: Fraction) -> bool:
     with suppress(*INPUT_ERRORS):
-        return not dose or exact(str(dose), "dose") == number
+        return not dose or parse_exact_number(str(dose), "dose") == number
     return False

@@ -76,7 +76,7 @@ _MEASURES: Final = {
     "斤": (500, Unit.GRAM),
     **dict.fromkeys(("l", "litre", "liter", "升"), (1_000, Unit.ML)),
 }
-SWALLOWED: Final = (Unit.TABLET, Unit.CAPSULE)
+SWALLOWED_UNITS: Final = (Unit.TABLET, Unit.CAPSULE)
 """People say either for both."""
 FORMS: Final = {
     Unit.TABLET: r"\b(?:tablets?|tabs?|comprim[eé]s?|comprimidos?|tabletas?)\b|片|أقراص|قرص",
@@ -157,7 +157,7 @@ def is_formless(medicine: str) -> bool:
     return bool(is_open) and not says_form(generic(medicine))
 
 
-def unit_in(medicine: str) -> Unit | None:
+def unit_in_medicine_name(medicine: str) -> Unit | None:
     """What a medicine's name says is counted, if it says that."""
     if NO_TABLET.search(medicine := generic(medicine)) or is_bag(medicine):
         return None
@@ -172,11 +172,16 @@ def unit_for(medicine: str, dose: str, chosen: Unit | None) -> Unit:
     Raises ``Invalid`` where a liquid, an injection or a cream would be counted in tablets.
     """
     typed = (each for each in Unit if re.search(rf"[\d½¼¾ ]{each.value}s?\Z", dose.casefold()))
-    is_liquid = unit_in(medicine) is Unit.ML or is_bag(medicine)
+    is_liquid = unit_in_medicine_name(medicine) is Unit.ML or is_bag(medicine)
     no_tablet = is_liquid or NO_TABLET.search(generic(medicine))
     is_open = brand_in(medicine) and is_formless(medicine)
     usual = Unit.PIECE if (no_tablet or is_open) and not dose else Unit.TABLET
-    said = chosen or next(typed, None) or unit_in(medicine) or (unit_in(dose) if is_open else None)
+    said = (
+        chosen
+        or next(typed, None)
+        or unit_in_medicine_name(medicine)
+        or (unit_in_medicine_name(dose) if is_open else None)
+    )
     if is_open and dose and not said:
         raise Invalid.of("unit", "this brand is sold in several forms. In what unit is it counted?")
     unit = said or usual
@@ -202,7 +207,7 @@ class Strength(Value):
         return self.micrograms / self.ml if self.ml else self.micrograms
 
 
-def exact(text: str, field: str) -> Fraction:
+def parse_exact_number(text: str, field: str) -> Fraction:
     """A number as people write it: ``2``, ``2.5``, ``2,5``, ``1/2``, ``1½``.
 
     Raises ``Invalid`` that names ``field``, also where the number can be read in two ways.
@@ -222,7 +227,7 @@ def exact(text: str, field: str) -> Fraction:
     return number
 
 
-def decimal(number: int | Fraction) -> int | Decimal:
+def json_decimal(number: int | Fraction) -> int | Decimal:
     """A number as JSON holds it, exact to six decimals."""
     value = round(Decimal(number.numerator) / number.denominator, 6)
     return int(value) if value == int(value) else Decimal(f"{value.normalize():f}")
@@ -232,7 +237,7 @@ def fraction(number: int | Decimal) -> Fraction:
     """The inverse of ``decimal``: 0.333333 is a third."""
     value = Fraction(round(Decimal(number), 6))
     near = value.limit_denominator(100)
-    return near if decimal(near) == decimal(value) else value
+    return near if json_decimal(near) == json_decimal(value) else value
 
 
 def number_text(number: int | Fraction) -> str:
@@ -263,8 +268,10 @@ def strength_of(medicine: str) -> Strength | None:
     ):
         return None
     [(number, unit, ml)] = found
-    micrograms = exact(number, "strength") * _MICROGRAMS[unit.casefold()]
+    micrograms = parse_exact_number(number, "strength") * _MICROGRAMS[unit.casefold()]
     if not micrograms:
         return None
     liquid = re.search(rf"{re.escape(unit)} ?/ ?({NUMBER})? ?ml\b", medicine, re.IGNORECASE)
-    return Strength(micrograms, exact(ml, "strength") if ml else Fraction(1) if liquid else None)
+    return Strength(
+        micrograms, parse_exact_number(ml, "strength") if ml else Fraction(1) if liquid else None
+    )

@@ -23,9 +23,9 @@ from p2pmed.medical.supply.medicines.checks.patient import Rules, check_kidneys
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit, number_text
 from p2pmed.medical.supply.medicines.entry import order_of_row
 from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit, MedicineProduct
-from p2pmed.medical.supply.medicines.gate import CheckedMedicine, is_delicate
+from p2pmed.medical.supply.medicines.gate import CheckedMedicine, is_kept_off_sheets
 from p2pmed.medical.supply.medicines.order_figures import for_checks
-from p2pmed.medical.supply.medicines.order_reader import product_of, read_order
+from p2pmed.medical.supply.medicines.order_reader import product_of, read_medicine_order
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
 from p2pmed.medical.supply.medicines.patient_facts import Measured, PatientFacts, known_of
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
@@ -95,7 +95,7 @@ def counted(disk: Disk, given: CheckedMedicine) -> list[tuple[bytes, bytes | Non
     is_new = not given.ordered.is_repeat and is_plain and order.times and order.days
     if not (is_new and given.row and given.band and order.dose) or given.marks or given.against:
         return []
-    if is_delicate(given.text, {"resourceType": "MedicationDispense"}):
+    if is_kept_off_sheets(given.text, {"resourceType": "MedicationDispense"}):
         return []
     key = f"{given.band}/{given.row.code}".encode()
     raw = USUAL.get(disk, key)
@@ -135,7 +135,9 @@ def suitable(
 
 @lru_cache(ORDERS_KEPT)
 def _as_order(regimen: Regimen, row: Medicine) -> CheckedOrder:
-    one = read_order(order_of_row({**asdict(regimen), "medicine": row.name}), lambda *_: row)
+    one = read_medicine_order(
+        order_of_row({**asdict(regimen), "medicine": row.name}), lambda *_: row
+    )
     return for_checks(one.order, row.name, row, is_new=False, is_direct=True)
 
 

@@ -13,22 +13,22 @@ from typing import Final
 
 from p2pmed.medical.supply.medicines.dosing.quantities import (
     NO_TABLET,
-    SWALLOWED,
+    SWALLOWED_UNITS,
     Unit,
     in_symbols,
     unit_for,
-    unit_in,
+    unit_in_medicine_name,
 )
 from p2pmed.medical.supply.medicines.forms import BOXED, DoseUnit
-from p2pmed.medical.supply.medicines.names import named_in
+from p2pmed.medical.supply.medicines.names import substances_named_in
 from p2pmed.medical.supply.medicines.order_reader import is_word_for
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.tables import Substance
-from p2pmed.medical.supply.products import singular
+from p2pmed.medical.supply.products import singular_unit
 from p2pmed.medical.supply.stockbook.quantities import is_outer_pack as is_outer_pack
 from p2pmed.medical.supply.stockbook.quantities import is_pack_unit
 from p2pmed.medical.supply.stockbook.rules import StockItem
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 STOCK_BOOK: Final = "the stock book"
 """The source of a row that only stands for such an item."""
@@ -46,13 +46,13 @@ def code_for(name: str) -> str:
     text = "-".join(re.findall("[a-z0-9]+", plain))
     if text == plain.replace(" ", "-") and len(text) <= CODE_CHARS_MAX:
         return text
-    return f"{text[:40]}-{digest('stock', plain.encode()).hex()[:6]}".lstrip("-")
+    return f"{text[:40]}-{labelled_digest('stock', plain.encode()).hex()[:6]}".lstrip("-")
 
 
 def is_medicine(name: str, unit: str, tables: Mapping[str, Substance]) -> bool:
     """Whether an item's name or unit shows that it is a medicine, and not gloves or the like."""
     is_taken = unit.casefold().startswith(_TAKEN_AS) or _HAS_STRENGTH.search(name)
-    return bool(is_taken or named_in(name, tables))
+    return bool(is_taken or substances_named_in(name, tables))
 
 
 def row_of_item(item: StockItem, tables: Mapping[str, Substance]) -> Medicine | None:
@@ -74,11 +74,15 @@ def row_of_item(item: StockItem, tables: Mapping[str, Substance]) -> Medicine | 
 
 def unit_of_item(name: str, counted: str) -> Unit:
     """A piece of what is a tablet by its name is a tablet; a box or a bottle is a piece."""
-    word = singular(counted.casefold())
-    is_spelled_otherwise = word not in tuple(Unit) and unit_in(counted) in SWALLOWED
+    word = singular_unit(counted.casefold())
+    is_spelled_otherwise = (
+        word not in tuple(Unit) and unit_in_medicine_name(counted) in SWALLOWED_UNITS
+    )
     if word in ("", Unit.PIECE) or (is_spelled_otherwise and not is_pack_unit(counted)):
         by_name = unit_for(name, "", None)
-        is_solid = by_name is not Unit.ML and (unit_in(name) or _HAS_STRENGTH.search(name))
+        is_solid = by_name is not Unit.ML and (
+            unit_in_medicine_name(name) or _HAS_STRENGTH.search(name)
+        )
         return by_name if is_solid or not word else Unit.PIECE
     return Unit(word) if word in tuple(Unit) else Unit.PIECE
 
@@ -99,7 +103,7 @@ def is_word_of(word: str, unit: str) -> bool:
     """
     if word == unit:
         return True
-    word = singular(word.casefold().removesuffix("."))
+    word = singular_unit(word.casefold().removesuffix("."))
     symbol = (
         "ml" if word.startswith(("millilit", "mililit")) else in_symbols(f"1{word}")[1:].strip()
     )
@@ -114,6 +118,6 @@ def _holds_several(text: str, *, is_swallowed: bool) -> bool:
     """A pack or a bottle is one sachet or ampoule, but never one tablet."""
     if is_outer_pack(text):
         return True
-    words = [*map(singular, re.findall(r"[^\W\d]+", text))]
+    words = [*map(singular_unit, re.findall(r"[^\W\d]+", text))]
     is_container = any(is_word_for(text, each) for each in _CONTAINERS) or "packet" in words
     return is_swallowed and (is_container or is_pack_unit(text))

@@ -21,7 +21,12 @@ from p2pmed.medical.supply.medicines.dosing.dosage import given_dosages
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit
 from p2pmed.medical.supply.medicines.earlier.old_orders import part_of
 from p2pmed.medical.supply.medicines.forms import Route
-from p2pmed.medical.supply.medicines.order_reader import RowOf, counted_in, read_dosage, read_part
+from p2pmed.medical.supply.medicines.order_reader import (
+    MedicineLookup,
+    counted_in,
+    read_dosage,
+    read_part,
+)
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
 from p2pmed.medical.supply.medicines.orders import (
@@ -49,7 +54,7 @@ _START: Final = re.compile(r"from (\d{4}-\d\d-\d\d)")
 _STEP: Final = re.compile(r"(?:^(?:from [\d-]{10}, )?|; then )([^;]+?) for (\d{1,3}) days?")
 
 
-def read_record(members: Mapping[str, Any], name: str, row_of: RowOf) -> ProductOrder:
+def read_record(members: Mapping[str, Any], name: str, row_of: MedicineLookup) -> ProductOrder:
     """The order of a record called ``name`` whose doses are not coded."""
     wish = wish_in(members, name)
     # Its directions are no dose here: ``wish_in`` has looked for one in them.
@@ -62,7 +67,7 @@ def is_line(name: str) -> bool:
     return read_line(Wish(medicine=name)).medicine != name
 
 
-def days_in(name: str, row_of: RowOf) -> int:
+def days_in(name: str, row_of: MedicineLookup) -> int:
     """For how many days a typed line alone supplies; 0 if it does not say."""
     return read_part(part_of(Wish(medicine=name)), row_of, is_old=True).order.supply_days
 

@@ -10,7 +10,11 @@ from p2pmed.medical.supply.medicines.tables import FindingLevel
 from p2pmed.sentences import error_text, say, say_as, say_check
 
 if TYPE_CHECKING:
-    from p2pmed.medical.supply.medicines.lots.stock_deductions import LooseGoods, Lots, Taken
+    from p2pmed.medical.supply.medicines.lots.stock_deductions import (
+        LooseGoods,
+        Lots,
+        StockDeductions,
+    )
 
 
 def checked_lots(
@@ -23,7 +27,7 @@ def checked_lots(
     lot: str = "",
     is_answered: bool = False,
     answer: str = "other_medicine",
-    returned: Taken | None = None,
+    returned: StockDeductions | None = None,
     name: str = "",
 ) -> tuple[Lots, list[str]]:
     """Pick lots from the store, and warn of those beside them that must stay there.
@@ -52,7 +56,9 @@ def about_medicine(name: str, text: str) -> str:
     return say("{0}: {1}", say_as("medicine", name), said)
 
 
-def at_hand(loose: LooseGoods, item: str, lots: Lots, returned: Taken | None = None) -> int:
+def at_hand(
+    loose: LooseGoods, item: str, lots: Lots, returned: StockDeductions | None = None
+) -> int:
     """How much the store has of the lots from which something would be taken."""
     lying = loose.lying(loose.store, returned, item=item).get(item, {})
     return sum(max(0, lying[name][0]) for name, many in lots if many and name in lying)

@@ -16,9 +16,9 @@ from p2pmed.medical.supply.medicines.checks.findings import (
 )
 from p2pmed.medical.supply.medicines.gate import CheckedMedicine
 from p2pmed.medical.supply.medicines.lots.stock_deductions import Lots, lowers_stock
-from p2pmed.medical.supply.medicines.lots.stock_deductions import Taken as Shelved
+from p2pmed.medical.supply.medicines.lots.stock_deductions import StockDeductions as Shelved
 from p2pmed.medical.supply.medicines.name_spelling import herb_key
-from p2pmed.medical.supply.medicines.names import named_in
+from p2pmed.medical.supply.medicines.names import substances_named_in
 from p2pmed.medical.supply.stockbook import MovementEnd
 from p2pmed.sentences import join_sentences, say, say_as
 
@@ -56,7 +56,7 @@ def _why_no_lot(medicines: Medicines, one: CheckedMedicine, source: MovementEnd)
     if one.row is None and one.ordered.formula and _is_herb_here(medicines, one, source):
         return OTHER_UNIT
     if one.row is None and formulary.strength_in(None, one.ordered.medicine) is None:
-        codes = {each.code for each in named_in(one.text, starter.substances())}
+        codes = {each.code for each in substances_named_in(one.text, starter.substances())}
         lying = medicines.loose.lying(source) if codes else {}
         rows = medicines.rows().values() if lying else ()
         if names := [

@@ -10,17 +10,17 @@ from p2pmed.functions.typed_lookups import clinic_day_at
 from p2pmed.medical.supply.medicines.checks import SafetyFinding
 from p2pmed.medical.supply.medicines.earlier.old_items import is_counted_in
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
-from p2pmed.medical.supply.medicines.rules import compared_lot
+from p2pmed.medical.supply.medicines.rules import normalised_lot
 from p2pmed.medical.supply.medicines.tables import FindingLevel
 from p2pmed.medical.supply.stockbook import (
     LotOnShelf,
     MovementEnd,
     entries_of_lot,
-    item_of,
     lots_after,
     lots_at,
-    unfit,
+    stock_item_of,
     warm_percent,
+    why_lot_unfit,
 )
 from p2pmed.sentences import error_text, say, say_check
 
@@ -80,7 +80,7 @@ class LotChoice:
     def _lot_as_scanned(self, lot: str) -> str:
         """A scanned lot keeps the capitals and hyphens of its code."""
         boxed = (name for name, each in self._there.items() if each.is_scanned)
-        alike = (name for name in boxed if compared_lot(name) == compared_lot(lot))
+        alike = (name for name in boxed if normalised_lot(name) == normalised_lot(lot))
         return lot if lot in self._there else next(alike, lot)
 
     def _in_order(self) -> list[str]:
@@ -109,7 +109,11 @@ class LotChoice:
 
     def _unfit(self, name: str) -> str:
         lot = self._there.get(name)
-        if (why := unfit(self._desk, self._item, name, self._day)) or self._is_past or not lot:
+        if (
+            (why := why_lot_unfit(self._desk, self._item, name, self._day))
+            or self._is_past
+            or not lot
+        ):
             return why
         boxes = *lot.opened, *lot.boxes
         if boxes and lot.quantity <= lot.unpacked and all(each.is_barred for each in boxes):
@@ -132,7 +136,7 @@ class LotChoice:
             quantity -= part
             if part > 0:
                 taken[name] = part
-        if countable and is_counted_in(item_of(self._desk.state(), self._item), unit):
+        if countable and is_counted_in(stock_item_of(self._desk.state(), self._item), unit):
             return taken
         return dict.fromkeys([*taken][:1], 0)
 

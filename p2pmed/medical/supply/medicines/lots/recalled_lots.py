@@ -15,16 +15,20 @@ from typing import Final
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.ledger.state import Layer, Readable
-from p2pmed.medical.supply.drugs import LOTS, lot_key, recalled_lots
+from p2pmed.medical.supply.drugs import LOT_TABLE, lot_key, recalled_lots
 from p2pmed.medical.supply.equipment import has_device_recalls, recalls_of_make
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.names import OTHER, named_in, names_of
-from p2pmed.medical.supply.medicines.rulebook.in_force import rules_at
+from p2pmed.medical.supply.medicines.names import (
+    OTHER_MEDICINE_CODE,
+    medicine_names_of,
+    substances_named_in,
+)
+from p2pmed.medical.supply.medicines.rulebook.in_force import safety_rules_at
 from p2pmed.medical.supply.medicines.rules import (
     Medicine,
-    compared_lot,
     joined_to,
     loose_recalls,
+    normalised_lot,
     rows_of,
     written_row,
 )
@@ -33,7 +37,7 @@ from p2pmed.medical.supply.medicines.table_import.descriptions import describe, 
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.shops import facility_of
-from p2pmed.medical.supply.stockbook import item_of, lot_number, stock_items
+from p2pmed.medical.supply.stockbook import lot_number, stock_item_of, stock_items
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
@@ -117,7 +121,7 @@ class Recalls:
     def is_same_lot(self, one: tuple[str, str], other: tuple[str, str]) -> bool:
         """Whether two pairs of code and lot are one lot, whatever each calls the medicine."""
         # A scanner has read both: there a number that is only spelled alike is a question.
-        if one[0] == other[0] and _is_gtin(one[0]) and item_of(self._state, one[0]) is None:
+        if one[0] == other[0] and _is_gtin(one[0]) and stock_item_of(self._state, one[0]) is None:
             return one[1] == other[1]
         return _number(one[1]) == _number(other[1]) and self.is_same_medicine(one[0], other[0])
 
@@ -137,9 +141,9 @@ class Recalls:
         """
         layer = Layer(self._state)
         for gtin, lot in self.pack_lots():
-            row = LOTS.get(self._state, key := lot_key(gtin, lot))
+            row = LOT_TABLE.get(self._state, key := lot_key(gtin, lot))
             if row is not None and not row.recalled:
-                LOTS.put(layer, replace(row, recall=self.of(gtin, lot)[0], official=True), key)
+                LOT_TABLE.put(layer, replace(row, recall=self.of(gtin, lot)[0], official=True), key)
         return layer if layer.writes else self._state
 
     def _numbered(self, lot: str) -> list[LotRecall]:
@@ -154,7 +158,7 @@ class Recalls:
         return dict(found)
 
     def _codes_of_item(self, code: str) -> set[str]:
-        item = item_of(self._state, code)
+        item = stock_item_of(self._state, code)
         return {code, *(item.gtins if item else ())}
 
     def _identity(self, code: str) -> _Identity:
@@ -181,18 +185,18 @@ def doubt_text(lot: str, recalled: str, other: str) -> str:
 
 def _identity_of(state: Readable, place: str, code: str) -> _Identity:
     row = written_row(state, place, code) or starter.medicines_by_code().get(code)
-    item = item_of(state, code)
+    item = stock_item_of(state, code)
     own = (*row.gtins, joined_to(row) or code) if row else ()
     codes = {code, *own, *(item.gtins if item else ())}
     row = row or _row_of_packs(state, place, code)
     # All patent medicines have "other medicine" in them, which makes no two of them the same.
     name, substances = (
-        (row.name, frozenset(row.ingredients) - {OTHER})
+        (row.name, frozenset(row.ingredients) - {OTHER_MEDICINE_CODE})
         if row
         else recalled_product_at(state, place, code)
     )
     name = name or _name_of(state, code)
-    substances = substances or _substances_in(name, rules_at(state, place))
+    substances = substances or _substances_in(name, safety_rules_at(state, place))
     return _Identity(
         frozenset(codes if substances else codes | _stems(row, name)), substances, name
     )
@@ -200,13 +204,13 @@ def _identity_of(state: Readable, place: str, code: str) -> _Identity:
 
 def _substances_in(name: str, tables: Mapping[str, Substance]) -> frozenset[str]:
     """By their exact names, or else as a table may spell them: Gentamycin."""
-    exact = frozenset(each.code for each in named_in(name, tables))
+    exact = frozenset(each.code for each in substances_named_in(name, tables))
     return exact or describe(name, spellings_in(tables)).substances
 
 
 def _stems(row: Medicine | None, name: str) -> set[str]:
     """A medicine of unknown substances goes by its name, without salt, strength, form and pack."""
-    described = (describe(each, {}) for each in (names_of(row) if row else (name,)))
+    described = (describe(each, {}) for each in (medicine_names_of(row) if row else (name,)))
     return {f"?{key}" for each in described if each.form or each.has_strength for key in each.keys}
 
 
@@ -218,7 +222,7 @@ def _row_of_packs(state: Readable, place: str, gtin: str) -> Medicine | None:
 def _name_of(state: Readable, code: str) -> str:
     """A recall may come without the row that it names. Its code was made from the name."""
     if not _is_gtin(code):
-        named = item_of(state, code)
+        named = stock_item_of(state, code)
         return named.name if named else code.replace("-", " ")
     coded = (each for each in stock_items(state) if code in (each.item, *each.gtins))
     known = product_of(state, code) or next(coded, None)
@@ -226,7 +230,7 @@ def _name_of(state: Readable, code: str) -> str:
 
 
 def _pack_lots(state: Readable) -> Iterator[tuple[str, str]]:
-    return (_parted(key) for key, _ in LOTS.scan(state))
+    return (_parted(key) for key, _ in LOT_TABLE.scan(state))
 
 
 def _parted(key: bytes) -> tuple[str, str]:
@@ -234,7 +238,7 @@ def _parted(key: bytes) -> tuple[str, str]:
 
 
 def _number(lot: str) -> str:
-    return compared_lot(lot_number(lot))
+    return normalised_lot(lot_number(lot))
 
 
 def _is_gtin(code: str) -> bool:

@@ -12,10 +12,10 @@ from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls, doubt_text
-from p2pmed.medical.supply.medicines.names import OTHER
+from p2pmed.medical.supply.medicines.names import OTHER_MEDICINE_CODE
 from p2pmed.medical.supply.medicines.rules import (
     MedicineRecall,
-    compared_lot,
+    normalised_lot,
     place_with_row,
     written_row,
 )
@@ -23,12 +23,12 @@ from p2pmed.medical.supply.medicines.shared_answers import bodies_of, recalled_p
 from p2pmed.medical.supply.medicines.table_import.known_products import KnownProducts
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import (
-    SHELF_ENDS,
+    SHELF_END_KINDS,
     Held,
     MovementEndKind,
-    balances_at,
     find_goods,
     lot_number,
+    stock_balances_at,
 )
 from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.mesh.membership import member
@@ -66,7 +66,11 @@ def code_on_label(desk: Desk, text: str) -> str:
     except NotFound:
         known = KnownProducts(desk)
         label = known.finder.describe(text)
-        same = (e for e in known.rows.values() if {*e.ingredients} == label.substances - {OTHER})
+        same = (
+            e
+            for e in known.rows.values()
+            if {*e.ingredients} == label.substances - {OTHER_MEDICINE_CODE}
+        )
         row = known.proposed(text, label, "", is_stock=True)
         if (row := row or next((each for each in same if each.ingredients), None)) is None:
             raise
@@ -84,8 +88,8 @@ def _what_it_is(desk: Desk, code: str) -> list[Wire]:
 
 def _in_doubt(desk: Desk, recall: MedicineRecall) -> list[str]:
     """The medicines of unknown substances that have the recalled number."""
-    recalls, number = Recalls(desk), compared_lot(recall.lot)
-    same = (e.item for e in _balances(desk) if compared_lot(lot_number(e.lot)) == number)
+    recalls, number = Recalls(desk), normalised_lot(recall.lot)
+    same = (e.item for e in _balances(desk) if normalised_lot(lot_number(e.lot)) == number)
     unknown = [code for code in dict.fromkeys(same) if not recalls.substances_of(code)]
     name = recalls.name_of(recall.medicine)
     return [doubt_text(recall.lot, name, recalls.name_of(e)) for e in unknown[:LOTS_NAMED_MAX]]
@@ -96,9 +100,9 @@ def _balances(desk: Desk) -> list[Held]:
     state = desk.state()
     return [
         *(
-            balances_at(state, below=True)
+            stock_balances_at(state, below=True)
             if _oversees(desk)
-            else balances_at(state, store_place(desk))
+            else stock_balances_at(state, store_place(desk))
         )
     ]
 
@@ -113,13 +117,15 @@ def _unknown_lot(desk: Desk, recall: MedicineRecall) -> str:
     recalls, balances = Recalls(desk), _balances(desk)
     is_meant = partial(recalls.is_same_medicine, recall.medicine)
     held = [each for each in balances if is_meant(each.item)]
-    known = {compared_lot(name) for each in held for name in (each.lot, lot_number(each.lot))}
-    if any((compared_lot(recall.lot) in known, recalls.packs_of_lot(recall.medicine, recall.lot))):
+    known = {normalised_lot(name) for each in held for name in (each.lot, lot_number(each.lot))}
+    if any(
+        (normalised_lot(recall.lot) in known, recalls.packs_of_lot(recall.medicine, recall.lot))
+    ):
         return ""
     there = (
         each
         for each in held
-        if each.quantity > 0 and each.end.kind in (*SHELF_ENDS, MovementEndKind.WAY)
+        if each.quantity > 0 and each.end.kind in (*SHELF_END_KINDS, MovementEndKind.WAY)
     )
     lots = sorted({lot_number(each.lot) or "-" for each in there})
     if not lots:

@@ -22,7 +22,7 @@ from p2pmed.functions.calendars import DAY_ZERO, occurred_ms
 from p2pmed.functions.local import put_rows
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access.colleague_notes import PlainNote, seal_notes
-from p2pmed.medical.record.facility_notes import NOTE
+from p2pmed.medical.record.facility_notes import FACILITY_NOTE_TYPE
 from p2pmed.medical.supply.medicines import upkeep
 from p2pmed.medical.supply.medicines.lots.booking_numbers import booking_of
 from p2pmed.medical.supply.medicines.lots.lot_choice import NEVER, LotChoice
@@ -31,9 +31,9 @@ from p2pmed.medical.supply.shops import facility_of, store_place
 from p2pmed.medical.supply.stale_figures import is_behind
 from p2pmed.medical.supply.stockbook import (
     BACK,
-    COUNTS,
     DISPENSE_TIMES,
-    MOVED,
+    STOCK_BOOK_TABLE,
+    STOCK_COUNT_TABLE,
     SUPPLIED,
     UNBOOKED,
     BookRow,
@@ -48,21 +48,18 @@ from p2pmed.medical.supply.stockbook import (
     StockMove,
     StockUndo,
     WaitingMove,
-    balances_at,
     bookings,
     boxed_products,
     counted_ms,
     dispensings,
     entries_of_lot,
     entries_since,
-    goods_key,
     had_before,
     handed_at,
     is_written_off,
-    item_of,
     last_count,
     may_book,
-    moves_of,
+    moves_per_donation,
     name_item,
     newest_count,
     notes_for,
@@ -74,6 +71,9 @@ from p2pmed.medical.supply.stockbook import (
     seal_for_place,
     sealed_patient,
     shelves_now,
+    stock_balance_key,
+    stock_balances_at,
+    stock_item_of,
     to_undo,
     unbooked,
     unbooked_moves,
@@ -92,12 +92,12 @@ NUMBER_BYTES: Final = 12
 Lots: TypeAlias = tuple[tuple[str, int], ...]
 """Each with its quantity; 0 for a lot that is only named, since the goods may be of it."""
 Rows: TypeAlias = list[tuple[bytes, bytes | None]]
-Taken: TypeAlias = Counter[tuple[MovementEnd, str, str]]
+StockDeductions: TypeAlias = Counter[tuple[MovementEnd, str, str]]
 """By shelf, item and lot."""
 
 
 class Returned(Counter[tuple[MovementEnd, str, str]]):
-    """What a correction takes back, as ``Taken``."""
+    """What a correction takes back, as ``StockDeductions``."""
 
     moments: Mapping[str, int] = MappingProxyType({})
     """By item, when it was handed out."""
@@ -119,7 +119,7 @@ class LooseGoods:
         """Take in the notes that have come, before a lot is picked or counted."""
         await read_notes(self._node)
 
-    def waiting(self) -> Taken:
+    def waiting(self) -> StockDeductions:
         """What patients got, less what came back, as far as the book does not have it yet."""
         read_some_notes(self._node)
         return unbooked(self._node.desk)
@@ -140,7 +140,7 @@ class LooseGoods:
         await upkeep.note_undeducted(self._node, days)
 
     def lying(
-        self, source: MovementEnd, returned: Taken | None = None, *, item: str = ""
+        self, source: MovementEnd, returned: StockDeductions | None = None, *, item: str = ""
     ) -> dict[str, dict[str, tuple[int, int]]]:
         """Return the quantity and expiry of each lot on a shelf, loose or boxed, by item.
 
@@ -151,7 +151,9 @@ class LooseGoods:
             found.setdefault(each.item, {})[each.lot] = each.at_hand, each.expiry or NEVER
         return found
 
-    def _lots(self, source: MovementEnd, returned: Taken | None, item: str) -> Iterator[LotOnShelf]:
+    def _lots(
+        self, source: MovementEnd, returned: StockDeductions | None, item: str
+    ) -> Iterator[LotOnShelf]:
         read_some_notes(self._node)
         waiting = unbooked(self._node.desk, item)
         waiting.subtract(returned or {})
@@ -162,7 +164,7 @@ class LooseGoods:
                 yield each
 
     def choice(
-        self, item: str, source: MovementEnd, day: int, returned: Taken | None = None
+        self, item: str, source: MovementEnd, day: int, returned: StockDeductions | None = None
     ) -> LotChoice:
         """The lots to pick from; ``returned`` comes back to the shelf in the same step."""
         return LotChoice(self._node.desk, source, item, self._lots(source, returned, item), day)
@@ -217,7 +219,7 @@ class LooseGoods:
     async def _name_items(self, codes: Iterable[str]) -> None:
         """Medicines that have only come in scanned boxes may have no name in the book yet."""
         desk = self._node.desk
-        for code in sorted(each for each in codes if item_of(desk.state(), each) is None):
+        for code in sorted(each for each in codes if stock_item_of(desk.state(), each) is None):
             if row := self._node.medicines.rows().get(code):
                 await name_item(desk, code, row)
 
@@ -237,7 +239,7 @@ class LooseGoods:
         moves = tuple(
             move
             for part in row.parts
-            for move in moves_of(
+            for move in moves_per_donation(
                 desk.state(),
                 item=row.item,
                 lot=part.lot,
@@ -267,7 +269,7 @@ class LooseGoods:
                     yield patient, row.item, part.lot
         given = (
             each
-            for each in balances_at(desk.state(), place)
+            for each in stock_balances_at(desk.state(), place)
             if each.end.kind is MovementEndKind.PATIENT
         )
         for held in (each for each in given if is_recalled(each.item, each.lot)):
@@ -309,7 +311,7 @@ class LooseGoods:
         booked = (e for lot in lots for e in self._given_since(product.code, lot, today))
         return patient in waiting or any(patient_of(desk, each) == patient for each in booked)
 
-    def taken_under(self, numbers: Collection[bytes], since: int) -> Taken:
+    def taken_under(self, numbers: Collection[bytes], since: int) -> StockDeductions:
         """Add up, by lot, the stock that the given dispensings used, from the day ``since`` on."""
         read_some_notes(self._node)
         found, moments = Returned(), dict[str, int]()
@@ -331,7 +333,7 @@ class LooseGoods:
                 for e in entry.moves:
                     yield WaitingMove(entry.day, (e.source, e.item, e.lot), e.quantity, number)
 
-    def moment_of(self, item: str, at: str, returned: Taken | None) -> int:
+    def moment_of(self, item: str, at: str, returned: StockDeductions | None) -> int:
         """When a medicine that is corrected or entered late left the shelf; else 0, for now."""
         if isinstance(returned, Returned) and item in returned.moments:
             return returned.moments[item]
@@ -354,12 +356,17 @@ class LooseGoods:
         If the medicine never left the shelf, the count has it already; if it came back, not.
         """
         state, numbers = self._node.state(), filter(None, map(booking_of, given))
-        entries = (MOVED.get(state, e) for some in self._entries(numbers).values() for e in some)
+        entries = (
+            STOCK_BOOK_TABLE.get(state, e) for some in self._entries(numbers).values() for e in some
+        )
         moves = ((row.hlc, move) for row in entries if row for move in row.moves)
         counts = (
-            (at, e.item, COUNTS.get(state, goods_key(e.source, e.item, e.lot))) for at, e in moves
+            (at, e.item, STOCK_COUNT_TABLE.get(state, stock_balance_key(e.source, e.item, e.lot)))
+            for at, e in moves
         )
-        items = (item_of(state, code) for at, code, count in counts if count and count.hlc > at)
+        items = (
+            stock_item_of(state, code) for at, code, count in counts if count and count.hlc > at
+        )
         return [
             say("Its last count may have had it already. Count it again: {0}", name)
             for name in dict.fromkeys(each.name for each in items if each)
@@ -380,7 +387,7 @@ class LooseGoods:
         """
         desk, rows, booked = self._node.desk, Rows(), list[bytes]()
         await self.refresh()
-        is_shared = desk.knows(NOTE, 1)
+        is_shared = desk.knows(FACILITY_NOTE_TYPE, 1)
         async with self._writing:
             for number in numbers:
                 waiting = (e for e in (UNBOOKED, SUPPLIED) if e.get(desk.disk, number) is not None)
@@ -399,7 +406,9 @@ class LooseGoods:
 
     def _return(self, entries: tuple[bytes, ...]) -> Return:
         desk, state = self._node.desk, self._node.state()
-        moves = (move for e in entries if (row := MOVED.get(state, e)) for move in row.moves)
+        moves = (
+            move for e in entries if (row := STOCK_BOOK_TABLE.get(state, e)) for move in row.moves
+        )
         # A count that is known here came first, even if its computer's clock is ahead.
         at_ms = max((desk.now_ms(), *(counted_ms(state, each) for each in moves)))
         return Return(desk.days.this_day(), entries, at_ms)

@@ -10,7 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from p2pmed.medical.catalogue import LabResult, shipped_catalogue
-from p2pmed.medical.catalogue.results import GivenNumber, result_of, unit_of
+from p2pmed.medical.catalogue.results import GivenNumber, lab_result_of, unit_of
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.supply.medicines.name_spelling import by_spelling
 from p2pmed.medical.supply.medicines.rulebook.facts import bare_row, row_with
@@ -124,7 +124,7 @@ class RuleBook(Mapping[str, Substance]):
         value, shipped = result.value, shipped_catalogue().rows.get(result.row.id)
         if shipped and unit_of(shipped) != unit_of(result.row):  # a county's own first unit
             given = GivenNumber(value, unit_of(result.row))
-            value = result_of(shipped_catalogue(), shipped, given).value or value
+            value = lab_result_of(shipped_catalogue(), shipped, given).value or value
         number, sign = Fraction(value) * 1_000, result.comparator[:1]
         return any(
             (rule.under and number <= rule.under and sign != ">")

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from p2pmed.kinds.published_tables import WITHDRAWN
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.countries import GENERAL, country_at
+from p2pmed.medical.countries import GENERAL_COUNTRY, country_at
 from p2pmed.medical.countries.folders import Country, Notifiable, NotifiableClass
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.name_spelling import plainly
+from p2pmed.medical.supply.medicines.name_spelling import lower_unaccented
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.facts import lay_over
 from p2pmed.medical.supply.medicines.rulebook.rule import (
@@ -32,7 +32,7 @@ _books: Final[dict[object, RuleBook]] = {}
 """By all that a book is made of. Every check asks for one, and building it takes long."""
 
 
-def rules_at(state: Readable, place: str) -> RuleBook:
+def safety_rules_at(state: Readable, place: str) -> RuleBook:
     """The rules of a place. Those that ship hold whether or not it has adopted the starter set."""
     by = starter.confirmed_by(state, place, starter.StarterPart.MEDICINES) or ""
     country = country_at(state, place).code
@@ -56,7 +56,9 @@ def publications(state: Readable) -> list[Publication]:
     return [[each[2] for each in some] for _, some in groupby(rows, lambda each: each[1])]
 
 
-def book_of(published: Iterable[Publication], by: str = "", country: str = GENERAL) -> RuleBook:
+def book_of(
+    published: Iterable[Publication], by: str = "", country: str = GENERAL_COUNTRY
+) -> RuleBook:
     """The shipped rules, which ``by`` has confirmed, and over them what was published."""
     shipped = starter.substances(by, country)
     rows, rules = dict(shipped), dict(shipped.rules)
@@ -76,9 +78,12 @@ def book_of(published: Iterable[Publication], by: str = "", country: str = GENER
 def _shipped_codes(facts: Sequence[Substance], rows: Mapping[str, Substance]) -> dict[str, str]:
     """For a row under a code of its own, the one known code among its names: it is that row."""
     found, own = {}, {each.code for each in facts}
-    codes = {plainly(code): code for code in rows if code not in own}
+    codes = {lower_unaccented(code): code for code in rows if code not in own}
     for row in (each for each in facts if each.code not in rows):
-        same = {codes.get(plainly(name)) for name in (row.code, *row.names)} - {None, *row.groups}
+        same = {codes.get(lower_unaccented(name)) for name in (row.code, *row.names)} - {
+            None,
+            *row.groups,
+        }
         if len(same) == 1:
             found[row.code] = str(same.pop())
     return found
@@ -97,7 +102,7 @@ def _recoded(row: Substance, codes: Mapping[str, str]) -> Substance:
 def law_at(state: Readable, place: str) -> Country:
     """A place's country, with the classes of notifiable illnesses that overseers have published."""
     country = country_at(state, place)
-    rules = rules_at(state, place).of_kind(RuleKind.NOTIFY)
+    rules = safety_rules_at(state, place).of_kind(RuleKind.NOTIFY)
     if not rules:
         return country
     law = country.notifiable or Notifiable(source=rules[0].source, classes=())

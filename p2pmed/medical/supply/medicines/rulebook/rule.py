@@ -24,7 +24,7 @@ from p2pmed.ledger.state import View
 from p2pmed.medical.supply.medicines.tables import FindingLevel, Grams, Line, Months
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
+from p2pmed.wire.hashing import labelled_digest
 
 RULES_MAX: Final = 200
 """In one transaction."""
@@ -191,7 +191,7 @@ class SafetyRule(PlainRule, kw_only=True):
     @property
     def seal(self) -> str:
         """A short digest of ``content``, by which a page confirms only what it has shown."""
-        return digest("shown", codec.encode(self.content.plain or self.content)).hex()[:8]
+        return labelled_digest("shown", codec.encode(self.content.plain or self.content)).hex()[:8]
 
 
 def new_rule(**fields: Any) -> SafetyRule:
@@ -226,7 +226,9 @@ def new_rule(**fields: Any) -> SafetyRule:
         parts = parts[:2]
     text = ".".join(filter(None, parts)).lower()
     if rule.kind is RuleKind.QUESTION or len(text) > ID_MAX // 2 or not re.match(ID_PATTERN, text):
-        rest = digest("shown", (text + rule.advice * (rule.kind is RuleKind.QUESTION)).encode())
+        rest = labelled_digest(
+            "shown", (text + rule.advice * (rule.kind is RuleKind.QUESTION)).encode()
+        )
         text = f"{rule.kind.value}.{parts[1]}.{rest.hex()[:6]}"
     return msgspec.structs.replace(rule, id=text)
 

@@ -14,15 +14,15 @@ from p2pmed.functions.answers import plain
 from p2pmed.functions.importing.choices import Summary
 from p2pmed.functions.importing.loads import running_load
 from p2pmed.functions.importing.published_loads import write_table
-from p2pmed.functions.roles import ADMINISTRATOR, PRESCRIBER, StaffRole
+from p2pmed.functions.roles import ADMIN_ROLES, PRESCRIBER_ROLES, StaffRole
 from p2pmed.functions.sheet_files import file_of
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.roles import OVERSEER_ROLES
 from p2pmed.medical.countries import country_at
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.answers import ListedRule, RulesFound, RulesLoaded, RulesSaved
-from p2pmed.medical.supply.medicines.name_spelling import plainly
-from p2pmed.medical.supply.medicines.names import names_of
+from p2pmed.medical.supply.medicines.name_spelling import lower_unaccented
+from p2pmed.medical.supply.medicines.names import medicine_names_of
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.changes import (
     RuleChange,
@@ -34,7 +34,7 @@ from p2pmed.medical.supply.medicines.rulebook.in_force import (
     Publication,
     book_of,
     publications,
-    rules_at,
+    safety_rules_at,
 )
 from p2pmed.medical.supply.medicines.rulebook.rule import (
     RULES_MAX,
@@ -64,7 +64,7 @@ from p2pmed.wire.codec import Wire
 if TYPE_CHECKING:
     from p2pmed.medical.supply.medicines.context import MedicinesContext
 
-RULE_OWNERS: Final = ADMINISTRATOR | PRESCRIBER | {StaffRole.PHARMACIST}
+RULE_OWNERS: Final = ADMIN_ROLES | PRESCRIBER_ROLES | {StaffRole.PHARMACIST}
 CHARS_MAX: Final = 2_000_000
 """Of a workbook as text: about ten times the rules that ship."""
 NAMES_MAX: Final = 40
@@ -89,19 +89,25 @@ class RuleKeeper:
 
     @property
     def _owned(self) -> RuleBook:
-        return rules_at(self._node.state(), self._place)
+        return safety_rules_at(self._node.state(), self._place)
 
     def find(self, text: str, kind: RuleKind | None, *, unconfirmed: bool) -> RulesFound:
         """The rules about a substance or its classes, or whose id holds ``text``."""
-        book, wanted = self._owned, plainly(text)
-        named = [c for c, row in book.items() if any(wanted in plainly(e) for e in row.names)]
+        book, wanted = self._owned, lower_unaccented(text)
+        named = [
+            c for c, row in book.items() if any(wanted in lower_unaccented(e) for e in row.names)
+        ]
         codes = {each for code in named for each in (code, *book.classes_of(code))}
         rows = starter.medicines_by_code().values()
-        codes |= {e.code for e in rows if any(wanted in plainly(name) for name in names_of(e))}
+        codes |= {
+            e.code
+            for e in rows
+            if any(wanted in lower_unaccented(name) for name in medicine_names_of(e))
+        }
         found = (
             rule
             for rule in in_order(book.rules.values())
-            if wanted in plainly(rule.id)
+            if wanted in lower_unaccented(rule.id)
             or rule.of in codes
             or (rule.kind in (RuleKind.INTERACTION, RuleKind.ALLERGY) and codes & {*rule.others})
             if kind in (None, rule.kind) and not (unconfirmed and rule.confirmed_by)

@@ -14,9 +14,9 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.importing.cells import RowCells
 from p2pmed.functions.importing.vocabulary import LANGUAGES
 from p2pmed.functions.table_files import IgnoredContent
-from p2pmed.medical.catalogue import PROBLEMS, Catalogue, ConceptRow
-from p2pmed.medical.supply.medicines.name_spelling import plainly
-from p2pmed.medical.supply.medicines.names import names_of
+from p2pmed.medical.catalogue import PROBLEM_KINDS, ConceptCatalogue, ConceptRow
+from p2pmed.medical.supply.medicines.name_spelling import lower_unaccented
+from p2pmed.medical.supply.medicines.names import medicine_names_of
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.rule import RuleKind, SafetyRule
 from p2pmed.medical.supply.medicines.rulebook.sheet import (
@@ -49,7 +49,7 @@ def read_rules(
     text: str,
     book: RuleBook,
     shipped: Mapping[str, SafetyRule],
-    catalogue: Catalogue,
+    catalogue: ConceptCatalogue,
     products: Iterable[Medicine] = (),
 ) -> tuple[list[SafetyRule], dict[str, tuple[str, ConceptRow]], IgnoredContent]:
     """The rules of a file that differ from ``book``'s. Raises ``Invalid`` with the line.
@@ -132,16 +132,20 @@ def _truthful(new: SafetyRule, old: SafetyRule | None, shipped: SafetyRule | Non
     return new
 
 
-_listed_name = lru_cache(maxsize=16_384)(plainly)
+_listed_name = lru_cache(maxsize=16_384)(lower_unaccented)
 """A table with a fault is read many times, each time against the same thousands of names."""
 
 
 class _TermCoder:
     """Gives the words of a line their codes: a misspelt one would turn its rule off."""
 
-    def __init__(self, book: RuleBook, catalogue: Catalogue, products: Iterable[Medicine]) -> None:
+    def __init__(
+        self, book: RuleBook, catalogue: ConceptCatalogue, products: Iterable[Medicine]
+    ) -> None:
         self._products = {
-            _listed_name(e): row.code for row in products for e in (row.code, *names_of(row))
+            _listed_name(e): row.code
+            for row in products
+            for e in (row.code, *medicine_names_of(row))
         }
         self._catalogue = catalogue
         self.illnesses: dict[str, tuple[str, ConceptRow]] = {}
@@ -150,26 +154,28 @@ class _TermCoder:
         self._book = book
 
     def is_product(self, code: str) -> bool:
-        return plainly(code) in self._products and plainly(code) not in self._codes
+        return (
+            lower_unaccented(code) in self._products and lower_unaccented(code) not in self._codes
+        )
 
     def add(self, name: str, more: tuple[str, ...]) -> None:
-        code = self._codes.setdefault(plainly(name), code_for(name))
+        code = self._codes.setdefault(lower_unaccented(name), code_for(name))
         for each in more:
-            self._codes.setdefault(plainly(each), code)
+            self._codes.setdefault(lower_unaccented(each), code)
 
     def codes(
         self, kind: RuleKind, of: str, others: tuple[str, ...]
     ) -> tuple[str, tuple[str, ...]]:
         if kind is RuleKind.GRAVE:
             return self._row(of, "test"), others
-        is_product = kind in _OF_PRODUCTS and plainly(of) not in self._codes
-        code = (is_product and self._products.get(plainly(of))) or self._substance(of)
+        is_product = kind in _OF_PRODUCTS and lower_unaccented(of) not in self._codes
+        code = (is_product and self._products.get(lower_unaccented(of))) or self._substance(of)
         if kind in _OF_SUBSTANCES:
             others = tuple(map(self._substance, others))
         elif kind is RuleKind.RESULT:
             others = tuple(self._row(each, "test") for each in others)
         elif kind is RuleKind.NAME:
-            others += (of,) * (plainly(of) != plainly(code))
+            others += (of,) * (lower_unaccented(of) != lower_unaccented(code))
         elif kind is RuleKind.COMPLETE:
             others = tuple(each.lower() for each in others)
             for each in (each for each in others if each not in COVERABLE):
@@ -190,7 +196,7 @@ class _TermCoder:
         coded = _CODED.fullmatch(text)
         name, code = (coded[1], coded[2].upper()) if coded else (text, "")
         own = catalogue.rows.get(name.lower())
-        rows = [own] if own and own.kind in PROBLEMS else catalogue.called(name, ["illness"])
+        rows = [own] if own and own.kind in PROBLEM_KINDS else catalogue.called(name, ["illness"])
         rows = rows or [each for each in catalogue.of("illness") if code and each.code == code]
         if len(rows) == 1 and code in ("", rows[0].code):
             row = ConceptRow(id=rows[0].id, kind=rows[0].kind, notify=True)
@@ -210,9 +216,11 @@ class _TermCoder:
 
     def _substance(self, name: str) -> str:
         saved = (e for e in self._book for each in LANGUAGES if substance_name(each, e) == name)
-        if code := self._codes.get(plainly(name)) or next(saved, ""):
+        if code := self._codes.get(lower_unaccented(name)) or next(saved, ""):
             return code
-        near = [self._codes[e] for e in get_close_matches(plainly(name), self._codes, 1, 0.8)]
+        near = [
+            self._codes[e] for e in get_close_matches(lower_unaccented(name), self._codes, 1, 0.8)
+        ]
         hint = say("a line of the kind “name” adds a substance or a class")
         hint = (
             say("write {0} if you mean that, or add a row for the new name", repr(near[0]))

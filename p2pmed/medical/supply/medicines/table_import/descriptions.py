@@ -17,13 +17,13 @@ from typing import Final, TypeAlias
 
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.dosing.quantities import generic
-from p2pmed.medical.supply.medicines.name_spelling import HAN, plainly
+from p2pmed.medical.supply.medicines.name_spelling import HAN, lower_unaccented
 from p2pmed.medical.supply.medicines.names import shipped_substances
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.values import Value
 
 NameVariants: TypeAlias = Mapping[str, str]
-"""The code of a substance by each of its names, as ``plainly`` spells them."""
+"""The code of a substance by each of its names, as ``lower_unaccented`` spells them."""
 
 TEXT_CHARS_MAX: Final = 300
 _PHRASE_WORDS_MAX: Final = 4
@@ -237,9 +237,11 @@ def spellings_in(tables: Mapping[str, Substance]) -> NameVariants:
     another substance.
     """
     own = (each for each in tables.values() if each.code not in starter.antigens())
-    found = {plainly(name): each.code for each in own for name in (each.code, *each.names)}
+    found = {lower_unaccented(name): each.code for each in own for name in (each.code, *each.names)}
     for row in (each for each in shipped_substances().rows.values() if each.id not in tables):
-        found |= {plainly(name): row.id for name in (row.id, *map(row.name, starter.LANGUAGES))}
+        found |= {
+            lower_unaccented(name): row.id for name in (row.id, *map(row.name, starter.LANGUAGES))
+        }
     found |= {name: code for code, names in _FURTHER_NAMES.items() for name in names}
     return _by_sound(found) | found
 
@@ -297,7 +299,7 @@ def names_only(text: str, substances: Sequence[Substance]) -> bool:
         return False
     [one], (rest, mass, _, _) = substances, _measures(_respelled(text))
     name = re.sub(r"\(i{1,3}\)", " ", _NOT_THE_NAME.sub(" ", rest))  # China numbers its formulas
-    spellings = dict.fromkeys(map(plainly, (one.code, *one.names)), one.code)
+    spellings = dict.fromkeys(map(lower_unaccented, (one.code, *one.names)), one.code)
     found, _, has_unread_words = _identity(name, spellings)
     return bool(found) and not (has_unread_words or mass.whole[1:])
 
@@ -398,7 +400,7 @@ def _kinds_in(text: str, substances: frozenset[str]) -> frozenset[str]:
 
 def _identity(name: str, spellings: NameVariants) -> tuple[frozenset[str], frozenset[str], bool]:
     """The substances of a bare name, its keys, and whether it has further words."""
-    words = plainly(name).split()
+    words = lower_unaccented(name).split()
     codes, unknown = _read_words([e for e in words if e not in ("and", "et")], spellings)
     if codes and not (_may_be_more(name, codes, unknown) or _hides_one(unknown, codes, spellings)):
         codes = _combined(codes)
@@ -440,7 +442,7 @@ def _hides_one(unknown: Sequence[str], codes: set[str], spellings: NameVariants)
 def _has_unread_part(name: str, unknown: Sequence[str]) -> bool:
     """Each part of "paracetamol + foozle" must name a substance; "powder and solvent" need not."""
     parts = [
-        {word for word in plainly(each).split() if not word.isdecimal()} - _FILLERS
+        {word for word in lower_unaccented(each).split() if not word.isdecimal()} - _FILLERS
         for each in _COMBINED.split(name)
     ]
     return len(parts) > 1 and any(part and part <= {*unknown, *_SALTS} for part in parts)

@@ -17,12 +17,16 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.countries import country_at
 from p2pmed.medical.countries.adoption import adopted
 from p2pmed.medical.supply.medicines import formulary, starter
-from p2pmed.medical.supply.medicines.dosing.quantities import Unit, strength_of, unit_in
+from p2pmed.medical.supply.medicines.dosing.quantities import (
+    Unit,
+    strength_of,
+    unit_in_medicine_name,
+)
 from p2pmed.medical.supply.medicines.earlier.old_items import STOCK_BOOK, code_for, is_counted_in
 from p2pmed.medical.supply.medicines.matching import ProductFinder, unit_of_new
-from p2pmed.medical.supply.medicines.names import names_of
-from p2pmed.medical.supply.medicines.rulebook.in_force import rules_at
-from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList, compared_lot, joined_to
+from p2pmed.medical.supply.medicines.names import medicine_names_of
+from p2pmed.medical.supply.medicines.rulebook.in_force import safety_rules_at
+from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList, joined_to, normalised_lot
 from p2pmed.medical.supply.medicines.shared_answers import line_answers
 from p2pmed.medical.supply.medicines.table_import.descriptions import Described
 from p2pmed.medical.supply.medicines.table_import.spare_columns import without_pack
@@ -86,7 +90,7 @@ class KnownProducts:
             self._lot_packs[code][lot] = packs
         state, self.place = desk.state(), own_place(desk)
         self.rows = formulary.medicines_at(state, self.place)
-        self.tables = rules_at(state, self.place)
+        self.tables = safety_rules_at(state, self.place)
         if with_shipped:  # an insurer adopts no starter set, and its clinics do
             self.rows = _with_shipped(self.rows)
         self._unadopted = _unadopted_country(state, self.place)
@@ -106,7 +110,11 @@ class KnownProducts:
             return False
         rows, finder = self._starter
         wanted = " ".join(text.casefold().split())
-        if any(f"{e.casefold()} ".startswith(f"{wanted} ") for row in rows for e in names_of(row)):
+        if any(
+            f"{e.casefold()} ".startswith(f"{wanted} ")
+            for row in rows
+            for e in medicine_names_of(row)
+        ):
             return True
         with suppress(*INPUT_ERRORS):  # a number that can be read in two ways
             return finder.fitting(finder.describe(text)) is not None
@@ -136,8 +144,8 @@ class KnownProducts:
 
     def packs_of_lot(self, code: str, number: str) -> tuple[PackUnit, ...]:
         """The packs on which the shelf's lots of a number agree; without a number, all its lots."""
-        lots, wanted = self._lot_packs[code], compared_lot(number)
-        own = [lots[e] for e in lots if wanted in ("", compared_lot(lot_number(e)))]
+        lots, wanted = self._lot_packs[code], normalised_lot(number)
+        own = [lots[e] for e in lots if wanted in ("", normalised_lot(lot_number(e)))]
         return tuple(pack for pack in chain(*own[:1]) if all(pack in each for each in own))
 
     def supply(self, code: str, name: str) -> StockItem | None:
@@ -200,7 +208,7 @@ class KnownProducts:
     def _unsaid_unit(self, name: str, line: Described) -> Unit:
         """Without a form or a strength, only what is known to be swallowed comes in tablets."""
         unit = formulary.row_for(name, self.tables).unit
-        is_guess = unit is Unit.TABLET and not line.has_strength and not unit_in(name)
+        is_guess = unit is Unit.TABLET and not line.has_strength and not unit_in_medicine_name(name)
         return unit_of_unlisted(name, "", "") if is_guess else unit
 
     def new_row(self, name: str, line: Described, word: str) -> Medicine | None:
@@ -248,6 +256,8 @@ class KnownProducts:
     def _by_name(self) -> dict[str, list[Medicine]]:
         found = defaultdict(list)
         for row in self.rows.values():
-            for name in dict.fromkeys(each.casefold() for each in (*names_of(row), row.code)):
+            for name in dict.fromkeys(
+                each.casefold() for each in (*medicine_names_of(row), row.code)
+            ):
                 found[name].append(row)
         return found

@@ -13,8 +13,8 @@ from typing import Final
 
 from p2pmed.functions.importing.cells import line_named
 from p2pmed.functions.importing.choices import open_question
-from p2pmed.functions.importing.column_mapping import WORDS_MAX, MappedSheet, Row
-from p2pmed.functions.importing.fields import SKIP, folded_name
+from p2pmed.functions.importing.column_mapping import WORDS_MAX, MappedSheet, SheetRow
+from p2pmed.functions.importing.fields import SKIP_COLUMN, folded_name
 from p2pmed.functions.table_files import BY_LOAD
 from p2pmed.medical.supply.medicines.dosing.quantities import (
     MASSES,
@@ -22,7 +22,7 @@ from p2pmed.medical.supply.medicines.dosing.quantities import (
     in_symbols,
     is_weight,
     measure_in,
-    unit_in,
+    unit_in_medicine_name,
 )
 from p2pmed.medical.supply.medicines.forms import DoseUnit
 from p2pmed.medical.supply.medicines.order_reader import is_word_for
@@ -69,7 +69,7 @@ class SpareColumns:
     """The unread columns of one table that describe its medicines."""
 
     def __init__(self, table: MappedSheet) -> None:
-        self._table, spare = table, table.places[SKIP]
+        self._table, spare = table, table.places[SKIP_COLUMN]
         self._unit = _unit_column(table, spare)
         self._has_sizes = self._unit is not None and is_pack_size(table.keys[self._unit])
         self._called_unit = _priced_columns(table, spare)
@@ -87,13 +87,13 @@ class SpareColumns:
         unit = [] if self._unit is None else [self._unit]
         return [*self._describing, *unit, *self._called_unit]
 
-    def description(self, row: Row, *, with_packs: bool = True) -> str:
+    def description(self, row: SheetRow, *, with_packs: bool = True) -> str:
         """A line's strength, form and pack as one text; also without the columns of pack sizes."""
         cells = ((at, row.cells[at]) for at in (self._describing if with_packs else self._own))
         said = ((at, e) for at, e in cells if any(map(str.isalnum, e)))  # a dash says nothing
         return " ".join(f"*{e}" if at in self._packs and e.isdecimal() else e for at, e in said)
 
-    def forms(self, row: Row) -> tuple[str, ...]:
+    def forms(self, row: SheetRow) -> tuple[str, ...]:
         """The cells that say a line's form, such as *SR tablet*, each without its pack."""
         cells = ((at, without_pack(row.cells[at]).strip()) for at in self._own)
         said = (
@@ -101,38 +101,42 @@ class SpareColumns:
         )
         return tuple(cell for head, cell in said if _FORM_HEAD.search(head) or _is_form(cell))
 
-    def unit(self, row: Row) -> str:
+    def unit(self, row: SheetRow) -> str:
         """What a line counts or prices, such as ``box``; empty if no column says it."""
         return "" if self._unit is None else row.cells[self._unit]
 
-    def pack_size(self, row: Row) -> int:
+    def pack_size(self, row: SheetRow) -> int:
         """The bare number in a column of pack sizes; 0 if there is none."""
         cells = (row.cells[at] for at in self._packs)
         return next((int(e) for e in cells if re.fullmatch(r"\d{1,6}", e)), 0)
 
-    def named_unit(self, row: Row) -> str:
+    def named_unit(self, row: SheetRow) -> str:
         """What a line's column of units says, read or not."""
         return self._table.cell(row, "unit") if self._table.places.get("unit") else self.unit(row)
 
-    def is_of_packs(self, row: Row) -> bool:
+    def is_of_packs(self, row: SheetRow) -> bool:
         """Whether ``pack_word`` holds for a line, whose own unit is then what lies in the pack."""
         unit = self.named_unit(row)
         is_the_pack = is_outer_pack(unit) or re.search(r"\d|^pack", unit, re.IGNORECASE)
         return bool(self.pack_word) and not (unit and (is_the_pack or self.pack_size(row) == 1))
 
-    def form_in_pack(self, row: Row, text: str) -> str:
+    def form_in_pack(self, row: SheetRow, text: str) -> str:
         """A unit such as *Capsule*, if only that says the form of what a pack holds."""
-        unit = self.named_unit(row) if self.is_of_packs(row) and not unit_in(text) else ""
-        return "" if unit_in(unit) in (None, Unit.ML) else unit
+        unit = (
+            self.named_unit(row)
+            if self.is_of_packs(row) and not unit_in_medicine_name(text)
+            else ""
+        )
+        return "" if unit_in_medicine_name(unit) in (None, Unit.ML) else unit
 
-    def may_count_packs(self, row: Row) -> bool:
+    def may_count_packs(self, row: SheetRow) -> bool:
         """Whether these columns name a pack, and no single unit."""
         if word := self.unit(row):
             return is_pack_unit(word) or any(map(str.isdecimal, word))
         text = self.description(row)
         return text != without_pack(self.description(row, with_packs=False))
 
-    def priced_unit(self, row: Row) -> str:
+    def priced_unit(self, row: SheetRow) -> str:
         """The unit of a line's price, also if it is written as ``each`` or ``元/粒``."""
         # "Box of 100" under *Pack* says how it comes, and not what is priced.
         is_size = self._has_sizes and any(map(str.isdecimal, self.unit(row)))
@@ -157,7 +161,7 @@ def refuse_unread_packs(table: MappedSheet) -> None:
             raise open_question(said, BY_LOAD)
 
 
-def _is_bare_number(table: MappedSheet, row: Row) -> bool:
+def _is_bare_number(table: MappedSheet, row: SheetRow) -> bool:
     """A quantity may have its unit behind it, and a price by a GTIN is that of the pack."""
     if "quantity" in table.places:
         return table.cell(row, "quantity")[-1:].isdecimal()
@@ -249,13 +253,15 @@ def _has_special_forms(table: MappedSheet, at: int) -> bool:
     return 2 * len(forms) > len(cells) and any(each.kinds for each in forms)
 
 
-def add_strengths(table: MappedSheet, rows: Sequence[Row], taken: Collection[str] = ()) -> None:
+def add_strengths(
+    table: MappedSheet, rows: Sequence[SheetRow], taken: Collection[str] = ()
+) -> None:
     """Complete the names of a table's lines with the strengths in an unread column.
 
     That needs an answer only if a bare name is ``taken`` (in small letters) by an earlier load.
     """
     name_at = table.places["name"][0]
-    for at in list(table.places[SKIP]):
+    for at in list(table.places[SKIP_COLUMN]):
         if not (bare := _without_strength(table, rows, at)):
             continue
         is_taken = any(row.cells[name_at].casefold() in taken for row, _ in bare)
@@ -263,12 +269,14 @@ def add_strengths(table: MappedSheet, rows: Sequence[Row], taken: Collection[str
         key = table.keys[at]
         question = say("the column {0} contains strengths: add them to the medicine names?", key)
         if table.choices.ask(f"{key}/in-name", question, ("yes", "no"), proposed) == "yes":
-            table.places[SKIP].remove(at)
+            table.places[SKIP_COLUMN].remove(at)
             for row, strength in bare:
                 row.cells[name_at] += f" {strength}"
 
 
-def _without_strength(table: MappedSheet, rows: Sequence[Row], at: int) -> list[tuple[Row, str]]:
+def _without_strength(
+    table: MappedSheet, rows: Sequence[SheetRow], at: int
+) -> list[tuple[SheetRow, str]]:
     """The lines whose name lacks the strength that a column has, each with that strength."""
     strengths = {each: without_pack(each) for each in _strengths_in(table, at)}
     named = ((row, table.cell(row, "name"), strengths.get(row.cells[at], "")) for row in rows)

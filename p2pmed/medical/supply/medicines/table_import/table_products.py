@@ -17,8 +17,8 @@ from typing import Final
 
 from p2pmed.errors import INPUT_ERRORS, Invalid
 from p2pmed.functions.importing.choices import fingerprint
-from p2pmed.functions.importing.column_mapping import MappedSheet, Row
-from p2pmed.functions.importing.fields import SKIP, folded_name
+from p2pmed.functions.importing.column_mapping import MappedSheet, SheetRow
+from p2pmed.functions.importing.fields import SKIP_COLUMN, folded_name
 from p2pmed.functions.importing.loads import running_load
 from p2pmed.functions.typed_numbers import typed_number, whole_number
 from p2pmed.medical.catalogue import ConceptRow
@@ -115,7 +115,7 @@ class Decided(Value):
 class LineKind(MutableStruct, kw_only=True):
     """The lines of a table that have the same words, and what they mean."""
 
-    rows: list[Row]
+    rows: list[SheetRow]
     words: str
     word: str
     """What they count, such as ``box``; empty if they do not say."""
@@ -220,7 +220,7 @@ class ProductStep:
         self._shown = 0
         self._of_insurer = of_insurer  # who adds nothing to the list
 
-    def run(self, rows: Sequence[Row]) -> list[LineKind]:
+    def run(self, rows: Sequence[SheetRow]) -> list[LineKind]:
         """Ask, and return the lines that have a product and a size, and those of supplies."""
         table, choices = self._table, self._choices
         choices.labels = {**choices.labels, **LABELS}
@@ -266,11 +266,11 @@ class ProductStep:
             where = map(self._place, line.rows[:SHOWN_MAX])
             places[line.words] = (*places.get(line.words, ()), *where)
 
-    def _place(self, row: Row) -> str:
+    def _place(self, row: SheetRow) -> str:
         cells = (row.cells[at] for at in self._table.columns("lot", "expiry"))
         return " · ".join((f"#{row.number}", *filter(None, cells)))
 
-    def _result(self, line: LineKind, row: Row) -> str:
+    def _result(self, line: LineKind, row: SheetRow) -> str:
         """What a line comes to, so that a person can check its pack: ``4 包 = 200 sachets``."""
         cells = {name: row.cells[at[0]] for name, at in self._table.places.items() if at}
         if self._of is TableOf.PRICES:
@@ -314,7 +314,7 @@ class ProductStep:
         for row in line.rows if has_others or is_first or known.has_item(sized) else ():
             row.cells[self._table.places["name"][0]] = sized
 
-    def _kinds(self, rows: Sequence[Row]) -> list[LineKind]:
+    def _kinds(self, rows: Sequence[SheetRow]) -> list[LineKind]:
         table, spare = self._table, SpareColumns(self._table)
         self._offer_packs(rows, spare)
         found: dict[tuple[str, str, str], LineKind] = {}
@@ -338,12 +338,12 @@ class ProductStep:
         if table.places["name"]:
             is_opening = self._of is TableOf.OPENING
             add_strengths(table, rows, self._known.item_names if is_opening else ())
-        table.places[SKIP] = [at for at in table.places[SKIP] if at not in spare.read]
-        read = {f"{table.keys[at]}={SKIP}": say("Part of the product") for at in spare.read}
+        table.places[SKIP_COLUMN] = [at for at in table.places[SKIP_COLUMN] if at not in spare.read]
+        read = {f"{table.keys[at]}={SKIP_COLUMN}": say("Part of the product") for at in spare.read}
         self._choices.labels = {**self._choices.labels, **read}
         return [*found.values()]
 
-    def _offer_packs(self, rows: Sequence[Row], spare: SpareColumns) -> None:
+    def _offer_packs(self, rows: Sequence[SheetRow], spare: SpareColumns) -> None:
         """Beside *Tablet* and a pack size, 12 are tablets, unless a person says otherwise."""
         if self._of is TableOf.PRICES or spare.pack_word or not all(map(spare.named_unit, rows)):
             return
@@ -353,7 +353,7 @@ class ProductStep:
             if self._choose("/counts", question, (PACKS, SINGLES), SINGLES) == PACKS:
                 spare.pack_word = "box"
 
-    def _bare_pack(self, row: Row) -> str:
+    def _bare_pack(self, row: SheetRow) -> str:
         """Take a size such as ``30`` out of the column ``packs``, whose own form is ``box=30``."""
         cell = "" if self._of is TableOf.PRICES else self._table.cell(row, "packs")
         if "=" in cell or not re.search(r"\d", cell):
@@ -428,7 +428,7 @@ class ProductStep:
         code = row.code if row else supply and supply.item
         if not (pack and code and self._known.has_had_several(code, pack.one)):
             return [line]
-        lots = defaultdict[str, list[Row]](list)
+        lots = defaultdict[str, list[SheetRow]](list)
         for each in line.rows:
             lots[self._table.cell(each, "lot")].append(each)
         return [
@@ -442,7 +442,7 @@ class ProductStep:
             for lot, rows in lots.items()
         ]
 
-    def _word(self, row: Row, spare: SpareColumns) -> str:
+    def _word(self, row: SheetRow, spare: SpareColumns) -> str:
         """A quantity such as ``3 boxes`` has its own."""
         of_all = spare.pack_word if spare.is_of_packs(row) else ""
         if self._of is TableOf.PRICES:
@@ -472,15 +472,15 @@ class ProductStep:
         said = self._choices.chosen.get(folded_name(key), "")
         rows = [*filter(None, [proposed]), *known.finder.alike(line.described)[:OPTIONS_MAX]]
         names = {row.code: row.name for row in rows}
-        if said not in (*LABELS, PACKS, SKIP) and (named := known.named(said)):
+        if said not in (*LABELS, PACKS, SKIP_COLUMN) and (named := known.named(said)):
             names[said] = named.name
         self._choices.labels |= names  # type: ignore[operator]
-        others = (OTHER, NEW, *[SUPPLY] * (self._of is not TableOf.PRICES), SKIP)
+        others = (OTHER, NEW, *[SUPPLY] * (self._of is not TableOf.PRICES), SKIP_COLUMN)
         usual = proposed.code if proposed else self._unlisted_kind(line)
         answer = self._choose(
             key, say("which product is {0}?", line.words), (*names, *others), usual
         )
-        line.is_left_out = answer == SKIP
+        line.is_left_out = answer == SKIP_COLUMN
         line.is_new = not said and proposed is None and not self._needs_no_yes(line, answer)
         line.product = self._product(line, answer, proposed)
         line.is_supply = answer == SUPPLY and self._of is not TableOf.PRICES
@@ -592,7 +592,9 @@ class ProductStep:
             return known.new_row(self._new_name(line), line.described, line.word)
         if answer != OTHER:
             return (
-                None if answer in (SUPPLY, SKIP) else known.rows.get(answer) or known.named(answer)
+                None
+                if answer in (SUPPLY, SKIP_COLUMN)
+                else known.rows.get(answer) or known.named(answer)
             )
         question = say("what is {0} called on the medicine list?", line.words)
         typed = self._choose(f"name:{line.words}", question, (), "")
