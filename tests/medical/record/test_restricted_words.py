@@ -185,7 +185,7 @@ async def test_only_a_persons_choice_gives_words_and_a_writers_choice_wins(place
     left = await clinic.visits.question(patient, "Is it leprosy?", leave_open="Is it leprosy?")
     assert not any(map(clinic.closing.is_closed, (chosen.id, left.id)))
     for seal in (record_sealer(clinic, patient), with_category):
-        with pytest.raises(TypeError, match="only after `decide`"):
+        with pytest.raises(TypeError, match="only after `decide_categories`"):
             seal(read_resource(raw("Observation", "Leprosy")))
     for seal in (seal_visitor, seal_prescribed):
         with pytest.raises(TypeError, match="only after `decide_entry_category`"):
@@ -200,7 +200,7 @@ async def test_only_a_persons_choice_gives_words_and_a_writers_choice_wins(place
         clinic.disputes._sealed(patient, chosen.id, "Leprosy")
     with pytest.raises(TypeError, match="only after `decide_entry_category`"):
         case_texts.Islands(clinic, "").seal_text(b"Leprosy", kind="a/b", key=None, patient=patient)
-    with pytest.raises(TypeError, match="only after `decide`"):
+    with pytest.raises(TypeError, match="only after `decide_categories`"):
         await text_drafts(clinic, patient, read_resource(raw("Observation", "Leprosy")), None)
 
 

@@ -21,7 +21,8 @@ RAW = {
     "problems": {"Condition", "problems_of"},
     "medicines": {
         *("MedicationDispense", "MedicationRequest", "MedicationStatement", "HANDED_OUT"),
-        *("MedicationAdministration", "MEDICATION_TYPES", "daysSupply", "wish_in", "read_line"),
+        *("MedicationAdministration", "MEDICINES", "daysSupply", "wish_in", "read_line"),
+        "MEDICATION_TYPES",
     },
 }
 """By fact, the types, members and readers by which code would work it out for itself."""
