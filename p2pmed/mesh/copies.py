@@ -59,7 +59,10 @@ class EntryTake(Wire):
 
 
 class EntryWant(Wire):
-    """``entry.want``: the author's place asks its county for all entries about these subjects."""
+    """``entry.want``: the author's place asks its county for all entries about these subjects.
+
+    Without subjects, it says whether its author holds whole logs.
+    """
 
     subjects: Annotated[tuple[Bytes16, ...], msgspec.Meta(max_length=WANTED_MAX)]
     is_wanted: bool

@@ -21,6 +21,7 @@ from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
 from p2pmed.replica.county_sync.copies.copy_client import CopyClient
 from p2pmed.replica.county_sync.copies.copy_keeper import CopyKeeper
 from p2pmed.replica.county_sync.copies.copy_server import CopyServer
+from p2pmed.replica.county_sync.copies.holding_notice import HoldingNotice
 from p2pmed.replica.county_sync.copies.lists import Lists
 from p2pmed.replica.county_sync.copies.need_mode import LISTINGS_TOPIC, ByNeed
 from p2pmed.replica.county_sync.copies.recipients import Recipients, ReplicaFacts
@@ -112,6 +113,7 @@ COMPONENTS: Final[ComponentTable] = {
     CopyKeeper: lambda node: node.copy_keeper,
     CopyClient: lambda node: node.copy_client,
     StrangerKeys: lambda node: node.stranger_keys,
+    HoldingNotice: lambda node: node.holding_notice,
     Witnessing: lambda node: node.witnessing,
     Reviving: lambda node: Reviving(
         node.basics,
@@ -437,6 +439,17 @@ def make_stranger_keys(node: Replica, disk: Disk) -> StrangerKeys:
         scope=node.scope,
         shared_logs=node.shared_logs,
         sync_times=node.sync_times,
+    )
+
+
+def make_holding_notice(node: Replica) -> HoldingNotice:
+    return HoldingNotice(
+        node.basics,
+        admission=node.admission,
+        by_need=node.by_need,
+        copy_client=node.copy_client,
+        scope=node.scope,
+        shared_logs=node.shared_logs,
     )
 
 

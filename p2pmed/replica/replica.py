@@ -62,6 +62,7 @@ from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
 from p2pmed.replica.county_sync.copies.copy_client import CopyClient
 from p2pmed.replica.county_sync.copies.copy_keeper import CopyKeeper
 from p2pmed.replica.county_sync.copies.copy_server import UNORDERED_MS, CopyServer
+from p2pmed.replica.county_sync.copies.holding_notice import HoldingNotice
 from p2pmed.replica.county_sync.copies.need_mode import ByNeed
 from p2pmed.replica.county_sync.copies.stranger_keys import StrangerKeys
 from p2pmed.replica.county_sync.device_news import DeviceNews
@@ -154,6 +155,7 @@ class Replica:
     questions: Questions
     sync_times: SyncTimes
     stranger_keys: StrangerKeys
+    holding_notice: HoldingNotice
     witnessing: Witnessing
     gossip_driver: GossipDriver
     bootstrap: Bootstrap
@@ -464,6 +466,7 @@ class Replica:
         self.questions = components.make_questions(self, world)
         self.sync_times = components.make_sync_times(self, world)
         self.stranger_keys = components.make_stranger_keys(self, world.disk)
+        self.holding_notice = components.make_holding_notice(self)
         self.witnessing = components.make_witnessing(self, world)
 
     def _make_network(self) -> None:
@@ -529,6 +532,7 @@ class Replica:
         self.attachment_driver.note(effects, entries)
         self.witnessing.note_arrival(entries)
         self.stranger_keys.note_stored(effects, entries)
+        self.holding_notice.note_stored(effects, entries)
         self.copy_server.note_stored(effects)
 
     def _on_final(self, effects: StepEffects, final: events.Final) -> None:

@@ -178,6 +178,10 @@ class SyncScope:
             villages -= {*self._places_sent(patient)}
         return villages - {self.own_place}
 
+    def holds_whole_logs(self, device: bytes) -> bool:
+        """Whether a device of such a village has said that it gets strangers' entries too."""
+        return self._by_need().holds_whole_logs(device)
+
     def has_sharing_ended(self, patient: bytes) -> bool:
         """Whether copies about a patient once came here, and her record is no longer open here.
 

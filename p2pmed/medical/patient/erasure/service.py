@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable, Collection, Container, Iterable, Sequence
+from functools import cache
 from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
 
 import msgspec
@@ -414,6 +415,7 @@ class Erasure:
         """List erasures, of all patients or of one, newest first, with their confirmations."""
         state, found = self._node.state(), []
         members = list(MEMBERS.scan(state))
+        holds_whole_logs = cache(self._node.desk.scope.holds_whole_logs)
         for shred, row in shreds(state, patient).items():
             entry = self._node.find(shred)
             if entry is None or entry.kind != SHRED_PURPOSE:
@@ -434,7 +436,11 @@ class Erasure:
                     receipt=answered.get(device),
                 )
                 for device, who in members
-                if (received in (None, who.place) and who.place not in spared) or device in answered
+                if device in answered
+                or (
+                    received in (None, who.place)
+                    and (who.place not in spared or holds_whole_logs(device))
+                )
             )
             found.append(
                 Erasing(

@@ -132,14 +132,19 @@ class CopyClient(Component):
         return self._final if home and home.ledger == self._final_in else 0
 
     @property
-    def can_take(self) -> bool:
-        """Whether this device may write a take now."""
+    def can_write(self) -> bool:
+        """Whether this device may write into its copy log now."""
         if self._local_log.frozen or self._is_placing() or getattr(self._disk, "low", False):
             return False
+        return not self._trust.is_revoked(self._me)
+
+    @property
+    def can_take(self) -> bool:
+        """Whether this device may write a take now."""
         # A laptop that is about to join its village's ledger does not know yet what that has.
         home, known = self._ledgers.home, self._chains.ledgers
         is_joining = home is None and any(each not in self._watches for each in known)
-        return self._by_need.can_copy and not is_joining and not self._trust.is_revoked(self._me)
+        return self.can_write and self._by_need.can_copy and not is_joining
 
     def positions(self) -> tuple[ExtractsFrom, ...]:
         """From where this device lacks each list."""

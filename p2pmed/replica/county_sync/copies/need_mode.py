@@ -25,7 +25,7 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.author_log import is_copy_log
 from p2pmed.ledger.transaction import Entry, LogKey
-from p2pmed.mesh.copies import TAKE, has_copies, named_by
+from p2pmed.mesh.copies import TAKE, WANT, EntryWant, has_copies, named_by
 from p2pmed.mesh.machine import registry_for_rules
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.questions import Lookup
@@ -152,7 +152,7 @@ class ByNeed:
             return any(answers) or not answers
         return not any(each.lacks_lists for each in self._filter_client.neighbours.values())
 
-    def places(self) -> set[str]:
+    def places(self, only: str = "") -> set[str]:
         """The places that this device has seen take single entries on a county's word.
 
         One that holds all takes a parcel's entries too, but only as a neighbour's.
@@ -162,8 +162,21 @@ class ByNeed:
         return {
             home(e.author)
             for e in author_logs
-            if any(map(_is_vouched, logs.of_kinds(e, 0, logs.next_seq(e), (TAKE,))))
+            if only in ("", home(e.author))
+            and any(map(_is_vouched, logs.of_kinds(e, 0, logs.next_seq(e), (TAKE,))))
         }
+
+    def holds_whole_logs(self, device: bytes) -> bool:
+        """Whether a device has said so (``holding_notice.py``), and not synced by need since."""
+        copy_logs = (log.key for log in self._logs.of_author(device) if is_copy_log(log.key))
+        newest = filter(None, map(self._newest_want_or_take, copy_logs))
+        last = max(newest, key=lambda each: each.envelope.hlc, default=None)
+        return last is not None and self._registry.body(last) == EntryWant((), is_wanted=True)
+
+    def _newest_want_or_take(self, log_key: LogKey) -> Entry | None:
+        logs = self._logs
+        entries = (logs.entry(log_key, seq) for seq in reversed(range(logs.next_seq(log_key))))
+        return next((e for e in entries if e and (e.kind == WANT or _is_vouched(e))), None)
 
     def look_up_listings(self, lookup: Lookup, arguments: Sequence[bytes]) -> None:
         """The county's answer to ``listings_thing``."""

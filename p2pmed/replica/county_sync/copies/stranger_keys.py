@@ -123,6 +123,8 @@ class StrangerKeys(Component):
         self._pause_ms = min(2 * self._pause_ms, PAUSE_MS_MAX)
 
     def _pass(self) -> Iterator[None]:
+        if not self._by_need.is_wanted:
+            self._forget_sweeps()
         if self._is_review_due:
             self._is_review_due = False
             for patient in self._keys.dropped_patients():
@@ -138,6 +140,12 @@ class StrangerKeys(Component):
         """Those of which this device has more than it has looked at."""
         author_logs = (log.key for log in self._backlog.author_logs())
         return [each for each in author_logs if not self._is_here(each.author)]
+
+    def _forget_sweeps(self) -> None:
+        """The dropped keys come back now, so they must go again if it returns to its own part."""
+        for log_key in [each for each, seq in self._swept.items() if seq]:
+            self._swept[log_key], self._has_staged = 0, True
+            self._disk.stage(Space.LOCAL, _SWEPT + log_key.to_bytes(), bytes(8))
 
     def _sweep(self, log_key: LogKey) -> Iterator[None]:
         logs = self._logs
