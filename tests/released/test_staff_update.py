@@ -21,7 +21,10 @@ STAFF = {
 }
 """The first of each laptop has set it up."""
 PATIENTS = "Khin", "Soe", "Win"
-DIFFERS, REMOVED = r"gave (\w+) different roles", r"(\w+) was removed from the staff before"
+DIFFERS, REMOVED = (
+    r"gave (\w+) different (?:roles|rights)",
+    r"(\w+) was removed from the staff before",
+)
 
 
 class Laptop(Member):

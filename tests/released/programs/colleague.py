@@ -60,7 +60,7 @@ class Steps:
         await self.node.sessions.unlock(WORDS, name=name)
 
     async def hire(self, name, *roles):
-        await self.staff.add(name, words=WORDS, roles=roles)
+        await self.staff.add(name, words=WORDS, roles=roles, given=False)
 
     async def role(self, name, *roles):
         self.staff.role(name, roles=roles)
