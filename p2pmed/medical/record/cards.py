@@ -35,7 +35,7 @@ from p2pmed.medical.record.custody import MASTER_WRAP_BYTES
 from p2pmed.medical.record.grant_sources import end_everywhere, end_source, ending
 from p2pmed.medical.record.patients import check_about_patient, key_fault
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
-from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
+from p2pmed.medical.record.traits import HasPublicReason, ReadersChange, SealedFor
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
 from p2pmed.wire import base45, codec, cose
@@ -354,7 +354,7 @@ def _check_revoke(act: Act[CardRevoke], view: View) -> Rejection | None:
     urgent=always_urgent,
     roles=CARE_ROLES | OVERSEER_ROLES,
     title="blocking of a card",
-    traits=(PublicReason(), ReadersChange.CARD_BLOCKED),
+    traits=(HasPublicReason(), ReadersChange.CARD_BLOCKED),
 )
 def base_revoke(act: Act[CardRevoke], view: View) -> None:
     """Refused unless it names a card of the patient."""

@@ -63,7 +63,7 @@ from p2pmed.medical.record.patients import (
 )
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
 from p2pmed.medical.record.scopes import Told
-from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
+from p2pmed.medical.record.traits import HasPublicReason, ReadersChange, SealedFor
 from p2pmed.mesh.expulsions import is_expelled
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as_device
@@ -472,7 +472,7 @@ def _check_rotate(act: Act[AccessRotate], view: View) -> Rejection | None:
     AccessRotate,
     _check_rotate,
     title="change of a record's keys",
-    traits=(PublicReason(), ReadersChange.REKEYED),
+    traits=(HasPublicReason(), ReadersChange.REKEYED),
 )
 def _rotate(act: Act[AccessRotate], view: View) -> None:
     """Refused unless the patient signed it or its author manages the patient's consent."""

@@ -39,7 +39,7 @@ from p2pmed.medical.record.patients import (
     key_made_by,
 )
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
-from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
+from p2pmed.medical.record.traits import HasPublicReason, ReadersChange, SealedFor
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
 from p2pmed.wire.hashing import labelled_digest
@@ -213,7 +213,7 @@ def _check_request(act: Act[CardRequest], view: View) -> Rejection | None:
     CardRequest,
     _check_request,
     title="request for a new card",
-    traits=(PublicReason(), ReadersChange.CARD_RECOVERY, TransactionTrait.UPKEEP),
+    traits=(HasPublicReason(), ReadersChange.CARD_RECOVERY, TransactionTrait.UPKEEP),
 )
 def _request(act: Act[CardRequest], view: View) -> None:
     """Refused unless it names a custody of the patient's key."""

@@ -23,7 +23,7 @@ from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.patients import check_about_patient, patient_row
-from p2pmed.medical.record.traits import PublicReason, ReadersChange
+from p2pmed.medical.record.traits import HasPublicReason, ReadersChange
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Wire
 
@@ -73,7 +73,7 @@ LINKS: Final = Table("link", LinkRow, b"lk")
 """Key: id of the link transaction (32)."""
 LINKED: Final = Table("linked", LinkedRow, b"ld")
 """Key: pseudonym (16) + other pseudonym (16) + id of the link transaction (32)."""
-_transaction: Final = Family(ordered=False, traits=(PublicReason(),))
+_transaction: Final = Family(ordered=False, traits=(HasPublicReason(),))
 
 
 class Link(Value, kw_only=True):

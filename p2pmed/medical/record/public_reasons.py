@@ -15,7 +15,7 @@ from p2pmed.medical.fhir.secrecy import (
     restricted_category_of,
     with_restriction_choices,
 )
-from p2pmed.medical.record.traits import PublicReason
+from p2pmed.medical.record.traits import HasPublicReason
 from p2pmed.wire.codec import Wire
 
 _NUMBER: Final = re.compile(r"[0-9a-f]{16}")
@@ -29,7 +29,7 @@ def reason_in(types: Registry, kind: str, body: Wire | None) -> str:
     """The public reason of a transaction about a patient; empty if it has none."""
     if kind == "slot.note" and not getattr(body, "about", b""):
         return ""  # about a hospital's time, and no booking
-    reason = types.trait(kind, PublicReason)
+    reason = types.trait(kind, HasPublicReason)
     return str(getattr(body, reason.field, "")) if reason else ""
 
 

@@ -43,9 +43,9 @@ from p2pmed.medical.record.sealed_body import (
     seal_body,
 )
 from p2pmed.medical.record.traits import (
+    HasPublicReason,
     InViews,
     MedicalTrait,
-    PublicReason,
     ReadersChange,
     SealedFor,
 )
@@ -372,7 +372,7 @@ def _apply_amend(act: Act[RecordAmend], view: View) -> None:
     scope="record",
     title="withdrawal of an entry",
     concerns=COUNTED,
-    traits=(PublicReason(),),
+    traits=(HasPublicReason(),),
 )
 def base_retract(act: Act[RecordRetract], view: View) -> None:
     """Refused unless it names a record of the same patient, of its device or facility."""
@@ -430,7 +430,12 @@ _AMEND: Final = Kind(
     "patient's registration, or a correction of it, and its author has leave.",
     title="correction of an entry",
     concerns=COUNTED,
-    traits=(SealedFor.RECORD, PublicReason(), ReadersChange.REFILED, MedicalTrait.COMPARED_APART),
+    traits=(
+        SealedFor.RECORD,
+        HasPublicReason(),
+        ReadersChange.REFILED,
+        MedicalTrait.COMPARED_APART,
+    ),
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (

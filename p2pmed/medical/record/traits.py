@@ -59,7 +59,7 @@ class InViews(Enum):
     """It rebuilds no patient's rows. ``EffectOnReads.NONE`` implies this."""
 
 
-class PublicReason(Value):
+class HasPublicReason(Value):
     """An entry about a patient has a reason that every member reads, so it may name no secret."""
 
     field: str = "reason"

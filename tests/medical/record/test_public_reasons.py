@@ -16,7 +16,7 @@ from p2pmed.medical.record import public_reasons
 from p2pmed.medical.record.erasure_rules import ShredReason
 from p2pmed.medical.record.public_reasons import public_reason
 from p2pmed.medical.record.records import RecordRetract
-from p2pmed.medical.record.traits import PublicReason
+from p2pmed.medical.record.traits import HasPublicReason
 from p2pmed.node.functions import all_functions
 
 from .test_nameless import AMOXICILLIN, log_of, register
@@ -88,7 +88,9 @@ async def test_each_public_reason_names_a_field(opened_at: Any) -> None:
     """A misspelled one would check nothing."""
     registry = (await opened_at("mu")).inner.replica.registry
     fields = {(kind.name, name) for kind in registry for name in kind.body.__struct_fields__}
-    named = {(e, registry.trait(e, PublicReason).field) for e in registry.having(PublicReason)}
+    named = {
+        (e, registry.trait(e, HasPublicReason).field) for e in registry.having(HasPublicReason)
+    }
     assert ("surgery.close", "outcome") in named
     assert named <= fields
 

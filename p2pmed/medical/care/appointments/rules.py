@@ -28,7 +28,7 @@ from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
-from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
+from p2pmed.medical.record.traits import HasPublicReason, MedicalTrait, SealedFor
 from p2pmed.mesh.colleagues import SINCE, facility_places, is_at_facility
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.membership import member
@@ -427,6 +427,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="The owner passes a free time on or gives it back; the owner's place or the hospital "
         "cancels a booking; only the hospital withdraws a time, or says who came. Refused "
         "`not_the_party` for others.",
-        traits=(PublicReason(), EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS),
+        traits=(HasPublicReason(), EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS),
     ),
 )

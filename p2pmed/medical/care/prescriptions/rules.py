@@ -51,7 +51,7 @@ from p2pmed.medical.care.prescriptions.rows import (
     prescription_facts,
 )
 from p2pmed.medical.care.prescriptions.supplies import excess
-from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
+from p2pmed.medical.record.traits import HasPublicReason, MedicalTrait, SealedFor
 from p2pmed.mesh.colleagues import facility_places
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.values import replace
@@ -302,7 +302,7 @@ def _apply_end(act: Act[PrescriptionEnd], view: View) -> None:
     roles=CARE_ROLES,
     since=6,
     title="cancellation of a prescription",
-    traits=(PublicReason(),),
+    traits=(HasPublicReason(),),
 )
 def _void(act: Act[PrescriptionVoid], view: View) -> None:
     """Never refused. Whoever has a prescription's key heeds a tag of its prescriber's place."""
@@ -389,7 +389,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
             "Refused `not_the_party` unless the prescriber's place cancels it, "
             "`prescription_not_held` unless a pharmacy that holds it or gave some closes it, and "
             "for what is filled or ended.",
-            traits=(PublicReason(),),
+            traits=(HasPublicReason(),),
         ),
         scope="",
     ),

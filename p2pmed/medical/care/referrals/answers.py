@@ -75,6 +75,8 @@ class ReferralOverview(Redacted, kw_only=True):
     died: str
     delivery: ReferralDelivery = ReferralDelivery.UNCONFIRMED
     """Whether the receiver has it."""
+    closed_as: str = ""
+    """The reason of its closing, such as ``cancelled`` or ``declined``, unless that is ``done``."""
 
 
 class AllReferrals(NotedAnswer, Redacted):

@@ -6,12 +6,15 @@ from collections.abc import Collection, Container, Iterable, Iterator, Mapping, 
 from enum import StrEnum
 from typing import Any, Final
 
+from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.medical.care.visits import day_sent_on, recent_doses
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.sections import section_of
-from p2pmed.medical.fhir.resources import has_media
+from p2pmed.medical.fhir.resources import has_media, occurred_day
 from p2pmed.medical.fhir.types import CATEGORY_OF
 from p2pmed.medical.patient.chart import Chart, OpenedChart, chart_origins
+from p2pmed.medical.patient.timelines import describe_together
+from p2pmed.sentences import say
 from p2pmed.values import Redacted
 
 KEYS_MAX: Final = 100
@@ -141,3 +144,12 @@ def omitted_names(
     for record in (each for each in dict.fromkeys((*names, *withheld)) if each in behind):
         found.setdefault(names.get(record) or opened.said[record][0].what, record)
     return found
+
+
+async def skimmed_lines(raws: Sequence[bytes]) -> tuple[str, ...]:
+    """Each record as a doctor skims it: the day and what it says."""
+    found = await in_thread_if_large(sum(map(len, raws)), describe_together, raws)
+    return tuple(
+        reported.sentence(before=occurred_day(members)) or say("no words")
+        for reported, members in found
+    )

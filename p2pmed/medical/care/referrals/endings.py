@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.referrals.rules import ReferralClose
 from p2pmed.medical.care.referrals.views import REFERRALS_VIEW
 from p2pmed.medical.record.access.addenda import Addendum, addenda_of, addendum_draft, seen_subject
@@ -44,11 +45,18 @@ class ReferralEnding(Redacted, kw_only=True):
     is_recent: bool
 
 
-def ending_of(node: ReferralsContext, referral: Referral) -> ReferralEnding | None:
-    """``None`` for an open referral, and for one that an erasure has closed."""
+def _closing(
+    node: ReferralsContext, referral: Referral
+) -> tuple[Entry | None, ReferralClose | None]:
     entry = node.find(referral.row.closed) if referral.row.closed else None
     body = node.body(entry) if entry else None
-    if entry is None or not isinstance(body, ReferralClose):
+    return entry, body if isinstance(body, ReferralClose) else None
+
+
+def ending_of(node: ReferralsContext, referral: Referral) -> ReferralEnding | None:
+    """``None`` for an open referral, and for one that an erasure has closed."""
+    entry, body = _closing(node, referral)
+    if entry is None or body is None:
         return None
     at_ms = entry.envelope.hlc >> 16
     return ReferralEnding(
@@ -58,6 +66,12 @@ def ending_of(node: ReferralsContext, referral: Referral) -> ReferralEnding | No
         is_done=body.reason == DONE,
         is_recent=node.desk.now_ms() - at_ms < LATELY_MS,
     )
+
+
+def unusual_reason(node: ReferralsContext, referral: Referral) -> str:
+    """Why a referral was closed, such as ``cancelled``; empty if it is open, or was done."""
+    body = _closing(node, referral)[1]
+    return body.reason if body and body.reason != DONE else ""
 
 
 def closed_keys(node: ReferralsContext) -> Iterator[bytes]:

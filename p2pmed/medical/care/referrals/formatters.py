@@ -49,6 +49,8 @@ def _undeliverable(remedy: str) -> list[str]:
 
 
 def _state(row: Mapping[str, Any]) -> str:
+    if reason := row.get("closed_as"):
+        return join_sentences(", ", (say("closed"), say_code(reason)))
     if row["closed"] or row["accepted"]:
         return say("closed") if row["closed"] else say("accepted")
     return join_sentences(

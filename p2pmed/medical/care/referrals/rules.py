@@ -32,7 +32,7 @@ from p2pmed.medical.record.keys.case_keys import RECORDS_MAX
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.patients import check_about_patient, duplicate_reader_fault, patient_row
 from p2pmed.medical.record.referrals import REFERRAL_TABLE, ReferralRow, ReferralSend, ResultReturn
-from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
+from p2pmed.medical.record.traits import HasPublicReason, ReadersChange, SealedFor
 from p2pmed.mesh.colleagues import facility_places, is_at_facility
 from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.values import replace
@@ -210,7 +210,7 @@ def base_accept(act: Act[ReferralAccept], view: View) -> None:
     scope="refer",
     rules=_PARTY + "the sending or the receiving facility.",
     title="end of a referral",
-    traits=(PublicReason(), ReadersChange.UNSHARED),
+    traits=(HasPublicReason(), ReadersChange.UNSHARED),
 )
 def base_close(act: Act[ReferralClose], view: View) -> None:
     _note(act, view, "closed")

@@ -57,7 +57,7 @@ from p2pmed.medical.care.referrals.argument_types import (
     Window,
 )
 from p2pmed.medical.care.referrals.arrival import patient_of_arrived
-from p2pmed.medical.care.referrals.contents import choose_contents, omitted_names
+from p2pmed.medical.care.referrals.contents import choose_contents, omitted_names, skimmed_lines
 from p2pmed.medical.care.referrals.delivery import ReferralDelivery, delivery_of, remedy_for
 from p2pmed.medical.care.referrals.denials import without_denials
 from p2pmed.medical.care.referrals.endings import (
@@ -66,6 +66,7 @@ from p2pmed.medical.care.referrals.endings import (
     SendersEndings,
     closed_keys,
     ending_of,
+    unusual_reason,
 )
 from p2pmed.medical.care.referrals.exam_windows import CODES_MAX, DAYS_MAX, ExamWindows
 from p2pmed.medical.care.referrals.examinations import Examinations, examinations, windows_here
@@ -84,7 +85,7 @@ from p2pmed.medical.care.referrals.service_request import service_request
 from p2pmed.medical.care.referrals.views import REFERRALS_VIEW, RETURNED
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.stored_summary import describe_person
-from p2pmed.medical.fhir.resources import occurred_day, read_resource, reread_resource
+from p2pmed.medical.fhir.resources import read_resource, reread_resource
 from p2pmed.medical.fhir.secrecy import (
     RestrictedWords,
     hinted_restriction,
@@ -93,7 +94,6 @@ from p2pmed.medical.fhir.secrecy import (
 from p2pmed.medical.offices import refuse_until_successor
 from p2pmed.medical.patient.chart import Chart, OpenedChart
 from p2pmed.medical.patient.importing import Sure, check_record
-from p2pmed.medical.patient.timelines import describe_together
 from p2pmed.medical.record.access.addenda import EntryOutcome, QuotedEntry, SentRecords, with_fates
 from p2pmed.medical.record.access.case_texts import (
     Islands,
@@ -949,8 +949,8 @@ class Referrals:
             records=tuple(each.resource.decode("utf-8", "replace") for each in records),
             returned=tuple(each.decode("utf-8", "replace") for each in results),
             described=Skimmed(
-                records=await _skimmed([each.resource for each in records]),
-                returned=await _skimmed(results),
+                records=await skimmed_lines([each.resource for each in records]),
+                returned=await skimmed_lines(results),
             ),
             answer=tuple(item for item, _ in answer),
             changes=tuple(changes),
@@ -982,18 +982,10 @@ class Referrals:
                 "urgency": each.row.urgency,
                 "accepted": bool(each.row.accepted),
                 "closed": bool(each.row.closed),
+                "closed_as": unusual_reason(node, each),
                 "results": counts[each.id],
                 "delivery": self._delivery(each, is_answered=counts[each.id] > 0),
                 **people[each.patient],
             }
             for each in several
         ]
-
-
-async def _skimmed(raws: Sequence[bytes]) -> tuple[str, ...]:
-    """Each record as a doctor skims it: the day and what it says."""
-    found = await in_thread_if_large(sum(map(len, raws)), describe_together, raws)
-    return tuple(
-        reported.sentence(before=occurred_day(members)) or say("no words")
-        for reported, members in found
-    )

@@ -44,7 +44,7 @@ from p2pmed.medical.record.operations import SurgeryRow as SurgeryRow
 from p2pmed.medical.record.patients import check_about_patient
 from p2pmed.medical.record.records import add_record_row
 from p2pmed.medical.record.sealed_body import SealedContent
-from p2pmed.medical.record.traits import PublicReason, SealedFor
+from p2pmed.medical.record.traits import HasPublicReason, SealedFor
 from p2pmed.mesh.qualifications import qualification_fault
 from p2pmed.values import replace
 from p2pmed.wire import cbor
@@ -329,7 +329,7 @@ _SIGNED: Final = (
     _check_signed,
     rules=_ENTRY + _SIGNED + " A surgeon signs. Later entries are recorded, and show as late.",
     title="end of an operation",
-    traits=(PublicReason("outcome"),),
+    traits=(HasPublicReason("outcome"),),
 )
 def _close(act: Act[SurgeryClose], view: View) -> None:
     _count(act, view)

@@ -26,7 +26,7 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.care.vaccines.vials import LotText
 from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
-from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
+from p2pmed.medical.record.traits import HasPublicReason, MedicalTrait, SealedFor
 from p2pmed.mesh.colleagues import facility_places
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
@@ -241,7 +241,7 @@ def _check_finding(act: Act[VaccineFinding], view: View) -> Checked:
     refusals=EventRefusal,
     since=5,
     title="finding on a reaction to a vaccine",
-    traits=(PublicReason("result"),),
+    traits=(HasPublicReason("result"),),
 )
 def _finding(act: Act[VaccineFinding], view: View) -> None:
     """Refused `vaccine_event_unknown`, and `vaccine_event_open` where a serious event is classified

@@ -22,7 +22,7 @@ from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.state import View
 from p2pmed.medical.insurance.parties import Readers
-from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
+from p2pmed.medical.record.traits import HasPublicReason, MedicalTrait, SealedFor
 from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.wire.codec import Bytes16, Bytes32, NonNegativeInt, Text, TimeMs, Wire
 
@@ -217,6 +217,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         "another place.",
         title="cancellation of a receipt",
         concerns=CONCERNS_INVOLVED,
-        traits=(PublicReason(), EffectOnReads.ADDS),
+        traits=(HasPublicReason(), EffectOnReads.ADDS),
     ),
 )

@@ -43,7 +43,7 @@ from p2pmed.medical.insurance.claims.insurance import (
     the_claim,
 )
 from p2pmed.medical.record.records import first_record_version
-from p2pmed.medical.record.traits import PublicReason, SealedFor
+from p2pmed.medical.record.traits import HasPublicReason, SealedFor
 from p2pmed.wire.codec import Wire
 
 HOUR_MS: Final = 3_600_000
@@ -118,7 +118,7 @@ def _check_withdraw(act: Act[ClaimWithdraw], view: View) -> Checked:
     since=2,
     title="withdrawal of a claim",
     concerns=CONCERNS_INVOLVED,
-    traits=(PublicReason(),),
+    traits=(HasPublicReason(),),
 )
 def _withdraw(act: Act[ClaimWithdraw], view: View) -> None:
     """Refused `claim_unknown`, `not_the_party` unless the author published or approved the product

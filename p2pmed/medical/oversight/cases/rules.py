@@ -22,7 +22,7 @@ from p2pmed.ledger.state import View
 from p2pmed.medical.care.surgery import DEVICES_MAX, Number, surgery_row
 from p2pmed.medical.record.patients import check_about_patient
 from p2pmed.medical.record.records import record_row
-from p2pmed.medical.record.traits import PublicReason
+from p2pmed.medical.record.traits import HasPublicReason
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Wire
 
 REVIEWERS_MAX: Final = 16
@@ -100,7 +100,7 @@ def _check_open(act: Act[CaseOpen], view: View) -> Rejection | None:
     ordered=False,
     roles=OVERSEER_ROLES | role_texts(Role.HOSPITAL, Role.CLINIC),
     title="opening of a case file",
-    traits=(PublicReason(),),
+    traits=(HasPublicReason(),),
 )
 def _open(act: Act[CaseOpen], view: View) -> None:
     """Refused `surgery_unknown`, `record_unknown`, `reference_missing` or `reference_mismatch`

@@ -6,6 +6,7 @@ from one_clinic import laptops_of
 from p2pmed.errors import Invalid
 from p2pmed.functions.answers import plain
 from p2pmed.medical.care.referrals import endings
+from p2pmed.medical.care.referrals.formatters import listed
 from p2pmed.medical.care.visits import formatters
 from p2pmed.medical.care.visits.argument_types import Then
 from tests.medical.record.access.patients import register
@@ -29,6 +30,8 @@ async def test_one_laptop_of_the_receiver_marks_it_as_seen_for_both(
         await sender.referrals.close(referral, reason="cancelled")
         await laptops.sync(sender, first, second)
         assert [await told(each) for each in (first, second)] == [[referral]] * 2
+        assert "closed, cancelled" in listed(plain(await second.referrals.overview()))[0]
+        assert (await first.referrals.show(referral)).closed_as == "cancelled"
         printed = " ".join(formatters.today(plain(await second.visits.today())))
         assert all(each in printed for each in ("shan/tam", referral.hex()[:8]))
         with pytest.raises(Invalid, match="own clinic"):

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from p2pmed.medical.patient.closing.answers import ExposedEntry
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.public_reasons import reason_in, secret_in_reason
-from p2pmed.medical.record.traits import PublicReason
+from p2pmed.medical.record.traits import HasPublicReason
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 async def exposed_reasons(node: Records, patient: bytes | None) -> list[ExposedEntry]:
     """Those under the pseudonym of ``patient``, or all on this device. Nothing is decrypted."""
     found, types = [], node.desk.types
-    with_reason = types.having(PublicReason)
+    with_reason = types.having(HasPublicReason)
     entries = (
         node.desk.paced(node.desk.about(patient), lookups.ENTRIES_A_SLICE)
         if patient
