@@ -111,13 +111,14 @@ def test_a_new_laptop_that_holds_all_is_awaited_beside_a_colleague_that_does_not
     skipping_time.run(story, 1)
 
 
-def test_each_change_is_written_once(monkeypatch):
-    def notices(node):
-        logs = node.desk.logs
-        entries = (e for log in logs.of_author(node.key) for e in logs.entries(log.key, 0, 10**6))
-        bodies = (node.body(each) for each in entries if each.kind == "entry.want")
-        return [body.is_wanted for body in bodies if not body.subjects]
+def notices(node):
+    logs = node.desk.logs
+    entries = (e for log in logs.of_author(node.key) for e in logs.entries(log.key, 0, 10**6))
+    bodies = (node.body(each) for each in entries if each.kind == "entry.want")
+    return [body.is_wanted for body in bodies if not body.subjects]
 
+
+def test_each_change_is_written_once(monkeypatch):
     async def story(move_wall):
         async with syncing_by_need(monkeypatch) as it:
             mu = it.mu
@@ -125,5 +126,18 @@ def test_each_change_is_written_once(monkeypatch):
             for policy in (VILLAGE, HOLDS_ALL, HOLDS_ALL, VILLAGE, VILLAGE):
                 mu = await restart(it.network, mu, policy)
             assert notices(mu) == [True, False]
+
+    skipping_time.run(story, 1)
+
+
+def test_a_village_that_never_synced_by_need_writes_none(monkeypatch):
+    async def story(move_wall):
+        async with syncing_by_need(monkeypatch) as it:
+            tam = await it.network.open(it.network.home("clinic", place="shan/tam"), mesh=HOLDS_ALL)
+            await tam.found_mesh()
+            await rest()
+            tam = await restart(it.network, tam, HOLDS_ALL)
+            assert tam.inner.core.by_need.places() == {"shan/mu"}
+            assert notices(tam) == []
 
     skipping_time.run(story, 1)
