@@ -553,7 +553,7 @@ class Cashier:
         """Take the patient's share of an insured visit, or refund an overpayment.
 
         The share of the claim is paid first. What the claim does not have gets a second receipt.
-        If the record has changed since the claim, only the share is taken, and ``to_do`` says so.
+        If the record has changed since the claim, it needs an ``amount``, and ``to_do`` says why.
         """
         judged = self._judged(claim)
         if not is_own_place(self._desk, judged.provider):
