@@ -68,6 +68,7 @@ FIELDS = (
     *("former logs", "free", "halted", "held by nobody known", "held bytes", "hlc", "indexes"),
     *("lacking", "leader", "ledger name", "ledgers", "locks in s", "memory locked", "muted"),
     *("names", "network", "on their way", "own next", "peers", "pending", "practice", "prunable"),
+    "closed as",
     *("recoverable", "refusal", "regained", "remembered", "results", "room bytes", "running"),
     *("rotten since start", "search tables", "seat", "seq", "session", "sizes", "state"),
     *("snapshot being fetched", "state root", "subject", "transactions", "types", "view", "wal"),
