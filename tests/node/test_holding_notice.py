@@ -74,7 +74,7 @@ def test_a_village_that_went_back_to_whole_logs_is_awaited(monkeypatch, policy):
             assert unconfirmed(it.town, made) == {mu.key}
             mu.inner.shell.set_online(True)
             await asyncio.sleep(120)
-            assert True not in keys_of(mu, made.patient)
+            assert keys_of(mu, made.patient) == {False}
             assert not unconfirmed(it.town, made)
 
     skipping_time.run(story, 1)
