@@ -9,7 +9,7 @@ from p2pmed.discovery.diagnosis import Probe, diagnose
 from p2pmed.medical import Recall
 from p2pmed.mesh.outdated_meshes import LISTS, CountyOutdated, OutdatedMesh
 from p2pmed.node.status import old_programs
-from p2pmed.testing.homes import local_network
+from p2pmed.testing.homes import local_network, until
 from p2pmed.transport.proof import OLDEST_SERVED, TOO_OLD, VERSIONS
 
 RECALL = Recall(gtin="09506000134352", lot="L", reason="mould")
@@ -79,11 +79,11 @@ async def test_a_far_caller_that_is_too_old_waits_for_its_goodbye_and_then_shows
         assert await redial(old, new) == ""
         receipt = await old.submit(RECALL)
         assert (new.key in old.inner.core.links, "peer_too_old" in findings(new)) == (True, True)
-        await old.inner.changes.until(lambda: "program_too_old" in findings(old), 10)
+        # The finding is there at once; the address book hears of the goodbye in its next step.
+        peers = old.service("nearby").peers
+        await until(lambda: peers().trying, "an address that is dialled in vain")
+        assert {each["why"] for each in peers().trying} == {f"peer: {TOO_OLD}"}
         assert "keep its home" in findings(old)["program_too_old"].do
-        assert {each["why"] for each in old.service("nearby").peers().trying} == {
-            f"peer: {TOO_OLD}"
-        }
         assert not new.inner.core.links
         assert new.inner.core.logs.find(receipt.id) is None
 
