@@ -106,6 +106,7 @@ class Clinic:
                 await node.cashier.take(patient)
             if not left and place % 6 == 1:
                 await node.referrals.enter_paper_answer(patient, "Go on.", hospital="Shan hospital")
+        await node.search.find_people(name=self._people[group[0]].family)  # indexes the new ones
         if not left:
             for number in [*self.patients][1:9]:
                 await node.visits.arrive(self.patients[number])

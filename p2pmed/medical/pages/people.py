@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from datetime import date
-from typing import Final
 
 from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.medical.clinic_time import clinic_today
@@ -21,9 +20,6 @@ from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.patient.search.service import FoundPatients
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.values import Redacted
-
-WAITING_MAX: Final = 4_096
-"""Records indexed before a search says that there is nobody: seconds, once after an import."""
 
 
 class Row(Redacted, kw_only=True):
@@ -48,22 +44,14 @@ class Row(Redacted, kw_only=True):
 async def search(node: Node, *, name: str = "", birth: str = "", number: str = "") -> FoundPatients:
     """People by what was typed. The first search in a place begins its index.
 
-    Who finds nobody registers somebody: before that, what came lately and waits is indexed. Raises
-    ``ConfigError`` and ``Denied`` as ``node.search._patients``.
+    Raises ``ConfigError`` and ``Denied`` as ``node.search._patients``.
     """
     kind = country_of(node.desk).identity
     if kind and kind.is_meant(name or number):  # its last digits may be somebody's telephone
         name, number, phone = "", name or number, ""
     else:
         phone = number
-
-    async def found() -> FoundPatients:
-        return await node.search._patients(name=name, birth=birth, identifier=number, phone=phone)
-
-    answer = await found()
-    if answer.patients or not await node.search._index(WAITING_MAX):
-        return answer
-    return await found()
+    return await node.search._patients(name=name, birth=birth, identifier=number, phone=phone)
 
 
 async def people_rows(site: Site, patients: Iterable[tuple[bytes, bytes | None]]) -> list[Row]:

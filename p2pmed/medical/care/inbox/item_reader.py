@@ -62,6 +62,8 @@ class Received:
         self._node, self.items, self._references = node, items, references
         self.is_after_no = False
         """Whether the patient's no has closed her record here."""
+        self.entry_count = 0
+        """Of her whole timeline, when these were opened."""
         self._purpose = Purpose.TREATMENT
         self._grave = set[bytes]()
         """The records with a result that reaches a grave limit."""
@@ -75,9 +77,10 @@ class Received:
     ) -> Received:
         """Audit and decrypt the ``wanted`` records of a person."""
         await node.catch_up()
+        names = node.timelines.names(patient)
         kinds = {
             name: entry.kind
-            async for name in node.desk.paced(node.timelines.names(patient))
+            async for name in node.desk.paced(names)
             if (entry := node.find(name)) and wanted(entry)
         }
         opened: list[TimelineItem] = []
@@ -90,7 +93,7 @@ class Received:
             )
         items = {each.id: each for each in opened if "/" not in each.kind}
         received = cls(node, items, await read_together(node, opened))
-        received._purpose = purpose
+        received._purpose, received.entry_count = purpose, len(names)
         received.is_after_no = is_closed_by_no(node, patient)
         await received._judge(patient)
         return received

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping, Sequence, Set
 from functools import cache
+from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.functions.argument_types import Patient
@@ -343,22 +344,43 @@ class Inbox:
         rows, people, left = list[Unseen](), set[bytes](), limit
         limits = node.medicines.tables.rules, node.codes.catalogue()
         may_be_grave = await self._may_be_grave(ranked, seen) if len(ranked) > limit else set()
-        for patient in {**ranked, **sources}:
-            names = linked_pseudonyms(node.state(), patient)
-            if names[0] in people:
-                continue
-            people.add(names[0])
-            if left <= 0 and sources.keys().isdisjoint(names) and may_be_grave.isdisjoint(names):
-                continue  # the view knows that the others are no graver
-            stamp = [(ranked.get(each), sources.get(each)) for each in names], limits
-            if row := await self._row(patient, stamp, is_guest=patient in guests):
-                rows.append(row)
-                left -= 1
-            else:
-                people.remove(names[0])
+        due = may_be_grave.union(sources)
+        with node.reader.once():
+            await self._audit_together(islice(ranked, limit))
+            for patient in {**ranked, **sources}:
+                names = linked_pseudonyms(node.state(), patient)
+                if names[0] in people:
+                    continue
+                people.add(names[0])
+                if left <= 0 and due.isdisjoint(names):
+                    continue  # the view knows that the others are no graver
+                stamp = [(ranked.get(each), sources.get(each)) for each in names], limits
+                if row := await self._row(patient, stamp, is_guest=patient in guests):
+                    rows.append(row)
+                    left -= 1
+                else:
+                    people.remove(names[0])
         self._unseen = {e: row for e, row in self._unseen.items() if e in ranked or e in sources}
         rows.sort(key=lambda row: (row.headlines[0].gravity.rank, row.written_ms))
         return rows[:limit], len(people)
+
+    async def _audit_together(self, patients: Iterable[bytes]) -> None:
+        """Audit the records of the rows that are new, as after an unlock, in one entry.
+
+        An entry for each row would cost a block each. Call it within ``reader.once``.
+        """
+        node, held = self._node, self._unseen.keys()
+        new = [each for each in patients if each not in held]
+        new = [each for each in new if held.isdisjoint(linked_pseudonyms(node.state(), each))]
+        if len(new) < 2:
+            return
+        rows = (row for each in new for row in self._rows(each, "name", "inbox_record"))
+        entries = [
+            e async for (name,) in node.desk.paced(rows) if (e := node.find(bytes.fromhex(name)))
+        ]
+        with node.sessions.unattended(), node.opener.lasting():
+            async with node.reader.reading(entries, purpose=Purpose.UPKEEP):
+                pass
 
     async def with_changes(self, patients: Iterable[bytes]) -> set[bytes]:
         """Those whose referral to this place has an entry that was changed after it was sent."""
@@ -463,7 +485,6 @@ class Inbox:
         self._drop_outdated_warning(patient)
         if (held := self._unseen.get(patient)) and held[0] == stamp:
             return held[1]
-        entries = self._entry_count(patient)
         # What only a card opens stays off the list.
         with node.sessions.unattended(), node.opener.lasting():
             received, found = await self._open(patient, Purpose.UPKEEP)
@@ -479,7 +500,7 @@ class Inbox:
                     reports_death=bool(await received.unrecorded_death(e.record for e in new)),
                 )
         self._unseen[patient] = stamp, row
-        self._warned[patient] = entries * received.follows_medicines(first)
+        self._warned[patient] = received.entry_count * received.follows_medicines(first)
         return row
 
     def _drop_outdated_warning(self, patient: bytes) -> None:
@@ -488,7 +509,8 @@ class Inbox:
             self._unseen.pop(patient, None)
 
     def _entry_count(self, patient: bytes) -> int:
-        return sum(1 for _ in self._node.timelines.names(patient))
+        with self._node.opener.lasting():  # as ``_row`` has counted them
+            return len(self._node.timelines.names(patient))
 
 
 async def _headline(received: Received, found: Found) -> Headline:

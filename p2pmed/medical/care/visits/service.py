@@ -657,9 +657,8 @@ class Visits:
         """The answer has the measurements in the order in which they were ``named``."""
         node = self._node
         with node.reader.once():
-            now = await patient_context_of(
-                node, patient, undoubted(node, moment_of(node, visit.at))
-            )
+            at_ms = undoubted(node, moment_of(node, visit.at))
+            now, opened = await visit_writer.context_and_record(node, patient, visit, at_ms)
             origin = await self._origin(patient, follows)
             now = replace(now, origin=as_treatment(origin, visit, now.about.visit))
             if shown is not None or now.arrived:
@@ -673,7 +672,6 @@ class Visits:
             readings.sort(
                 key=lambda each: named.index(each.name) if each.name in named else len(named)
             )
-            opened = await visit_writer.opened_once(node, now, visit)
             draft = await draft_of(node, now, visit, readings, opened)
             return await visit_writer.save(
                 node, draft, overrides, [*more(now.about)] if more else []
@@ -767,9 +765,9 @@ class Visits:
         node, visit = self._node, replace(visit, next_visit=None)
         if corrects:
             return await (await self._correction(corrects, visit, sure=sure)).check()
-        now = await patient_context_of(node, patient, moment_of(node, visit.at))
+        at_ms = moment_of(node, visit.at)
+        now, opened = await visit_writer.context_and_record(node, patient, visit, at_ms)
         readings = readings_in(node, now, visit, sure=sure)
-        opened = await visit_writer.opened_once(node, now, visit)
         draft = await draft_of(node, now, visit, readings, opened)
         orders = tuple(await verdicts_of(node, draft))
         days = await proposed_days(node, draft, [e for each in orders for e in each.parts])

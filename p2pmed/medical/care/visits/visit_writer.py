@@ -45,7 +45,7 @@ from p2pmed.medical.care.visits.orders.dispensation import (
     stoppable,
     stops_of,
 )
-from p2pmed.medical.care.visits.patient_context import PatientContext
+from p2pmed.medical.care.visits.patient_context import PatientContext, patient_context_of
 from p2pmed.medical.care.visits.privacy import closed_and_open
 from p2pmed.medical.care.visits.typed_texts import must_be_few
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
@@ -123,14 +123,24 @@ def must_fit(visit: ClinicVisit) -> None:
             raise Invalid(NOTHING_TO_PRESCRIBE)
 
 
-async def opened_once(
-    node: VisitsContext, now: PatientContext, visit: ClinicVisit
-) -> OpenedChart | None:
-    """The record for all steps of a new visit, if its medicines or a pregnancy need it."""
-    if not (visit.orders or could_be_pregnant(now.person.gender, now.age)):
-        return None
+async def context_and_record(
+    node: VisitsContext, patient: bytes, visit: ClinicVisit, at_ms: int | None
+) -> tuple[PatientContext, OpenedChart | None]:
+    """A new visit's context, and the record for all its steps if medicines or a pregnancy need it.
+
+    With medicines the record is opened first, so that its audit entry covers her details too.
+    """
+    is_needed = bool(visit.orders) and node.patients.is_known(patient)
+    opened = await _opened(node, patient) if is_needed else None
+    now = await patient_context_of(node, patient, at_ms)
+    if not is_needed and (visit.orders or could_be_pregnant(now.person.gender, now.age)):
+        opened = await _opened(node, patient)
+    return now, opened
+
+
+async def _opened(node: VisitsContext, patient: bytes) -> OpenedChart | None:
     with node.reader.nameless(), suppress(OutOfReach):  # only the checks go on with a part
-        return await node.charts._open(now.about.patient)
+        return await node.charts._open(patient)
     return None
 
 

@@ -66,7 +66,7 @@ class PeopleFound(NotedAnswer, Redacted, kw_only=True):
     note: str
     """What is wrong with the number that was typed."""
     unread: int = 0
-    """People whose names were not read yet: first letters do not find them."""
+    """People whom this search could not find yet, as after a large import: search again."""
 
 
 class PagedAnswer(NotedAnswer, kw_only=True):

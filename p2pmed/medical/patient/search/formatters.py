@@ -60,12 +60,7 @@ def people(answer: Mapping[str, Any]) -> list[str]:
     ]
     more = [say("there are more: type more letters, or add a birth date")] if answer["more"] else []
     if answer["unread"]:
-        more.append(
-            say(
-                "names are still loading: in a few minutes you can find everybody by the first "
-                "letters"
-            )
-        )
+        more.append(say("patients are still loading, so some may be missing: search again"))
     hidden = answer["closed"]
     closed = [say("{0} possible matches are hidden from this computer", hidden)] if hidden else []
     note = [say(answer["note"])] if answer["note"] else []

@@ -187,6 +187,10 @@ class IndexTable:
         """Ids, greater than ``after``, of sealed entries that nobody here has settled yet."""
         return [key for key, _ in UNINDEXED.first(self._disk, limit, after=after)]
 
+    def count_unindexed(self) -> int:
+        """How many entries nobody here has settled yet."""
+        return sum(1 for _ in UNINDEXED.rows(self._disk))
+
     def is_waiting(self, entry_id: bytes) -> bool:
         """Whether nobody here has settled this entry yet."""
         return UNINDEXED.get(self._disk, entry_id) is not None

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.access_context import RecordAccess
 
 INDEX_BY_THE_WAY: Final = 128
-"""People indexed at a search, if any wait: some tens of milliseconds."""
+"""People indexed at a search, if any wait: a fifth of a second."""
 SUBMIT_AT_ONCE: Final = 128
 OPENED_AT_ONCE: Final = 512
 LOOKED_AT_ONCE: Final = 512

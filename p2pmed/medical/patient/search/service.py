@@ -60,7 +60,7 @@ from p2pmed.medical.record.names.name_spelling import resident_id_fault
 from p2pmed.medical.record.names.person_query import Fit, PersonQuery
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
-from p2pmed.values import Redacted
+from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.access_context import RecordAccess
@@ -83,6 +83,8 @@ PATIENCE_S: Final = 2.0
 """For names that were not read yet; after that the reading goes on beside other work."""
 MOMENT_S: Final = 0.1
 """The same, for a search that has found somebody without them."""
+WAITING_MAX: Final = 4_096
+"""People indexed for a search that may need them: seconds, once after an import."""
 SLICE: Final = 16
 WEIGHT: Final = {
     Field.IDENTIFIER: 12,
@@ -104,7 +106,7 @@ class FoundPatients(Redacted, kw_only=True):
     more: bool
     """Whether candidates were left unopened: ask for more than a common name."""
     unread: int = 0
-    """People whose names were not read yet, so that first letters do not find them."""
+    """People whom this search could not find yet, as after a large import."""
 
 
 RESIDENT_ID_CHARS: Final = 18
@@ -157,7 +159,24 @@ class Search:
         if not 1 <= limit <= FOUND_MAX:
             raise Invalid(say("the limit is {0}, but must be from 1 to {1}", limit, FOUND_MAX))
         await self._prepare(indexing=indexing)
-        views, by_view = self._node.views, beginnings and query.is_name and self._is_admitted()
+        by_view = beginnings and query.is_name and self._is_admitted()
+        find = partial(self._matching, query, limit, by_view=by_view)
+        if not indexing:
+            return await find()
+        is_behind = await self._index(INDEX_BY_THE_WAY) == INDEX_BY_THE_WAY
+        # Tokens miss who is not indexed yet, and whoever finds nobody registers somebody.
+        found = None if is_behind and not by_view else await find()
+        if found and (found.patients or (by_view and not (is_behind or found.unread))):
+            return found
+        indexed = await self._index(WAITING_MAX)
+        if indexed or not found:
+            found = await find()
+        waiting = self._table.count_unindexed() if indexed == WAITING_MAX and not by_view else 0
+        return replace(found, unread=max(found.unread, waiting))
+
+    async def _matching(self, query: PersonQuery, limit: int, *, by_view: bool) -> FoundPatients:
+        """Search the index as it is; ``by_view``: the view of names too."""
+        views = self._node.views
         unread = await views.refresh(NAMES, patience_s=0) if by_view else 0
         votes = await self._votes(query, by_view=by_view and not unread)
         ranked = sorted(sorted(votes), key=votes.__getitem__, reverse=True)
@@ -264,8 +283,6 @@ class Search:
                 "this computer is not set up to search for patients",
                 hint="run `p2pmed patient facility` on a computer of the clinic that can search",
             )
-        if indexing:
-            await self._index(INDEX_BY_THE_WAY)
 
     async def _votes(self, query: PersonQuery, *, by_view: bool) -> dict[bytes, int]:
         """Candidates by how much their terms say; the words of a name only if it needs them.

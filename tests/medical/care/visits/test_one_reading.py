@@ -51,6 +51,30 @@ async def test_a_visit_after_a_check_in_has_one_reading(
     assert opened == [patient] or not orders  # a chronic illness's next date reads what was saved
 
 
+async def test_a_visit_with_a_medicine_has_one_reading_though_no_list_has_shown_her(opened_at):
+    node = await opened_at("c", ("county", "clinic"), "shan")
+    await node.medicines.adopt()
+    patient, _ = await node.patients.register(family="Wang", birth_date="1995-01-01")
+    await node.visits.record(patient, diagnoses=("Asthma",))
+    first = await as_after_a_start(node)
+    node.visits._lists._people.clear()
+    assert (await node.visits.save(patient, ClinicVisit(orders=(ORDER,)))).given
+    assert [node.body(each).purpose for each in audits_since(node, first)] == ["TREAT"]
+
+
+async def test_the_new_results_of_today_are_opened_under_one_entry(opened_at):
+    node = await opened_at("c", ("county", "clinic"), "shan")
+    for name in ("Wang", "Li", "Zhao"):
+        patient, _ = await node.patients.register(family=name, birth_date="1995-01-01")
+        await node.visits.record(patient, diagnoses=("Asthma",))
+        await node.referrals.enter_paper_answer(patient, "Go on.", hospital="Shan hospital")
+    first = await as_after_a_start(node)
+    for _ in range(2):
+        rows, _ = await node.inbox.unseen((), 30)
+        assert len(rows) == 3
+        assert [node.body(each).purpose for each in audits_since(node, first)] == ["HSYSADMIN"]
+
+
 async def test_what_was_only_selected_is_audited_again_when_it_is_shown(opened_at):
     node = await opened_at("c", ("county", "clinic"), "shan")
     patient, _ = await node.patients.register(family="Wang", birth_date="1995-01-01")

@@ -2,6 +2,9 @@
 
 from datetime import date, timedelta
 
+import pytest
+
+from p2pmed.medical.patient.search import index_writer, service
 from p2pmed.testing import local_network
 
 
@@ -27,3 +30,47 @@ async def test_a_visit_is_planned_by_the_texts_of_its_hint():
         for text, days in ((str(today + timedelta(90)), 90), ("4w", 28)):
             await node.visits.plan(patient, text)
             assert (await node.visits.before(patient)).planned == str(today + timedelta(days))
+
+
+async def clinic_with_new_patients(node, count):
+    """Nobody has searched since they were registered; three have each telephone."""
+    await node.search.find_people(name="Rai")
+    for number in range(count):
+        phones = [f"98412{number % (count // 3):05}"]
+        await node.patients.register(family="Rai", phones=phones, another_person=True)
+
+
+@pytest.fixture
+def few_at_a_search(monkeypatch):
+    for module in (service, index_writer):
+        monkeypatch.setattr(module, "INDEX_BY_THE_WAY", 4)
+
+
+@pytest.mark.usefixtures("few_at_a_search")
+async def test_a_number_finds_all_who_were_registered_since_the_last_search():
+    async with local_network("clinic") as network:
+        [node] = network.nodes
+        await clinic_with_new_patients(node, 30)
+        found = [await node.search.find_people(phone=f"98412{each:05}") for each in range(10)]
+        assert [(len(each.patients), each.unread) for each in found] == [(3, 0)] * 10
+
+
+@pytest.mark.usefixtures("few_at_a_search")
+async def test_a_search_says_how_many_it_has_not_reached_and_the_next_goes_on(monkeypatch):
+    monkeypatch.setattr(service, "WAITING_MAX", 8)
+    async with local_network("clinic") as network:
+        [node] = network.nodes
+        await clinic_with_new_patients(node, 30)
+        found = [await node.search.find_people(phone="9841200001") for _ in range(3)]
+        assert [each.unread for each in found] == [18, 6, 0]
+        assert len(found[-1].patients) == 3
+
+
+async def test_nobody_is_the_answer_only_when_nobody_waits_for_the_index(monkeypatch):
+    """The registrations at which a search looks first may all be closed here."""
+    monkeypatch.setattr(index_writer, "LOOKED_AT_ONCE", 1)
+    async with local_network("clinic") as network:
+        [node] = network.nodes
+        await clinic_with_new_patients(node, 30)
+        found = [await node.search.find_people(phone=f"98412{each:05}") for each in range(10)]
+        assert all(each.patients for each in found)
