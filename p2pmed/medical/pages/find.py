@@ -20,7 +20,7 @@ from p2pmed.functions.roles import FRONT_DESK_ROLES
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.node_types import Node
-from p2pmed.medical.pages.people import Row, people_rows, search
+from p2pmed.medical.pages.people import Row, people_rows
 from p2pmed.medical.pages.photos import posted
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.treat import ask_for_card, is_stranger
@@ -28,7 +28,7 @@ from p2pmed.medical.patient.registration.pages import blank
 from p2pmed.medical.patient.search.patient_lookup import begins_so, has_words
 from p2pmed.medical.record.cards import CARD_PREFIX
 from p2pmed.medical.record.names.name_prefixes import asked_beginnings, begins, written_names
-from p2pmed.medical.record.names.person_query import PHONE_END
+from p2pmed.medical.record.names.person_query import BIRTH_REASONS, PHONE_END
 from p2pmed.medical.record.names.romanisation import is_han
 from p2pmed.node.roles import has_role
 from p2pmed.wire.typed_codes import read_digits
@@ -83,11 +83,14 @@ async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResp
             return _form(site, request, card=typed)
     people = [(one, await node.people.details(one)) for one in by_card(node, typed)]
     more, closed, unread = False, 0, 0
-    is_sure = bool(people) or _is_whole_number(typed, is_name=is_name)
+    is_sure, is_birth = bool(people) or _is_whole_number(typed, is_name=is_name), False
     if not people:
-        answer = await search(node, **{"name" if is_name else "number": typed})
+        answer = await node.search._by_text(typed)
         people = [(each.patient, each.demographics) for each in answer.patients]
         more, closed, unread = answer.more, answer.closed, answer.unread
+        reasons = {reason for each in answer.patients for reason in each.reasons}
+        is_birth = not reasons.isdisjoint(BIRTH_REASONS)
+        is_sure = (is_sure and not is_birth) or (is_name and "identifier" in reasons)
     rows = await people_rows(site, people)
     names = [name for row in rows for name in (row.name, *row.names)]
     is_sure = is_sure or any(has_words(name, typed) for name in names)
@@ -112,7 +115,7 @@ async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResp
         found=written or rows,
         alike=[row for row in rows if written and row not in written],
         tasks=[*tasks(site, request, typed), *medicines] if may_be_task else (),
-        is_like=not (is_sure or written),
+        is_like=not (is_sure or written or is_birth),
         more=more,
         closed=closed,
         unread=unread,
@@ -175,6 +178,6 @@ async def rows_found(site: Site, typed: str) -> list[Row]:
     node = site.node
     people = [(one, await node.people.details(one)) for one in by_card(node, typed)]
     if typed and not people:
-        answer = await search(node, **{"name" if any(map(str.isalpha, typed)) else "number": typed})
+        answer = await node.search._by_text(typed)
         people = [(each.patient, each.demographics) for each in answer.patients]
     return await people_rows(site, people)

@@ -7,17 +7,14 @@ from datetime import date
 
 from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.medical.clinic_time import clinic_today
-from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.names import is_former_name, name_text
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.display.stored_summary import describe_person, telephones
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import without_files
-from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.chart import spoken_age
-from p2pmed.medical.patient.search.service import FoundPatients
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.values import Redacted
 
@@ -39,19 +36,6 @@ class Row(Redacted, kw_only=True):
     """Number of a card that is not lost."""
     has_closed_correction: bool = False
     """Whether newer details than these are behind the patient's passphrase."""
-
-
-async def search(node: Node, *, name: str = "", birth: str = "", number: str = "") -> FoundPatients:
-    """People by what was typed. The first search in a place begins its index.
-
-    Raises ``ConfigError`` and ``Denied`` as ``node.search._patients``.
-    """
-    kind = country_of(node.desk).identity
-    if kind and kind.is_meant(name or number):  # its last digits may be somebody's telephone
-        name, number, phone = "", name or number, ""
-    else:
-        phone = number
-    return await node.search._patients(name=name, birth=birth, identifier=number, phone=phone)
 
 
 async def people_rows(site: Site, patients: Iterable[tuple[bytes, bytes | None]]) -> list[Row]:

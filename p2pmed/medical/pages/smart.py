@@ -9,7 +9,7 @@ from aiohttp import web
 
 from p2pmed.errors import Invalid
 from p2pmed.medical.exchange.fhir_server.smart import AUTHORIZE, EXCHANGE, Smart, read_launch
-from p2pmed.medical.pages.people import people_rows, search
+from p2pmed.medical.pages.people import people_rows
 from p2pmed.medical.pages.site_types import Site
 
 
@@ -33,8 +33,7 @@ def add_smart(site: Site, app: web.Application) -> None:
             raise Invalid(
                 "no patient was chosen", hint="type a name, a card number or a telephone number"
             )
-        kind = "name" if any(map(str.isalpha, typed)) else "number"
-        answer = await search(site.node, **{kind: typed})
+        answer = await site.node.search._by_text(typed)
         rows = await people_rows(site, [(one.patient, one.demographics) for one in answer.patients])
         return _page(site, request, client=launch.client, typed=typed, found=rows)
 

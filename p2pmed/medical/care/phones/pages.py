@@ -29,7 +29,7 @@ from p2pmed.medical.care.visits import (
 )
 from p2pmed.medical.care.visits.field_pages import typed_form
 from p2pmed.medical.clinic_time import clinic_today
-from p2pmed.medical.pages.people import Row, people_rows, search
+from p2pmed.medical.pages.people import Row, people_rows
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.today import Saved
 from p2pmed.medical.patient.chart import spoken_age
@@ -117,7 +117,7 @@ async def _page(
     due = dict(await node.phones.round())
     round_ = {site.handles.handle(who): why for who, why in due.items()}
     text = typed_field_lines(typed, "who")
-    found = (await search(node, name=text[0])).patients if text else ()
+    found = (await node.search._by_text(text[0])).patients if text else ()
     rows = await _choices(site, due, [*map(site.handles.patient, chosen)], found)
     waiting = (await node.phones.waiting()).waiting
     return site.show(

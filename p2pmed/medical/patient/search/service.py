@@ -24,6 +24,7 @@ from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, CARE
 from p2pmed.functions.wide_parameters import OneOrMore, TextOrDate
 from p2pmed.medical.clinic_time import clinic_today
+from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.patient.search import formatters as told
 from p2pmed.medical.patient.search.answers import (
@@ -173,6 +174,21 @@ class Search:
             found = await find()
         waiting = self._table.count_unindexed() if indexed == WAITING_MAX and not by_view else 0
         return replace(found, unread=max(found.unread, waiting))
+
+    async def _by_text(self, text: str, *, birth: str = "", limit: int = 20) -> FoundPatients:
+        """Search by what was typed into one box: a name, a number, a telephone or a birth date."""
+        node, search = self._node, partial(self._patients, birth=birth, limit=limit)
+        if not any(map(str.isdigit, text)):
+            return await search(name=text)
+        kind, has_letters = country_of(node.desk).identity, any(map(str.isalpha, text))
+        is_identity = kind and kind.is_meant(text)  # its last digits may be somebody's telephone
+        found = await search(identifier=text, phone="" if has_letters or is_identity else text)
+        if found.patients or found.closed or is_identity:
+            return found
+        may_be_date = not (birth or text.strip().isdigit())
+        if may_be_date and (born := typed_date(text, node.desk.days.calendar, clinic_today(node))):
+            return await search(birth=born)
+        return await search(name=text) if has_letters else found  # a name may have digits
 
     async def _matching(self, query: PersonQuery, limit: int, *, by_view: bool) -> FoundPatients:
         """Search the index as it is; ``by_view``: the view of names too."""
@@ -343,7 +359,7 @@ class Search:
     async def find_people(
         self,
         words: Annotated[
-            OneOrMore[str], Says(help="a name or its first letters, in any script and order")
+            OneOrMore[str], Says(help="a name or its first letters, a number or a birth date")
         ] = (),
         *,
         name: Annotated[str, Says(help="the patient's name", limit=256)] = "",
@@ -363,13 +379,13 @@ class Search:
         """
         node, day = self._node, clinic_today(self._node)
         birth = typed_date(birth, node.desk.days.calendar, day) or birth
-        search, text = partial(self._patients, birth=birth, limit=limit), name or " ".join(words)
-        found = None
-        if not (name or identifier or phone) and any(map(str.isdigit, text)):
-            has_letters = any(map(str.isalpha, text))
-            found = await search(identifier=text, phone="" if has_letters else text)
-            found = None if has_letters and not found.patients else found  # a name may have digits
-        found = found or await search(name=text, identifier=identifier, phone=phone)
+        text = name or " ".join(words)
+        if name or identifier or phone:
+            found = await self._patients(
+                name=text, birth=birth, identifier=identifier, phone=phone, limit=limit
+            )
+        else:
+            found = await self._by_text(text, birth=birth, limit=limit)
         return PeopleFound(
             patients=tuple([await self._person_found(each) for each in found.patients]),
             closed=found.closed,

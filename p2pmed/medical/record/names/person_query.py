@@ -49,6 +49,7 @@ BEGUN: Final = 50
 """For who asks for the first letters: after whatever is alike."""
 BIRTH_POINTS: Final = (30, 24)
 """For the date itself, and with day and month changed over or where one is an estimate."""
+BIRTH_REASONS: Final = ("birth-date", "day-and-month-swapped", "birth-year-fits")
 PHONE_END: Final = 4
 NUMBER_POINTS: Final = 60
 
@@ -188,7 +189,7 @@ class PersonQuery(Redacted, kw_only=True):
             if person.birth in self.births:
                 at = self.births.index(person.birth)
                 points += BIRTH_POINTS[at]
-                reasons.append(("birth-date", "day-and-month-swapped")[at])
+                reasons.append(BIRTH_REASONS[at])
             elif person.birth.startswith(self.births[0]):
                 points += BIRTH_POINTS[0]
                 reasons.append("birth-date")

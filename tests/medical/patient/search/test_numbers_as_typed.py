@@ -3,9 +3,11 @@
 from datetime import date, timedelta
 
 import pytest
+from served_pages import pages_of
 
 from p2pmed.medical.patient.search import index_writer, service
 from p2pmed.testing import local_network
+from p2pmed.testing.homes import PASSPHRASE
 
 
 async def test_a_number_is_found_as_it_was_registered_and_among_the_words():
@@ -20,6 +22,25 @@ async def test_a_number_is_found_as_it_was_registered_and_among_the_words():
         for each in (*asked, {"identifier": number}):
             found = await node.search.find_people(**each)
             assert [one.patient for one in found.patients] == [patient], each
+
+
+async def test_the_page_and_a_program_read_one_box_alike():
+    """A birth date is only listed: many share one."""
+    async with local_network("clinic") as network:
+        [node] = network.nodes
+        patient, _ = await node.patients.register(
+            family="Rai", birth_date="1949-12-31", identifiers=["MU703887"], phones=["9841234567"]
+        )
+        await node.patients.register(family="Gurung 2", birth_date="1980-02-03")
+        async with pages_of(node, PASSPHRASE) as site:
+            for text, opens in (("MU703887", True), ("9841234567", True), ("1949-12-31", False)):
+                found = await node.search.find_people(text)
+                assert [each.patient for each in found.patients] == [patient]
+                _, path, page = await site.post("/find", who=text)
+                assert (path != "/find", "Rai" in page, "Gurung" in page) == (opens, True, False)
+                assert "only similar" not in page
+            assert "Gurung" in (await site.post("/find", who="Gurung 2"))[2]
+            assert "No patient has" in (await site.post("/find", who="19491231"))[2]
 
 
 async def test_a_visit_is_planned_by_the_texts_of_its_hint():
