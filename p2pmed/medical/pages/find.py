@@ -8,6 +8,7 @@ What was typed stays in the form and comes into no address.
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Iterable
 from typing import Any, Final
 from urllib.parse import quote
 
@@ -25,6 +26,7 @@ from p2pmed.medical.pages.photos import posted
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.treat import ask_for_card, is_stranger
 from p2pmed.medical.patient.registration.pages import blank
+from p2pmed.medical.patient.search import FoundPatient
 from p2pmed.medical.patient.search.patient_lookup import begins_so, has_words
 from p2pmed.medical.record.cards import CARD_PREFIX
 from p2pmed.medical.record.names.name_prefixes import asked_beginnings, begins, written_names
@@ -83,14 +85,14 @@ async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResp
             return _form(site, request, card=typed)
     people = [(one, await node.people.details(one)) for one in by_card(node, typed)]
     more, closed, unread = False, 0, 0
-    is_sure, is_birth = bool(people) or _is_whole_number(typed, is_name=is_name), False
+    is_sure, is_birth = bool(people), False
     if not people:
         answer = await node.search._by_text(typed)
         people = [(each.patient, each.demographics) for each in answer.patients]
         more, closed, unread = answer.more, answer.closed, answer.unread
-        reasons = {reason for each in answer.patients for reason in each.reasons}
+        reasons = _reasons(answer.patients)
+        is_sure = _is_whole_number(typed, reasons, is_name=is_name)
         is_birth = not reasons.isdisjoint(BIRTH_REASONS)
-        is_sure = (is_sure and not is_birth) or (is_name and "identifier" in reasons)
     rows = await people_rows(site, people)
     names = [name for row in rows for name in (row.name, *row.names)]
     is_sure = is_sure or any(has_words(name, typed) for name in names)
@@ -125,9 +127,15 @@ async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResp
     )
 
 
-def _is_whole_number(typed: str, *, is_name: bool) -> bool:
-    """A telephone's last digits are not: they may find somebody else."""
-    return not is_name and len(typed) != PHONE_END
+def _reasons(found: Iterable[FoundPatient]) -> set[str]:
+    return {reason for each in found for reason in each.reasons}
+
+
+def _is_whole_number(typed: str, reasons: set[str], *, is_name: bool) -> bool:
+    """A birth date and a telephone's last digits are not: they may find somebody else."""
+    if is_name:
+        return "identifier" in reasons
+    return len(typed) != PHONE_END and reasons.isdisjoint(BIRTH_REASONS)
 
 
 def _is_written_so(row: Row, typed: str) -> bool:

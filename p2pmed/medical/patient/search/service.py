@@ -207,7 +207,19 @@ class Search:
                 space = min(space, strong + limit)
         opened = ranked[:space]
         begun = [patient for patient in begun if patient not in opened]
-        candidates = opened + begun[:limit]
+        found, closed = await self._scored(query, opened + begun[:limit])
+        more = len(ranked) > space or len(begun) > limit or len(found) > limit
+        return FoundPatients(
+            patients=tuple(await shown(self._node, found[:limit])),
+            closed=len(closed.intersection(opened)),
+            more=more,
+            unread=unread,
+        )
+
+    async def _scored(
+        self, query: PersonQuery, candidates: Sequence[bytes]
+    ) -> tuple[list[FoundPatient], set[bytes]]:
+        """The candidates who fit, the best first; and those who are closed here."""
         fits = await self._fits_in_view(query, candidates)
         with reads_to("select"):
             found, closed = await self._fitting(query, [e for e in candidates if e not in fits])
@@ -217,13 +229,7 @@ class Search:
             if score
         ]
         found.sort(key=lambda one: (-one.score, one.patient))
-        more = len(ranked) > space or len(begun) > limit or len(found) > limit
-        return FoundPatients(
-            patients=tuple(await shown(self._node, found[:limit])),
-            closed=len(closed.intersection(opened)),
-            more=more,
-            unread=unread,
-        )
+        return found, closed
 
     async def _called(self, text: str) -> list[bytes]:
         """Find readable patients who may have the name ``text``; returns their pseudonyms.
