@@ -95,3 +95,12 @@ async def test_nobody_is_the_answer_only_when_nobody_waits_for_the_index(monkeyp
         await clinic_with_new_patients(node, 30)
         found = [await node.search.find_people(phone=f"98412{each:05}") for each in range(10)]
         assert all(each.patients for each in found)
+
+
+async def test_a_look_up_for_another_operation_indexes_nobody():
+    """Tokens would name patients beside what that operation writes."""
+    async with local_network("clinic") as network:
+        [node] = network.nodes
+        await clinic_with_new_patients(node, 3)
+        await node.search._patients(name="Rai", beginnings=False, indexing=False)
+        assert (await node.search.index_all()).indexed == 3
