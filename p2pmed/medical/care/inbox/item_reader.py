@@ -63,7 +63,7 @@ class Received:
         self.is_after_no = False
         """Whether the patient's no has closed her record here."""
         self.entry_count = 0
-        """Of her whole timeline, when these were opened."""
+        """How many entries the patient's whole timeline had when these records were opened."""
         self._purpose = Purpose.TREATMENT
         self._grave = set[bytes]()
         """The records with a result that reaches a grave limit."""

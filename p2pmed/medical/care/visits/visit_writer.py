@@ -126,9 +126,10 @@ def must_fit(visit: ClinicVisit) -> None:
 async def context_and_record(
     node: VisitsContext, patient: bytes, visit: ClinicVisit, at_ms: int | None
 ) -> tuple[PatientContext, OpenedChart | None]:
-    """A new visit's context, and the record for all its steps if medicines or a pregnancy need it.
+    """Load a patient's context for a new visit, and open her record if the visit needs it.
 
-    With medicines the record is opened first, so that its audit entry covers her details too.
+    It does if it has a medicine, or if she could be pregnant. With a medicine the record is opened
+    first, so that one audit entry covers her details too.
     """
     is_needed = bool(visit.orders) and node.patients.is_known(patient)
     opened = await _opened(node, patient) if is_needed else None

@@ -188,7 +188,7 @@ class IndexTable:
         return [key for key, _ in UNINDEXED.first(self._disk, limit, after=after)]
 
     def count_unindexed(self) -> int:
-        """How many entries nobody here has settled yet."""
+        """Count the registrations and corrections that still wait for the search index."""
         return sum(1 for _ in UNINDEXED.rows(self._disk))
 
     def is_waiting(self, entry_id: bytes) -> bool:

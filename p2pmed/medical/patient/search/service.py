@@ -85,7 +85,7 @@ PATIENCE_S: Final = 2.0
 MOMENT_S: Final = 0.1
 """The same, for a search that has found somebody without them."""
 WAITING_MAX: Final = 4_096
-"""People indexed for a search that may need them: seconds, once after an import."""
+"""The most patients that one search adds to the index. That takes seconds, after an import."""
 SLICE: Final = 16
 WEIGHT: Final = {
     Field.IDENTIFIER: 12,
@@ -191,7 +191,7 @@ class Search:
         return await search(name=text) if has_letters else found  # a name may have digits
 
     async def _matching(self, query: PersonQuery, limit: int, *, by_view: bool) -> FoundPatients:
-        """Search the index as it is; ``by_view``: the view of names too."""
+        """Search without indexing new patients. With ``by_view``, also use the view of names."""
         views = self._node.views
         unread = await views.refresh(NAMES, patience_s=0) if by_view else 0
         votes = await self._votes(query, by_view=by_view and not unread)
