@@ -75,6 +75,24 @@ async def test_the_new_results_of_today_are_opened_under_one_entry(opened_at):
         assert [node.body(each).purpose for each in audits_since(node, first)] == ["HSYSADMIN"]
 
 
+async def test_linked_registrations_have_one_row_of_results_and_no_repeated_audit(opened_at):
+    node = await opened_at("c", ("county", "clinic"), "shan")
+    for name in ("Wang", "Li"):
+        pair = []
+        for _ in range(2):
+            patient, _ = await node.patients.register(family=name, another_person=True)
+            await node.visits.record(patient, diagnoses=("Asthma",))
+            await node.referrals.enter_paper_answer(patient, "Go on.", hospital="Shan hospital")
+            pair.append(patient)
+        await node.linking.link(*pair, reason="same-person")
+    first = await as_after_a_start(node)
+    rows, count = await node.inbox.unseen((), 30)
+    assert ([len(each.items) for each in rows], count) == ([2, 2], 2)
+    audits = len(audits_since(node, first))
+    await node.inbox.unseen((), 30)
+    assert len(audits_since(node, first)) == audits
+
+
 async def test_what_was_only_selected_is_audited_again_when_it_is_shown(opened_at):
     node = await opened_at("c", ("county", "clinic"), "shan")
     patient, _ = await node.patients.register(family="Wang", birth_date="1995-01-01")
