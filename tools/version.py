@@ -9,9 +9,9 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-NEXT = "0.10.0"
-RELEASED = "a8b1f1ff8648b2919abdc3901fbed7fe78b94b27"
-"""The commit of the release before (0.9.0)."""
+NEXT = "0.11.0"
+RELEASED = "0cf18fdc300d9f944188eb2099340a3d57bca896"
+"""The commit of the release before (0.10.0)."""
 ROOT = Path(__file__).parents[1]
 
 

@@ -16,6 +16,7 @@ RELEASES = {
     "0.7.0": "b594fe5b",
     "0.8.0": "8ba12e93",
     "0.9.0": "a8b1f1ff",
+    "0.10.0": "0cf18fdc",
 }
 LAST = [*RELEASES][-1]
 """The release whose programs must keep working, and beside which a node must work."""

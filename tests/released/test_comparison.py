@@ -31,12 +31,16 @@ OLD, NEW = os.environ.get("P2PMED_OLD") or LAST, os.environ.get("P2PMED_NEW", ""
 PLANTED = {
     "a grant opens every category": (
         ("readers", "grant, without", "readers.clinic shan/tam"),
-        ("patient/consent/service.py", "reader = tuple(categories),", "reader = EVERY_CATEGORY,"),
+        (
+            "patient/consent/service.py",
+            "categories, reader = chosen_categories(categories),",
+            "categories, reader = EVERY_CATEGORY,",
+        ),
     ),
     "every vaccine is due": (
         ("restores", "", "vaccines.card"),
         (
-            "care/vaccines/showing.py",
+            "care/vaccines/vaccination_status.py",
             "stand=stand_of(following, today)",
             "stand=Stand.DUE",
         ),

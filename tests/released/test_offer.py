@@ -37,8 +37,8 @@ TAKE = """
 import asyncio, sys
 from pathlib import Path
 from p2pmed import Config, open_node
+from p2pmed.app.updates.release_archive import read_packed, unpack
 from p2pmed.identity.release import ReleaseSigned
-from p2pmed.node.home.updates.packing import read_packed, unpack
 from p2pmed.testing.homes import PASSPHRASE, until
 from p2pmed.wire import codec
 

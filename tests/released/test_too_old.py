@@ -10,19 +10,20 @@ import pytest
 
 from p2pmed import Config, open_node
 from p2pmed.app.verify import audit_home
+from p2pmed.kinds.editions import OLDEST_EDITION, release_of
 from p2pmed.kinds.registry import Registry
 from p2pmed.medical import ClinicVisit, kinds
 from p2pmed.testing.homes import PASSPHRASE, until
 from p2pmed.transport.channel import NOT_ACCEPTED
 from tests.released.processes import PROGRAMS, county_of
-from tests.released.releases import RELEASES
 from tests.released.test_any_order import Region
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 
 async def test_they_are_named_go_on_working_and_lose_nothing_by_an_update(environment, tmp_path):
-    old, new = environment([*RELEASES][-2]), environment()
+    newest_too_old = release_of(OLDEST_EDITION - 1)
+    old, new = environment(newest_too_old), environment()
     villages = {"east": "shan/mu", "west": "shan/mu", "north": "shan/tam"}
     (drive := tmp_path / "drive").mkdir()
     async with county_of(old, tmp_path, **villages) as laptops:

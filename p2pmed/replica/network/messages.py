@@ -31,6 +31,7 @@ RELEASED_TAGS: Final = {
     4: (28, 29, 87, 88),
     5: (89, 90),
     6: (91, 92, 93, 94, 95, 96),
+    7: (97, 98),
 }
 """By released channel version, the messages that came with it. It gains no other."""
 

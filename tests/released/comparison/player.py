@@ -28,16 +28,11 @@ import skipping_time
 
 import p2pmed
 from p2pmed import medical
+from p2pmed.app.backup.backup_file import back_up_stopped, restore_home
+from p2pmed.app.web.server import serve_http
 from p2pmed.functions.answers import plain
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.testing import PASSPHRASE, homes, local_network
-
-try:
-    from p2pmed.app.backup.backup_file import back_up_stopped, restore_home
-    from p2pmed.app.web.server import serve_http
-except ImportError:  # before 0.10.0
-    from p2pmed.node.home.backup import back_up_stopped, restore_home
-    from p2pmed.web.server import serve_http
 
 NUMBERS = count(1000)
 DOSAGE = "dose unit evening_dose times frequency every days route lasting amount directions steps"
@@ -81,7 +76,7 @@ def flat(name, value):
 
 
 def _member(service, name):
-    """An inner member has had its underscore since 0.10.0."""
+    """A service's public member of this name, or else its inner one."""
     return getattr(service, name, None) or getattr(service, f"_{name}")
 
 
@@ -155,8 +150,7 @@ class Facility:
 
     def _saved(self, saved):
         self.visits.append(saved.receipt.id)
-        held = saved.held_because if hasattr(saved, "held_because") else saved.stopped  # 0.9.0
-        facts = {"held": len(saved.held_orders), "stopped": sorted(held)}
+        facts = {"held": len(saved.held_orders), "stopped": sorted(saved.held_because)}
         facts |= {"questions": len(saved.questions), "danger": plain(saved.danger)["level"]}
         return facts | {"restricted": sorted(saved.closed)}
 
@@ -575,7 +569,7 @@ class Facility:
         return found
 
     async def _in_own_words(self, parameters, named):
-        """What 0.9.0 guessed of a sale, a fill or a count, later versions are told."""
+        """Add the arguments that a sale or a fill needs, and that the cases leave out."""
         if {"box_empty", "short"} <= parameters.keys():
             return named | {"short": True}
         named = {
@@ -622,9 +616,8 @@ class Facility:
 
     async def remeasure(self, numbers):
         """Correct the first measurement that ``visits.before`` last gave."""
-        visits = self.node.visits
-        amend = getattr(visits, "_amend_measurement", None) or visits.correct  # its name in 0.9.0
-        await amend(self._answers["before"].measured[0].record, **numbers)
+        measurement = self._answers["before"].measured[0]
+        await self.node.visits._amend_measurement(measurement.record, **numbers)
 
     async def _unpaid(self):
         """The open bills that have come since ``clean_slate``."""

@@ -16,14 +16,6 @@ ROLES = {"shan": ["county", "hospital"], "shan/mu": ["clinic"]}
 WARNINGS = BufferingHandler(1_000)
 
 
-def inner(service, name):
-    """An inner member, which has had its underscore since 0.10.0.
-
-    The plain name is tried first, since 0.9.0's ``_letter`` is another function.
-    """
-    return getattr(service, name, None) or getattr(service, f"_{name}")
-
-
 class Steps:
     """All of them work under the last release too."""
 
@@ -41,15 +33,13 @@ class Steps:
     async def letter(self, referral):
         """Its reason, and whether the note of that name came along."""
         referrals, name = self.node.referrals, bytes.fromhex(referral)
-        reason, lent = (
-            (await inner(referrals, "letter")(name)).reason,
-            await inner(referrals, "records")(name),
-        )
+        reason = (await referrals._letter(name)).reason
+        lent = await referrals.records(name)
         return reason, any(f"Note: {reason}".encode() in each.resource for each in lent)
 
     async def correct(self, referral, words):
         """Correct the note that went along."""
-        [note] = await inner(self.node.referrals, "records")(bytes.fromhex(referral))
+        [note] = await self.node.referrals.records(bytes.fromhex(referral))
         raw = note.resource.replace(b"Note: ", f"{words}: ".encode())
         await self.node.patients.amend(note.id, raw, reason="typing-error")
         return True
@@ -73,9 +63,9 @@ class Steps:
 
     async def answers(self, referral):
         referrals, name = self.node.referrals, bytes.fromhex(referral)
-        if (found := inner(referrals, "by_id")(name)) is None:
+        if (found := referrals._by_id(name)) is None:
             return None
-        results = await inner(referrals, "results")(found.patient, name)
+        results = await referrals._results(found.patient, name)
         return [json.loads(each.resource)["valueString"] for each in results]
 
     async def knows(self, place):
