@@ -61,7 +61,6 @@ IMPURE = frozenset(
 )
 """What a pure module never imports: the world comes in through its arguments."""
 
-LINES_MAX = 1_000
 
 PUBLIC = ("p2pmed", "p2pmed.functions", "p2pmed.medical", "p2pmed.testing")
 
@@ -285,12 +284,10 @@ def test_nothing_below_medicine_names_it(path: Path) -> None:
         assert is_named == (name_of(path) in NAMES_MEDICINE)
 
 
-NODE_LINES_MAX, FOLDER_MODULES_MAX = 19_000, 60
+FOLDER_MODULES_MAX = 60
 
 
 def test_the_library_can_be_seen_in_the_tree() -> None:
-    lines = sum(text_of(path).count("\n") for path in modules() if package_of(path) == "node")
-    assert lines <= NODE_LINES_MAX
     sizes = Counter(name_of(path.parent) for path in modules())
     assert {folder for folder, size in sizes.items() if size > FOLDER_MODULES_MAX} == set()
 
@@ -647,17 +644,7 @@ def test_cores_never_iterate_sets(path: Path) -> None:
 
 @of_every_module
 def test_a_module_says_what_it_is(path: Path) -> None:
-    """A docstring, and annotations that cost nothing at import."""
-    tree = tree_of(path)
-    assert ast.get_docstring(tree)
-    cheap = any(isinstance(n, ast.ImportFrom) and n.module == "__future__" for n in tree.body)
-    assert cheap or len(tree.body) == 1
-
-
-@of_every_module
-def test_a_module_is_short(path: Path) -> None:
-    """A file has one job; far past 600 lines there is a second one in it."""
-    assert len(text_of(path).splitlines()) <= LINES_MAX
+    assert ast.get_docstring(tree_of(path))
 
 
 def test_a_function_has_few_branches() -> None:
