@@ -19,6 +19,7 @@ from p2pmed.cli.session import (
     home_of,
     passphrase_of,
     print_answer,
+    read_passphrase,
     read_secret,
     run_async,
 )
@@ -50,8 +51,9 @@ def _key(parsed: argparse.Namespace) -> int:
     """Give a stopped county a key for adding laptops."""
     from p2pmed.node.joining.issuing_keys import create_issuing_key
 
-    home, parsed.home = home_of(parsed), None  # the passphrase asked for is the authority's
-    passphrase = passphrase_of(parsed)
+    home = home_of(parsed)
+    # It is the authority's passphrase, not the home's.
+    passphrase = read_passphrase(None, parsed.passphrase_file, owner=parsed.folder)
     clerk = read_secret(parsed.clerk_file, "new passphrase for adding laptops: ")
     key = create_issuing_key(home, parsed.folder, passphrase, clerk, cheap=cheap_keystores())
     return print_answer(parsed, {"key": key.hex()}, then="`p2pmed run`, `p2pmed laptops open`")

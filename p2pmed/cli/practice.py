@@ -11,12 +11,15 @@ from __future__ import annotations
 import argparse
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
+from datetime import date
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from p2pmed.cli.demo import add_country
+from p2pmed.cli.demo import DEFAULT_COUNTRY, add_country
+from p2pmed.cli.run import run_node, serve
+from p2pmed.cli.run_options import RunOptions
 from p2pmed.cli.session import add_flag, add_json_option, command, run_async
 from p2pmed.errors import ConfigError
 from p2pmed.sentences import say
@@ -43,6 +46,16 @@ QUIET_MS: Final = 10_000
 """So that laptops that are started together get a seat each."""
 
 
+class PracticeSetup(NamedTuple):
+    """What a new practice home is made from."""
+
+    site: str = "clinic"
+    people: int = PEOPLE
+    country: str = DEFAULT_COUNTRY
+    network: str = NETWORK
+    one_machine: bool = False
+
+
 class _Site(NamedTuple):
     roles: tuple[str, ...]
     tasks: str
@@ -65,8 +78,8 @@ SITES: Final = {
     "pharmacy": _Site(
         ("pharmacy",),
         """
-  p2pmed drugs commission 09506000134352 L1 2031-03-31 --count 20 --prefix A  # take in 20 packs
-  p2pmed drugs verify 09506000134352 A0001 L1 2031-03-31                      # check a pack
+  p2pmed drugs commission 09506000134352 L1 {expiry} --count 20 --prefix A  # take in 20 packs
+  p2pmed drugs verify 09506000134352 A0001 L1 {expiry}                      # check a pack
   p2pmed drugs ship "practice clinic" 09506000134352 A0001                    # send the clinic one
   p2pmed drugs stock                                                          # see the shelf
 """,
@@ -107,24 +120,27 @@ def add(commands: Any) -> None:
 
 def _practice(parsed: argparse.Namespace) -> int:
     """Run a clinic with made-up people, to learn by; it never mixes with a real one."""
-    from p2pmed.cli.run import run
-
     home = parsed.home or Path(f"practice-{parsed.site}")
+    setup = PracticeSetup(
+        site=parsed.site,
+        people=parsed.people,
+        country=parsed.country,
+        network=parsed.network,
+        one_machine=parsed.one_machine,
+    )
     if not home.exists():
-        _make(home, parsed)
+        _make(home, setup)
     _refuse_real(home)
     if not parsed.json:
-        tasks, clinic = _tasks(home, SITES[parsed.site]), "practice clinic"
-        print(tasks.replace(f'"{clinic}"', f'"{_called(clinic, parsed)}"'), flush=True)
-    result = {"wait": False, "locked": False, "idle": 0, "verbose": False, "json": parsed.json}
-    return run(argparse.Namespace(home=home, passphrase_file=home / SECRET, **result), _serve)
+        tasks, clinic = _tasks(home, SITES[setup.site]), "practice clinic"
+        print(tasks.replace(f'"{clinic}"', f'"{_called(clinic, setup)}"'), flush=True)
+    options = RunOptions(home, passphrase_file=home / SECRET, idle_s=0, json=parsed.json)
+    return run_node(options, _serve)
 
 
-async def _serve(parsed: argparse.Namespace) -> str:
+async def _serve(options: RunOptions, passphrase: str) -> str:
     """Run the node; once its pages answer, a new clinic's year is written behind them."""
-    from p2pmed.cli.run import serve
-
-    return await serve(parsed, meanwhile=_writing(parsed.home, quiet=parsed.json))
+    return await serve(options, passphrase, meanwhile=_writing(options.home, quiet=options.json))
 
 
 @asynccontextmanager
@@ -182,37 +198,37 @@ async def _office(clinic: Path) -> AsyncIterator[Offices]:
 
     place = request_from_text(request_text(clinic)).place
     country = next(e for e in countries() if place.startswith(village_in(e).called("shan/")))
-    parsed = argparse.Namespace(network=_manifest(clinic).name, one_machine=True, country=country)
+    setup = PracticeSetup(network=_manifest(clinic).name, one_machine=True, country=country)
     with TemporaryDirectory(prefix="p2pmed-practice-") as scratch:
         home = Path(scratch) / "shan"
-        await asyncio.to_thread(_enrol, home, parsed, "office")
+        await asyncio.to_thread(_enrol, home, setup, "office")
         async with open_node(home, passphrase=PASSPHRASE, network=False) as office:
             yield Offices(place, request := partial(_query, office), request)
 
 
-def _make(home: Path, parsed: argparse.Namespace) -> None:
+def _make(home: Path, setup: PracticeSetup) -> None:
     """Whole or not there: an interrupted one begins again."""
     from p2pmed.cli.demo.village import village_in
 
-    village = village_in(parsed.country)
+    village = village_in(setup.country)
     with TemporaryDirectory(prefix=".p2pmed-practice-", dir=home.absolute().parent) as scratch:
         made = Path(scratch) / home.name
-        _enrol(made, parsed, parsed.site)
-        if parsed.site == "clinic":
-            run_async(_furnish(made, Path(scratch), village, parsed))
-        elif parsed.site != "insurer":
+        _enrol(made, setup, setup.site)
+        if setup.site == "clinic":
+            run_async(_furnish(made, Path(scratch), village, setup))
+        elif setup.site != "insurer":
             run_async(_stock(made, village))
         made.rename(home)
 
 
-def _called(device: str, parsed: argparse.Namespace) -> str:
+def _called(device: str, setup: PracticeSetup) -> str:
     """A name or a place's path in the language of the country that was asked for."""
     from p2pmed.cli.demo.village import village_in
 
-    return village_in(parsed.country).called(device)
+    return village_in(setup.country).called(device)
 
 
-def _enrol(home: Path, parsed: argparse.Namespace, site: str) -> None:
+def _enrol(home: Path, setup: PracticeSetup, site: str) -> None:
     from p2pmed.aio.probe import port_taken
     from p2pmed.app.provisioning.practice_network import enrol_to_practise
     from p2pmed.node.home.config import Config
@@ -229,23 +245,23 @@ def _enrol(home: Path, parsed: argparse.Namespace, site: str) -> None:
         size=1 if county else 2,
         roles=("county",) if county else ("clinic", "pharmacy", "insurer"),
         quiet_ms=QUIET_MS,
-        name=_called("Practice county" if county else "Practice village", parsed),
+        name=_called("Practice county" if county else "Practice village", setup),
     )
     here = Config(host="127.0.0.1", port=0, loopback=True, mesh=mesh)
     init_home(
         home,
-        name=_called(home.name.replace("-", " "), parsed),
+        name=_called(home.name.replace("-", " "), setup),
         roles=("regulator", "insurer") if site == "office" else SITES[site].roles,
-        place=_called("shan" if county or site == "office" else f"shan/{home.name}", parsed),
+        place=_called("shan" if county or site == "office" else f"shan/{home.name}", setup),
         passphrase=PASSPHRASE,
-        config=here if parsed.one_machine else Config(port=port, mesh=mesh),
+        config=here if setup.one_machine else Config(port=port, mesh=mesh),
         cheap=True,
     )
-    enrol_to_practise(home, _called(parsed.network, parsed), PASSPHRASE)
+    enrol_to_practise(home, _called(setup.network, setup), PASSPHRASE)
     replace_file(home / SECRET, PASSPHRASE.encode())
 
 
-async def _furnish(home: Path, scratch: Path, village: Village, parsed: argparse.Namespace) -> None:
+async def _furnish(home: Path, scratch: Path, village: Village, setup: PracticeSetup) -> None:
     """Make patients, the starter set, stock, and insured people who are waiting."""
     from p2pmed import open_node
     from p2pmed.cli.demo.history import register
@@ -256,8 +272,8 @@ async def _furnish(home: Path, scratch: Path, village: Village, parsed: argparse
         switches.begin(node)
         await _query(node, "find.begin")
         waiting = await open_clinic(partial(_query, node), village)
-        await _insure(node, waiting, scratch, village.currency, parsed)
-        await register(partial(_query, node), home, village, parsed.people)
+        await _insure(node, waiting, scratch, village.currency, setup)
+        await register(partial(_query, node), home, village, setup.people)
         await _query(node, "find.index")
 
 
@@ -271,7 +287,7 @@ async def _stock(home: Path, village: Village) -> None:
 
 
 async def _insure(
-    clinic: Any, people: list[str], scratch: Path, currency: str, parsed: argparse.Namespace
+    clinic: Any, people: list[str], scratch: Path, currency: str, setup: PracticeSetup
 ) -> None:
     """An insurer exists for this moment only; the clinic, its other party, settles the claims."""
     from p2pmed.cli.demo import offices
@@ -281,7 +297,7 @@ async def _insure(
     async def carry(source: Any, target: Any) -> None:
         await offices.carry(partial(_query, source), partial(_query, target))
 
-    _enrol(home := scratch / "village-fund", parsed, "insurer")
+    _enrol(home := scratch / "village-fund", setup, "insurer")
     async with open_node(home, passphrase=PASSPHRASE, network=False) as fund:
         await carry(clinic, fund)
         terms = ProductPublish(
@@ -327,9 +343,10 @@ def _refuse_real(home: Path) -> None:
 
 
 def _tasks(home: Path, site: _Site) -> str:
+    expiry = date(date.today().year + 4, 3, 31)
     return (
         f"{home}: nobody in it is real. Its passphrase is: {PASSPHRASE}\n"
         "Ctrl-C stops it, and the same command starts it again. Try, in another window:\n"
         f"  {advice.EXPORT} {advice.quoted(f'P2PMED_HOME={home.absolute()}')}"
-        f"{site.tasks.rstrip()}"
+        f"{site.tasks.format(expiry=expiry).rstrip()}"
     )

@@ -14,15 +14,14 @@ from contextlib import (
     nullcontext,
     suppress,
 )
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, NamedTuple
 
+from p2pmed.cli.run_options import RunOptions, add_run_options
 from p2pmed.cli.session import (
     STARTING_S_MAX,
-    add_flag,
     add_home_option,
     command,
-    home_of,
-    passphrase_of,
+    read_passphrase,
     run_async,
 )
 from p2pmed.errors import INPUT_ERRORS
@@ -36,40 +35,34 @@ if TYPE_CHECKING:
     from p2pmed.app.web.pages.site import Site
     from p2pmed.node.node import Node
 
-IDLE_S: Final = 300
-
 
 def add(commands: Any) -> None:
     """Declare ``run``."""
-    parser = command(
-        commands, "run", run, "--home clinic-a --passphrase-file secret.txt", add_home_option
-    )
-    add_flag(parser, "--wait", "start without the passphrase, and wait for `p2pmed unlock`")
-    add_flag(parser, "--locked", "open no records before somebody unlocks")
-    add_flag(parser, "--unattended", "keep records open for programs, however long it is unused")
-    parser.add_argument(
-        "--idle", type=int, default=IDLE_S, metavar="S", help="lock after so long unused; 0: never"
-    )
-    parser.add_argument("--verbose", action="store_true", help="log links and ledgers")
+    example = "--home clinic-a --passphrase-file secret.txt"
+    command(commands, "run", _run, example, add_home_option, add_run_options)
 
 
-def run(
-    parsed: argparse.Namespace,
-    work: Callable[[argparse.Namespace], Coroutine[Any, Any, str]] | None = None,
+def _run(parsed: argparse.Namespace) -> int:
+    """Run the node of a data directory until interrupted."""
+    return run_node(RunOptions.from_command_line(parsed), serve)
+
+
+def run_node(
+    options: RunOptions, work: Callable[[RunOptions, str], Coroutine[Any, Any, str]]
 ) -> int:
-    """Run the node of a data directory until interrupted.
+    """Run a node until SIGINT or SIGTERM, and return the exit status.
 
-    It ends at SIGINT or SIGTERM; 0 if it was told to stop.
+    ``work`` is ``serve``, or a function that calls it.
     """
-    level = logging.INFO if parsed.verbose else logging.WARNING
+    level = logging.INFO if options.verbose else logging.WARNING
     logging.basicConfig(level=level, format="%(asctime)s %(name)s %(message)s")
     logging.getLogger("aiosqlite").setLevel(logging.WARNING)
-    status = run_other_program(parsed)
+    status, passphrase = run_other_program(options)
     if status is not None:
         return status
-    passphrase = run_async((work or serve)(parsed))
-    if passphrase:
-        start_again(parsed, passphrase)
+    restart_passphrase = run_async(work(options, passphrase))
+    if restart_passphrase:
+        start_again(options, restart_passphrase)
     return 0
 
 
@@ -111,12 +104,17 @@ def ready_line(port: int, web: int, *, is_practice: bool = False, why_locked: st
 
 
 async def serve(
-    parsed: argparse.Namespace,
+    options: RunOptions,
+    passphrase: str = "",
+    *,
     on_ready: Callable[[Site | None, int], Awaitable[None]] | None = None,
     meanwhile: AbstractAsyncContextManager[None] | None = None,
 ) -> str:
-    """Run the node until it is told to stop; the passphrase if it shall start again, or empty."""
-    home, as_json = home_of(parsed), parsed.json
+    """Run the node until it is told to stop; the passphrase if it shall start again, or empty.
+
+    Without a ``passphrase``, the options say where it comes from.
+    """
+    home = options.home
     with loading(freezes=True):  # what is loaded stays, and holds no secret yet
         import asyncio
 
@@ -132,14 +130,14 @@ async def serve(
         for name in medical_modules() if has_medicine(home) else ():
             imported(name)
     shield()
-    passphrase = await start_passphrase(parsed)
+    passphrase = passphrase or await start_passphrase(options)
     opening = open_node(
         home,
         passphrase=passphrase,
-        unlock=not parsed.locked,
+        unlock=not options.locked,
         apart=True,
         commands=False,
-        idle_s=parsed.idle or None,
+        idle_s=options.idle_s or None,
         patience_s=0 if await is_served(home) else STARTING_S_MAX,
     )
     requested, again = asyncio.Event(), asyncio.Event()
@@ -152,7 +150,7 @@ async def serve(
     ):
         if node.has_medicine:
             node.updates.on_restart = again.set
-            node.sessions._is_keeper_lasting = parsed.unattended
+            node.sessions._is_keeper_lasting = options.unattended
             _offer_device_secret(node)
         ports["web"], node.inner.adoptions.around = web, _adopted_pages
         note(home, TrialStatus.RUNS)
@@ -166,7 +164,7 @@ async def serve(
             why_locked=str(node.sessions._status()["why"]) if locked else "",
         )
         with suppress(OSError):  # the node is needed, also if nobody can read this
-            print(json.dumps(ready) if as_json else said, flush=True)
+            print(json.dumps(ready) if options.json else said, flush=True)
         notify_supervisor("READY=1", f"STATUS={said}")
         if on_ready is not None:
             await on_ready(site, web)
@@ -214,26 +212,34 @@ async def _until_stop_signal(node: Node, *events: asyncio.Event) -> None:
 # ``app/updates/trial.py`` says how a version is tried.
 
 
-async def start_passphrase(parsed: argparse.Namespace) -> str:
+async def start_passphrase(options: RunOptions) -> str:
     """What opens the home: typed, from a file, or waited for."""
-    known: str = getattr(parsed, "known", "")
-    if known or not parsed.wait:
-        return known or passphrase_of(parsed)
+    if not options.wait:
+        return read_passphrase(options.home, options.passphrase_file)
     from p2pmed.app.web.passphrase_wait import wait_for_passphrase
     from p2pmed.system.processes import notify_supervisor
 
     notify_supervisor("READY=1", "STATUS=waits for its passphrase: p2pmed unlock")
-    return await wait_for_passphrase(home_of(parsed))
+    return await wait_for_passphrase(options.home)
 
 
-def run_other_program(parsed: argparse.Namespace) -> int | None:
-    """Run the node by the version that its home is to be tried with; the exit status.
+class TrialResult(NamedTuple):
+    """What came of running the node by another version of the program."""
 
-    ``None`` if there is none, or the node did not start with it: this program runs it then.
-    """
-    home = home_of(parsed)
+    status: int | None = None
+    """The exit status of that version, or ``None`` if this program has to run the node."""
+    passphrase: str = ""
+    """The passphrase if it was read for the trial, so that nobody is asked twice."""
+
+    def __repr__(self) -> str:
+        return f"TrialResult(status={self.status})"
+
+
+def run_other_program(options: RunOptions) -> TrialResult:
+    """Run the node by the version that its home is to be tried with, if there is one."""
+    home = options.home
     if not (home / "update").exists():  # nothing need be loaded to know that
-        return None
+        return TrialResult()
     import asyncio
 
     import p2pmed
@@ -243,39 +249,32 @@ def run_other_program(parsed: argparse.Namespace) -> int | None:
 
     trial = read_trial(home)
     if trial is None or trial.standing is TrialStatus.FAILED:
-        return None
+        return TrialResult()
     try:
         place = installation()
     except INPUT_ERRORS:
-        return None
+        return TrialResult()
     if trial.version == p2pmed.__version__:
         if trial.standing is TrialStatus.RUNS and place.starts(trial.version):
             end_trial(home)  # else it would speak against a version that is installed by hand
-        return None
+        return TrialResult()
     if not place.has(trial.version):
-        return None
+        return TrialResult()
     program = place.program(trial.version)
     if trial.standing is TrialStatus.RUNS:
         become([str(program), *sys.argv[1:]])
-    parsed.known = asyncio.run(start_passphrase(parsed))
-    status = run_trial(home, program, _run_options(parsed), parsed.known)
+    passphrase = asyncio.run(start_passphrase(options))
+    status = run_trial(home, program, options.to_command_line(), passphrase)
     if status is None:
         log = logging.getLogger("p2pmed.update")
         log.error("%s did not start: %s runs again", trial.version, p2pmed.__version__)
-    return status
+    return TrialResult(status, passphrase)
 
 
-def start_again(parsed: argparse.Namespace, passphrase: str) -> None:
+def start_again(options: RunOptions, passphrase: str) -> None:
     """Become a new process of the program that is installed; it does not return."""
     from p2pmed.app.updates.installer import installation
     from p2pmed.system.processes import PASSPHRASE_ON_INPUT, become
 
     program = str(installation().launcher)
-    become([program, "run", *_run_options(parsed), *PASSPHRASE_ON_INPUT], given=passphrase)
-
-
-def _run_options(parsed: argparse.Namespace) -> list[str]:
-    """The options of ``run``, but for what opens the home."""
-    names = ("locked", "unattended", "verbose", "json")
-    flags = [f"--{name}" for name in names if getattr(parsed, name)]
-    return ["--home", str(home_of(parsed)), "--idle", str(parsed.idle), *flags]
+    become([program, "run", *options.to_command_line(), *PASSPHRASE_ON_INPUT], given=passphrase)

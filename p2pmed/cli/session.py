@@ -130,19 +130,42 @@ def home_of(parsed: argparse.Namespace) -> Path:
 
 
 def passphrase_of(parsed: argparse.Namespace, *, confirm: bool = False, person: str = "") -> str:
-    """From the file, the environment, or the terminal, in this order.
+    """Read the passphrase that a command's options name, once however often it is needed.
 
     The prompt names the ``person``, or the folder, whose passphrase it is.
     """
+    home = getattr(parsed, "home", None)
+    return read_passphrase(
+        home,
+        getattr(parsed, "passphrase_file", None),
+        confirm=confirm,
+        owner=person or home or getattr(parsed, "folder", None),
+        known=vars(parsed).setdefault("typed", {}),
+    )
+
+
+def read_passphrase(
+    home: Path | None,
+    file: Path | None,
+    *,
+    confirm: bool = False,
+    owner: str | Path | None = None,
+    known: dict[str, str] | None = None,
+) -> str:
+    """Read a passphrase from the file, the environment or the terminal, in this order.
+
+    The prompt names the ``owner``, by default the home. ``known`` keeps what was read or typed.
+    """
     from p2pmed.storage.files import open_passphrase  # loads SQLite, which asking does not need
 
-    if getattr(parsed, "home", None) and not confirm and (open_ := open_passphrase(parsed.home)):
-        return open_
-    typed: dict[str, str] = vars(parsed).setdefault("typed", {})
-    if getattr(parsed, "passphrase_file", None):
-        if (name := str(parsed.passphrase_file)) not in typed:  # a pipe can be read only once
-            typed[name] = secret_in(Path(name))
-        return typed[name]
+    if home and not confirm and (stored := open_passphrase(home)):
+        return stored
+    if known is None:
+        known = {}
+    if file:
+        if str(file) not in known:  # a pipe can be read only once
+            known[str(file)] = secret_in(file)
+        return known[str(file)]
     from_environment = os.environ.get(PASSPHRASE_VARIABLE)
     if from_environment is not None:
         return from_environment
@@ -151,11 +174,15 @@ def passphrase_of(parsed: argparse.Namespace, *, confirm: bool = False, person: 
             "a passphrase is needed",
             hint=say("give --passphrase-file FILE, or set {0}", PASSPHRASE_VARIABLE),
         )
-    whose = person or getattr(parsed, "home", None) or getattr(parsed, "folder", None)
-    requested = f"{'new ' * confirm}passphrase{f' of {whose}' * bool(whose)}: "
-    if requested not in typed:  # a command may ask a stopped home several things
-        typed[requested] = type_secret(requested, twice=confirm)
-    return typed[requested]
+    prompt = _passphrase_prompt(owner or home, is_new=confirm)
+    if prompt not in known:  # a command may ask a stopped home several things
+        known[prompt] = type_secret(prompt, twice=confirm)
+    return known[prompt]
+
+
+def _passphrase_prompt(owner: str | Path | None, *, is_new: bool) -> str:
+    noun = "new passphrase" if is_new else "passphrase"
+    return f"{noun} of {owner}: " if owner else f"{noun}: "
 
 
 def secret_in(path: Path) -> str:

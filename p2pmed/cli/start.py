@@ -7,11 +7,13 @@ import json
 import os
 import sys
 from contextlib import AsyncExitStack, suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.cli import run
 from p2pmed.cli.network import cheap_keystores
+from p2pmed.cli.run import run_node, serve
+from p2pmed.cli.run_options import RunOptions
 from p2pmed.cli.session import PASSPHRASE_VARIABLE, add_flag, add_home_option, command
 from p2pmed.extras import OptionalExtra
 
@@ -28,7 +30,6 @@ def add(commands: Any) -> None:
     parser = command(commands, "start", _start, "", add_home_option)
     add_flag(parser, "--no-browser", "only print the page's address")
     add_flag(parser, "--loopback", "a new home stays on this machine, beside others: for trying")
-    parser.set_defaults(wait=False, locked=False, unattended=False, idle=run.IDLE_S, verbose=False)
 
 
 def _start(parsed: argparse.Namespace) -> int:
@@ -39,16 +40,23 @@ def _start(parsed: argparse.Namespace) -> int:
     from p2pmed.app.provisioning.laptops.first_run import is_set_up
     from p2pmed.storage.files import open_passphrase
 
-    parsed.home = home = parsed.home or Path(HOME).expanduser()
+    home = parsed.home or Path(HOME).expanduser()
+    options = RunOptions(home, passphrase_file=parsed.passphrase_file, json=parsed.json)
     is_given = parsed.passphrase_file or PASSPHRASE_VARIABLE in os.environ or open_passphrase(home)
     if is_set_up(home) and is_given and not asyncio.run(is_served(home)):
-        return run.run(parsed)
+        return run_node(options, serve)
     OptionalExtra.PAGES.require()
-    return run.run(parsed, _in_the_browser)
+    work = partial(_in_the_browser, opens_browser=not parsed.no_browser, loopback=parsed.loopback)
+    return run_node(options, work)
 
 
-async def _in_the_browser(parsed: argparse.Namespace) -> str:
-    """Serve the first-run page until no step is left, then run the node as ``run`` does."""
+async def _in_the_browser(
+    options: RunOptions, _passphrase: str, *, opens_browser: bool, loopback: bool
+) -> str:
+    """Serve the first-run page until no step is left, then run the node as ``run`` does.
+
+    The page asks for the passphrase itself.
+    """
     import asyncio
     import gc
 
@@ -63,30 +71,28 @@ async def _in_the_browser(parsed: argparse.Namespace) -> str:
     from p2pmed.storage.home import HomeFile, read_home
     from p2pmed.system.memory import shield
 
-    home = parsed.home
+    home = options.home
     if is_set_up(home):
         read_home(home, HomeFile.CHAIN)  # one that `init` made is enrolled by its own commands
         if await is_served(home):
             port = (await served_by(home)).get("web")
             address = f"http://127.0.0.1:{port}/"
-            if port and not parsed.no_browser and _open_browser(address, LEAD_S):
-                print(json.dumps({"open": address}) if parsed.json else f"open {address}")
+            if port and opens_browser and _open_browser(address, LEAD_S):
+                print(json.dumps({"open": address}) if options.json else f"open {address}")
                 return ""
             hint = say("its pages are usually at {0}", address) if port else ""
             raise InUse("this node runs already", hint=hint)
     shield()
     nearby: dict[str, Any] = {"host": "127.0.0.1", "port": 0, "loopback": True}
-    config = Config(
-        functions=(), mesh=MeshPolicy(own_part=True), **(nearby if parsed.loopback else {})
-    )
+    config = Config(functions=(), mesh=MeshPolicy(own_part=True), **(nearby if loopback else {}))
     page = FirstRunPage(FirstRun(home, config, cheap=cheap_keystores()))
     async with AsyncExitStack() as serving:
         await serving.enter_async_context(page.served())
-        said = json.dumps({"open": page.address}) if parsed.json else f"open {page.address}"
+        said = json.dumps({"open": page.address}) if options.json else f"open {page.address}"
         print(said, flush=True)
-        if not parsed.no_browser:
+        if opens_browser:
             _open_browser(page.address)
-        parsed.known = await page.passphrase
+        passphrase = await page.passphrase
         gc.collect()  # what is left of the steps must not be frozen with the modules
 
         async def lead(site: Site | None, port: int) -> None:
@@ -96,7 +102,7 @@ async def _in_the_browser(parsed: argparse.Namespace) -> str:
                     await asyncio.wait_for(page.has_led.wait(), LEAD_S)
             await serving.aclose()
 
-        return await run.serve(parsed, lead)
+        return await serve(options, passphrase, on_ready=lead)
 
 
 def _open_browser(address: str, wait_s: float = 0) -> bool:

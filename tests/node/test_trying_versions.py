@@ -7,7 +7,6 @@ import signal
 import sys
 import threading
 import time
-from argparse import Namespace
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock
 
@@ -25,6 +24,7 @@ from p2pmed.app.updates.trial import (
     run_trial,
 )
 from p2pmed.cli import run, update
+from p2pmed.cli.run_options import RunOptions
 from p2pmed.errors import ConfigError, DiskFull
 
 RUNS = """
@@ -172,13 +172,11 @@ def test_the_command_tries_a_version_once_and_then_runs_the_node_itself(
     place, starts = installed(tmp_path, "0.3.0"), tmp_path / "starts"
     monkeypatch.setattr(installer, "installation", lambda: place)
     monkeypatch.setattr(run, "start_passphrase", AsyncMock(return_value="secret"))
-    parsed = Namespace(
-        home=tmp_path, idle=0, locked=False, unattended=False, verbose=False, json=False
-    )
+    options = RunOptions(tmp_path)
     for version in ("0.4.0", "0.3.0"):
         script(place.program(version), f"open({str(starts)!r}, 'a').write({version!r}); {ENDS}")
         begin_trial(tmp_path, version)
-        assert [run.run_other_program(parsed) for _ in range(2)] == [None, None]
+        assert [run.run_other_program(options).status for _ in range(2)] == [None, None]
     assert starts.read_text() == "0.3.0"
 
 
@@ -193,9 +191,7 @@ async def test_a_version_whose_node_does_not_open_is_not_made_the_installed_one(
     version = note.__kwdefaults__["version"]
     begin_trial(tmp_path, version)
     with pytest.raises(ConfigError):
-        await run.serve(
-            Namespace(home=tmp_path, idle=0, locked=False, unattended=False, json=False)
-        )
+        await run.serve(RunOptions(tmp_path))
     assert read_trial(tmp_path) == Trial(version, TrialStatus.TRIED)
     update._completed(tmp_path, place := Mock())
     place.switch.assert_not_called()

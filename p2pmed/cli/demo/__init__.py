@@ -6,11 +6,13 @@ import argparse
 import json
 import signal
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 from p2pmed.cli.session import add_json_option, command, run_async
 
-__all__ = ["add", "add_country"]
+__all__ = ["DEFAULT_COUNTRY", "add", "add_country"]
+
+DEFAULT_COUNTRY: Final = "general"
 
 
 def add(commands: Any) -> None:
@@ -31,7 +33,9 @@ def add(commands: Any) -> None:
 def add_country(parser: argparse.ArgumentParser) -> None:
     """Declare whose starter set the made-up clinic has."""
     parser.add_argument(
-        "--country", default="general", help="whose medicines, forms and names: general, or cn"
+        "--country",
+        default=DEFAULT_COUNTRY,
+        help="whose medicines, forms and names: general, or cn",
     )
 
 

@@ -13,7 +13,7 @@ import pytest
 from served_pages import Clinic, pages_of
 
 from p2pmed.app.web.server import serve_http
-from p2pmed.cli import build_parser, practice
+from p2pmed.cli import practice
 from p2pmed.cli.demo import history
 from p2pmed.cli.demo.history import is_unwritten, write_year
 from p2pmed.cli.demo.village import village_in
@@ -100,8 +100,9 @@ async def test_a_stop_loses_no_step_of_the_year(tmp_path, monkeypatch, capsys):
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("country", countries())
 async def test_every_chart_report_and_list_shows_something(tmp_path, country):
-    home, words = tmp_path / "Mu", ["practice", "--one-machine", "--country", country]
-    await asyncio.to_thread(practice._make, home, build_parser("practice").parse_args(words))
+    home = tmp_path / "Mu"
+    setup = practice.PracticeSetup(country=country, one_machine=True)
+    await asyncio.to_thread(practice._make, home, setup)
     refused, asked, answers, told = [], [], [], set()
     async with (
         open_node(home, passphrase=practice.PASSPHRASE, network=False) as node,
@@ -172,8 +173,8 @@ async def test_every_chart_report_and_list_shows_something(tmp_path, country):
 @pytest.mark.timeout(600)
 async def test_no_page_of_a_year_shows_an_id_an_option_or_an_inner_word(tmp_path):
     """Its vials, claims, receipts and alerts bring up lines that a nearly empty home has not."""
-    home, words = tmp_path / "Mu", ["practice", "--one-machine"]
-    await asyncio.to_thread(practice._make, home, build_parser("practice").parse_args(words))
+    home = tmp_path / "Mu"
+    await asyncio.to_thread(practice._make, home, practice.PracticeSetup(one_machine=True))
     async with open_node(home, passphrase=practice.PASSPHRASE, network=False) as node:
         await write_year(
             partial(practice._query, node), home, print, partial(practice._office, home)

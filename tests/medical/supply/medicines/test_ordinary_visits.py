@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-from argparse import Namespace
 from datetime import date, datetime, timedelta
 
 from p2pmed.cli import practice
@@ -64,9 +63,8 @@ async def write_history(node, home):
 async def test_at_most_one_ordinary_visit_in_ten_meets_a_question(tmp_path):
     """As on a page: each of its own people, and twenty who are new."""
     home, asked = tmp_path / "practice-clinic", []
-    options = Namespace(site="clinic", people=practice.PEOPLE, network="ordinary", one_machine=True)
-    options.country = "general"
-    await asyncio.to_thread(practice._make, home, options)
+    setup = practice.PracticeSetup(network="ordinary", one_machine=True)
+    await asyncio.to_thread(practice._make, home, setup)
     async with open_node(home, passphrase=practice.PASSPHRASE, network=False) as node:
         await write_history(node, home)
         visits = []
