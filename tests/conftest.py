@@ -6,6 +6,7 @@ time.
 ``P2PMED_SEEDS_S`` is that time: seconds of a whole run, whatever the number of its processes.
 It decides how many seeds are played, never whether one holds.
 ``P2PMED_TIMEOUT_S`` replaces every test's limit, for a run that gets only an idle core.
+``harness/time_limits.py`` makes a test fail and end when that limit is reached.
 """
 
 from __future__ import annotations
@@ -152,7 +153,8 @@ def pytest_make_collect_report():
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """``.ci/run`` compiles others' packages when they are imported: their spelling is no fault."""
+    config.pluginmanager.import_plugin("time_limits")
+    # ``.ci/run`` compiles others' packages when they are imported: their spelling is no fault.
     for warning in ("invalid (octal )?escape sequence:", ":SyntaxWarning"):
         config.addinivalue_line("filterwarnings", f"ignore:{warning}:.*site-packages")
 
