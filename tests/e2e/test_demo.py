@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -21,10 +22,11 @@ from p2pmed.cli.demo.village import village_in
 SECONDS = 280
 
 
-def demo(*arguments: str, folder: Path) -> tuple[int, dict[str, Any]]:
+def demo(*arguments: str, folder: Path, days_ahead: int = 0) -> tuple[int, dict[str, Any]]:
     """Run ``p2pmed demo --json``; its exit status and its last line."""
+    command = [sys.executable, "-m", "p2pmed", "demo", "--json", "--folder", str(folder)]
     done = subprocess.run(
-        [sys.executable, "-m", "p2pmed", "demo", "--json", "--folder", str(folder), *arguments],
+        [*with_clock_ahead(days_ahead), *command, *arguments],
         capture_output=True,
         text=True,
         timeout=SECONDS,
@@ -32,6 +34,17 @@ def demo(*arguments: str, folder: Path) -> tuple[int, dict[str, Any]]:
     )
     assert done.stdout, done.stderr
     return done.returncode, json.loads(done.stdout.strip().splitlines()[-1])
+
+
+def with_clock_ahead(days: int) -> list[str]:
+    """The words before a command that move its date, as ``make test-ahead`` does."""
+    if not days:
+        return []
+    if not shutil.which("faketime"):
+        pytest.skip("faketime is not installed")
+    sleep_fix = Path(__file__).parents[1] / "harness" / "moved_clock"
+    settings = ["NO_FAKE_STAT=1", "FAKETIME_FORCE_MONOTONIC_FIX=0", f"PYTHONPATH={sleep_fix}"]
+    return ["env", *settings, "faketime", "-m", "--exclude-monotonic", "-f", f"+{days}d"]
 
 
 def check(status: int, report: dict[str, Any]) -> None:
@@ -50,9 +63,24 @@ def check(status: int, report: dict[str, Any]) -> None:
 
 
 @pytest.mark.timeout(SECONDS + 10)
-def test_a_made_up_village_day_reaches_the_county(tmp_path: Path) -> None:
-    """Through a kill, a cut and a file on a stick, every record is anchored."""
-    check(*demo("--patients", "9", folder=tmp_path / "demo"))
+def test_a_made_up_village_day_reaches_the_county_in_another_year(tmp_path: Path) -> None:
+    """Through a kill, a cut and a file on a USB drive, every record is anchored."""
+    check(*demo("--patients", "9", folder=tmp_path / "demo", days_ahead=548))
+
+
+@pytest.mark.lengthy
+@pytest.mark.timeout(SECONDS + 10)
+def test_a_failed_step_is_named_and_no_record_is_called_lost(tmp_path: Path) -> None:
+    """The morning's records are safe at the clinic, although no county ever gets them."""
+    records = tmp_path / "records"
+    records.mkdir()
+    (records / "cut.json").write_text('{"resourceType": "Bun', encoding="utf-8")
+    status, report = demo("--records", str(records), folder=tmp_path / "demo")
+    assert (status, report["ok"]) == (1, False)
+    assert "care is recorded" in report["failure"]
+    assert "cut.json" in report["failure"]
+    assert report["records_submitted"] > 0
+    assert (report["records_stored"], report["lost"]) == (0, 0)
 
 
 @pytest.mark.timeout(SECONDS + 10)

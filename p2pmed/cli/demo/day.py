@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import random
 from collections.abc import Mapping
+from datetime import date, timedelta
 from pathlib import Path
 from typing import Any, Final
 
@@ -26,6 +27,10 @@ REASONS: Final = (
 CLINICAL: Final = "http://terminology.hl7.org/CodeSystem/condition-clinical"
 DRUGS: Final = ("Paracetamol 500 mg", "Amoxicillin 250 mg", "Artemether 20 mg", "Amlodipine 5 mg")
 SEED: Final = 1_120
+AGES: Final = (2, 86)
+"""The youngest and the oldest patient, in years. All visits are later than all births."""
+VISIT_DAYS_AGO: Final = (2, 20)
+"""Even a visit at 16:00 UTC on the latest of these days is past in every time zone."""
 
 
 def write_day(folder: Path, patients: int, village: Village) -> list[Path]:
@@ -55,7 +60,7 @@ def _entry(url: str, resource: dict[str, Any]) -> dict[str, Any]:
 
 
 def _patient(dice: random.Random, who: str, village: Village) -> dict[str, Any]:
-    year, month, day = dice.randint(1940, 2024), dice.randint(1, 12), dice.randint(1, 28)
+    born = date.today() - timedelta(days=365 * dice.randint(*AGES) + dice.randrange(365))
     family, given, gender = map(dice.choice, (FAMILIES, GIVEN, ("female", "male")))
     if village.imported:
         family = dice.choice(village.families)
@@ -65,7 +70,7 @@ def _patient(dice: random.Random, who: str, village: Village) -> dict[str, Any]:
         "id": who.removeprefix("urn:uuid:"),
         "name": [{"family": family, "given": [given]}],
         "gender": gender,
-        "birthDate": f"{year}-{month:02}-{day:02}",
+        "birthDate": born.isoformat(),
     }
 
 
@@ -74,7 +79,8 @@ def _visit(
 ) -> list[dict[str, Any]]:
     code, text = dice.choice(REASONS)
     text = words.get(text, text)
-    when = f"2026-11-{dice.randint(1, 19):02}T{dice.randint(8, 16):02}:{dice.randint(0, 59):02}:00Z"
+    day = date.today() - timedelta(days=dice.randint(*VISIT_DAYS_AGO))
+    when = f"{day}T{dice.randint(8, 16):02}:{dice.randint(0, 59):02}:00Z"
     url = f"urn:uuid:{number:08x}-1111-4000-8000-{dice.getrandbits(48):012x}"
     about = {"subject": {"reference": who}, "encounter": {"reference": url}}
     coded = {

@@ -52,8 +52,11 @@ async def open_clinic(request: OperationCaller, village: Village) -> list[str]:
 
 async def play_morning(
     request: OperationCaller, village: Village, notify: Callable[[str], None]
-) -> None:
-    """The gate stops amoxicillin for the first who waits, and lets another antibiotic pass."""
+) -> str:
+    """The gate stops amoxicillin for the first who waits, and lets another antibiotic pass.
+
+    Returns that patient's pseudonym, in hex.
+    """
     patient, *_ = await open_clinic(request, village)
     line = village.medicines.stopped
     visit = await request("visits.record", patient=patient, temperature="38.6", gives=[line])
@@ -71,3 +74,4 @@ async def play_morning(
         f"azithromycin is given instead: {given['check']['quantity']}, and {row['stock']} are left"
     )
     await request("medicines.book")
+    return patient

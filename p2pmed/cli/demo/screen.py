@@ -76,6 +76,8 @@ class Screen:
             )
         times = [(name, f"{seconds:.1f} s") for name, seconds in steps]
         _print("how long it took", columns(times, right=(1,)))
+        if report["failure"]:
+            _print("the demonstration failed", [report["failure"]])
         _print("to look further", [report["look_further"]])
 
     def invite(self, pages: Mapping[str, str], passphrase: str) -> None:

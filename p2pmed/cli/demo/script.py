@@ -1,4 +1,4 @@
-"""The story of the demonstration, scene by scene, and the count at its end.
+"""The story of the demonstration, scene by scene.
 
 Six processes: three clinics, a pharmacy that also makes and recalls drugs, an insurer, and a county
 hospital that appears late. The clinics and the pharmacy form a BFT mesh by themselves. While care
@@ -6,7 +6,7 @@ is recorded, one clinic is killed and restarted, another is cut off and goes on 
 recalled; one pack is dispensed on both sides of the cut; one treatment is claimed and settled.
 Then the county syncs the mesh over the network, and the cut-off clinic's last records by a file.
 
-The figures of the report are counted from the stopped nodes' databases (``testing/census.py``).
+Every date follows from today. ``report.py`` counts the result.
 """
 
 from __future__ import annotations
@@ -21,12 +21,14 @@ import sys
 import tempfile
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
+from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.cli.demo.day import write_day
 from p2pmed.cli.demo.morning import play_morning
 from p2pmed.cli.demo.open_village import stay
+from p2pmed.cli.demo.report import count_all, describe_failure
 from p2pmed.cli.demo.screen import Screen
 from p2pmed.cli.demo.stage import Actor
 from p2pmed.cli.demo.story import PATIENCE_S, Story, submit, submit_final
@@ -34,19 +36,21 @@ from p2pmed.cli.demo.village import Village, village_in
 from p2pmed.errors import ConfigError, P2pmedError, counted_noun
 from p2pmed.functions.columns import money_text
 from p2pmed.medical.countries import GENERAL_COUNTRY
+from p2pmed.medical.supply.drugs import expiry_day
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.sentences import error_sentence, say
 from p2pmed.system.processes import die_with_parent, start
-from p2pmed.testing.census import Census, take_census
 
 PASSPHRASE_WORDS: Final = 3
 KILL_AFTER_S: Final = 0.05
 """Into the import of a patient's bundle."""
 DARK_S: Final = 1.0
 GTIN: Final = "09506000134352"
-LOT, BAD_LOT = "MU-2026-11", "MU-2026-12"
+LOT: Final = "MU-11"
+BAD_LOT: Final = "MU-12"
+YEAR: Final = timedelta(days=365)
 RECORD_SUFFIXES: Final = (".json", ".json.gz")
 
 
@@ -90,9 +94,8 @@ async def _play(
     failure = ""
     try:
         await _scenes(story, files, village)
-    except (P2pmedError, TimeoutError) as error:
-        failure = error_sentence(error) or "a step took too long"
-        screen.say(failure)
+    except Exception as error:
+        failure = describe_failure(story, error)
     finally:
         watching.cancel()
         await asyncio.gather(watching, return_exceptions=True)
@@ -146,7 +149,7 @@ async def _scenes(story: Story, files: Sequence[Path], village: Village) -> None
     async with story.scene("drugs are made, shipped and received"):
         await _supply(story)
     async with story.scene("a nurse's morning: the gate stops a medicine"):
-        await play_morning(story["clinic-a"].ask, village, story.screen.say)
+        patient = await play_morning(story["clinic-a"].ask, village, story.screen.say)
     async with story.scene("care is recorded; one clinic is killed, another cut off"):
         await _village_day(story, files)
     async with story.scene("the cut-off clinic is back; all agree"):
@@ -154,7 +157,7 @@ async def _scenes(story: Story, files: Sequence[Path], village: Village) -> None
         story["clinic-c"].note = "running"
         await until(story, all_equal, "the village does not come to agree")
     async with story.scene("a treatment is claimed and settled"):
-        await _claim(story, village.currency)
+        await _claim(story, patient, village.currency)
     async with story.scene("the county appears; the last records come by a file"):
         await _county(story, files, village.called("Shan county"))
 
@@ -222,11 +225,12 @@ async def _form_mesh(story: Story) -> None:
 async def _supply(story: Story) -> None:
     """Packs for clinic C, of a good lot and of one that will be recalled."""
     pharmacy, clinic = story["pharmacy"], story["clinic-c"]
+    expiry = expiry_day(str(date.today() + 2 * YEAR))
     for lot, serials in ((LOT, ["P1", "P2", "P3"]), (BAD_LOT, ["B1", "B2"])):
         fields = {
             "gtin": GTIN,
             "lot": lot,
-            "expiry": 30_000,
+            "expiry": expiry,
             "serials": serials,
             "maker": f"hex:{pharmacy.device}",
         }
@@ -331,10 +335,11 @@ async def _check_acknowledged(story: Story, clinic: Actor) -> None:
         raise ConfigError(say("{0} lost acknowledged records: that is a defect", clinic.name))
 
 
-async def _claim(story: Story, currency: str) -> None:
+async def _claim(story: Story, patient: str, currency: str) -> None:
     """Insurer and hospital agree on a rule; a clinic claims; the insurer settles."""
     insurer, clinic = story["insurer"], story["clinic-a"]
-    encounter = await _visit(clinic)
+    encounter = await _visit(clinic, patient)
+    policy_end = datetime.now(UTC) + YEAR
     product = await submit_final(
         insurer,
         "product.publish",
@@ -356,9 +361,9 @@ async def _claim(story: Story, currency: str) -> None:
         "policy.issue",
         {
             "product": f"hex:{product['id']}",
-            "members": [f"hex:{encounter['patient']}"],
+            "members": [f"hex:{patient}"],
             "start": 0,
-            "end": 4_000_000_000_000,
+            "end": int(policy_end.timestamp() * 1_000),
         },
     )
     claim = await submit_final(
@@ -366,14 +371,14 @@ async def _claim(story: Story, currency: str) -> None:
         "claim.submit",
         {
             "policy": f"hex:{policy['id']}",
-            "encounters": [f"hex:{encounter['id']}"],
+            "encounters": [f"hex:{encounter}"],
             "lines": [
                 ["consultation", 1, 8_000],
                 ["paracetamol", 20, 1_500],
                 ["fever-kit", 1, 4_000],
             ],
         },
-        patient=encounter["patient"],
+        patient=patient,
     )
     settled = await insurer.ask("claim.adjudicate", claim=claim["id"], wait_s=PATIENCE_S)
     await until(story, all_equal, "the claim is not settled alike everywhere")
@@ -383,10 +388,8 @@ async def _claim(story: Story, currency: str) -> None:
     )
 
 
-async def _visit(clinic: Actor) -> dict[str, str]:
-    """A patient of the clinic comes once more; patient and encounter, in hex."""
-    patients = (await clinic.ask("patient.list"))["patients"]
-    patient = next(row["patient"] for row in patients if row["readable"])
+async def _visit(clinic: Actor, patient: str) -> str:
+    """Record that the patient comes once more, now; return the encounter's id in hex."""
     encounter = {
         "resourceType": "Encounter",
         "status": "finished",
@@ -394,12 +397,12 @@ async def _visit(clinic: Actor) -> dict[str, str]:
             "system": "http://terminology.hl7.org/CodeSystem/v3-ActCode",
             "code": "AMB",
         },
-        "period": {"start": "2026-11-20T09:00:00Z"},
+        "period": {"start": datetime.now(UTC).isoformat(timespec="seconds")},
     }
     added = await clinic.ask(
         "patient.add", patient=patient, fhir=json.dumps(encounter), wait_s=PATIENCE_S
     )
-    return {"patient": patient, "id": added["id"]}
+    return str(added["id"])
 
 
 async def _county(story: Story, files: Sequence[Path], name: str) -> None:
@@ -484,10 +487,15 @@ async def until(
     *,
     seconds: float = PATIENCE_S,
 ) -> None:
-    """Look every quarter of a second until it is so. ``ConfigError`` with ``failure``."""
+    """Look every quarter of a second until it is so, or a node has died.
+
+    Raises ``ConfigError`` with ``failure``.
+    """
     try:
         async with asyncio.timeout(seconds):
-            while not await done(story):  # noqa: ASYNC110 (other processes: nothing to await)
+            while not await done(story):
+                if any(actor.has_died() for actor in story.actors.values()):
+                    raise TimeoutError  # waiting longer would not help
                 await asyncio.sleep(LOOK_S)
     except TimeoutError:
         if failure:
@@ -545,85 +553,3 @@ async def everything_equal(story: Story) -> bool:
         return False
     statuses = await _statuses(list(story.actors.values()))
     return len({status.get("entries") for status in statuses}) == 1 and await all_anchored(story)
-
-
-# The end of the demonstration: counted from the stores of the stopped nodes.
-
-
-async def count_all(
-    story: Story, contradictions: list[dict[str, Any]], failure: str, *, kept: bool
-) -> dict[str, Any]:
-    """Counted from the stores of the stopped nodes, by device, log and certificate.
-
-    ``kept`` says whether these stay after the end.
-    """
-    homes = {name: story.folder / name for name in story.actors}
-    census = await take_census(homes, story.network) if homes else Census({})
-    records = census.records()
-    at_county = census.homes["county"].records if "county" in census.homes else {}
-    village, county = _ledger_of(story, "clinic-a"), _ledger_of(story, "county")
-    lost = _lost(story, census) + sum(name not in at_county for name in records)
-    anchored = census.ordered_by(county) if county else 0
-    report = {
-        "ok": False,
-        "processes": len(story.actors),
-        "patients": max((home.patients for home in census.homes.values()), default=0),
-        "records_submitted": len(records),
-        "records_stored": len(at_county),
-        "records_final": census.ordered_by(village) if village else 0,
-        "records_anchored": anchored,
-        "lost": lost,
-        "diverged": census.diverged + sum(len(home.faults) for home in census.homes.values()),
-        "kills": story.kills,
-        "discrepancies": len(contradictions),
-        "contradictions": contradictions,
-        "mesh_height": census.height(village) if village else 0,
-        "county_height": census.height(county) if county else 0,
-        "seconds": round(story.screen.seconds, 1),
-        "discovery": story.discovery,
-        "folder": str(story.folder) if kept else "",
-        "failure": failure,
-        "look_further": _next_command(story.folder, kept=kept),
-    }
-    report["ok"] = (
-        not failure
-        and bool(records)
-        and lost == 0
-        and report["diverged"] == 0
-        and anchored == len(records)
-    )
-    return report
-
-
-def _next_command(folder: Path, *, kept: bool) -> str:
-    """What somebody types who wants to see more."""
-    if not kept:
-        return f"{_program()} demo --folder p2pmed-demo   # keeps the homes"
-    home, secret = folder / "clinic-a", folder / "passphrase"
-    return f"{_program()} patient list --home {home} --passphrase-file {secret}"
-
-
-def _program() -> str:
-    """How this very p2pmed is called from a shell."""
-    beside = Path(sys.executable).with_name("p2pmed")
-    return str(beside) if beside.exists() else f"{sys.executable} -m p2pmed"
-
-
-def _ledger_of(story: Story, name: str) -> bytes:
-    """The id of the ledger that a node lived in; what it holds is counted elsewhere."""
-    actor = story.actors.get(name)
-    return bytes.fromhex((actor.status.get("ledger") if actor else None) or "")
-
-
-def _lost(story: Story, census: Census) -> int:
-    """Acknowledged entries that their own author's store does not hold."""
-    missing = 0
-    for actor in story.actors.values():
-        home = census.homes[actor.name]
-        held = sum(
-            next_seq
-            for log_key, next_seq in home.logs.items()
-            if log_key.author.hex() == actor.device
-        )
-        missing += max(0, story.acknowledged.get(actor.device, 0) - held)
-    return missing

@@ -25,6 +25,8 @@ class Story:
         self.screen = screen
         self.passphrase = passphrase
         self.actors: dict[str, Actor] = {}
+        self.step = ""
+        """The name of the step that was begun last."""
         self.steps: list[tuple[str, float]] = []
         self.acknowledged: dict[str, int] = {}
         """Device -> next seq of its log that it acknowledged to us."""
@@ -44,6 +46,7 @@ class Story:
     async def scene(self, name: str) -> AsyncIterator[None]:
         """One step of the story, timed."""
         began = time.monotonic()
+        self.step = name
         self.screen.begin(name)
         yield
         self.steps.append((name, time.monotonic() - began))
