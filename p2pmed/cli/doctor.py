@@ -14,8 +14,10 @@ import contextlib
 import os
 import shutil
 import sqlite3
+import sys
 import time
 from collections.abc import Callable, Iterator
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final
 
@@ -56,6 +58,7 @@ COUNTY_TABLES: Final = {
     ),
 }
 SQLITE_FIXED: Final = (3, 51, 3)
+PYTHON_WITHOUT_SQLCIPHER: Final = (3, 15)
 
 
 def add(commands: Any) -> None:
@@ -245,6 +248,21 @@ def _sqlite(patient: Patient) -> Iterator[Line]:
         yield Line("sqlite", OK, f"SQLite {version}")
 
 
+def _indexes(patient: Patient) -> Iterator[Line]:
+    """Warn a medical node that has no SQLCipher, and so cannot keep its indexes on the disk."""
+    if (patient.home / NO_MEDICINE).exists() or find_spec("sqlcipher3") is not None:
+        return
+    says = (
+        "SQLCipher is not installed, so the indexes of records are kept in memory and built again "
+        "after each unlock; no record is affected"
+    )
+    if sys.version_info >= PYTHON_WITHOUT_SQLCIPHER:
+        do = "for a clinic, install p2pmed with Python 3.14: SQLCipher has no build for 3.15 yet"
+    else:
+        do = "pip install 'p2pmed[index]'"
+    yield Line("indexes", WARN, says, do)
+
+
 def _memory(patient: Patient) -> Iterator[Line]:
     """Whether keys of open records may be written to swap."""
     session = patient.status["session"] if patient.status else {"locked": True}
@@ -310,6 +328,7 @@ CHECKS: Final[tuple[Callable[[Patient], Iterator[Line]], ...]] = (
     check_database,
     check_store,
     _sqlite,
+    _indexes,
     _memory,
     _addresses,
     _port,
