@@ -1,6 +1,6 @@
 """Freeze what a release stores, by running that release: ``docs/develop/frozen-data.md``.
 
-It only adds: a home or county that is frozen stays as it is, and so does each recorded sample.
+It only adds: a frozen home, county or database stays as it is, and so does each recorded sample.
 """
 
 import argparse
@@ -13,11 +13,13 @@ import tempfile
 from pathlib import Path
 
 import choosing
-from samples import COUNTIES, HOMES
+from samples import COUNTIES, DATABASES, HOMES, edition_of
 
 HERE = Path(__file__).absolute().parent
 ROOT = HERE.parents[1]
 TESTS = ["tests/mesh", "tests/kinds", "tests/medical", "tests/node"]
+FIRST_WITH_DATABASE = "0.10"
+"""``frozen_database.py`` runs under no earlier release."""
 UNFROZEN = ("lock", "node.db.lock", "node.db.ballast")
 
 
@@ -34,7 +36,16 @@ def run_under(source, *words, cwd=None, check=True, recordings=""):
     subprocess.run([sys.executable, "-P", *words], cwd=cwd or source, env=environment, check=check)
 
 
-def pack_county(folder, archive):
+def freeze_folder(source, program, archive):
+    """Pack what ``program`` leaves in an empty folder, unless the archive exists."""
+    if archive.exists():
+        return
+    with tempfile.TemporaryDirectory() as folder:
+        run_under(source, HERE / program, cwd=folder)
+        pack_folder(Path(folder), archive)
+
+
+def pack_folder(folder, archive):
     files = (each for each in folder.rglob("*") if each.is_file() and each.name not in UNFROZEN)
     choosing.pack({each.relative_to(folder).as_posix(): each for each in files}, archive)
 
@@ -57,14 +68,13 @@ def main():
     )
     given = parser.parse_args()
     with tempfile.TemporaryDirectory() as name:
-        source, county, own, borrowed = (Path(name, e) for e in ("source", "county", "own", "new"))
+        source, own, borrowed = (Path(name, each) for each in ("source", "own", "new"))
         extract(given.commit, source)
         if not (archive := HOMES / f"{given.version}.zip").exists():
             run_under(source, HERE / "frozen_home.py", archive)
-        if not (archive := COUNTIES / f"{given.version}.tar.xz").exists():
-            county.mkdir()
-            run_under(source, HERE / "frozen_county.py", cwd=county)
-            pack_county(county, archive)
+        freeze_folder(source, "frozen_county.py", COUNTIES / f"{given.version}.tar.xz")
+        if edition_of(given.version) >= edition_of(FIRST_WITH_DATABASE):
+            freeze_folder(source, "frozen_database.py", DATABASES / f"{given.version}.tar.xz")
         if given.tests:
             record(source, own, *given.tests)
         if given.borrow:

@@ -16,6 +16,7 @@ from p2pmed.mesh.machine import MedicalMachine
 
 VECTORS = Path(__file__).parents[1] / "vectors"
 HOMES, COUNTIES = VECTORS / "homes", VECTORS / "counties"
+DATABASES = VECTORS / "databases"
 LEDGERS, VERDICTS = VECTORS / "ledgers", VECTORS / "verdicts"
 FIRST_EDITION = 4
 """That of 0.1.0. Each release since has added one."""

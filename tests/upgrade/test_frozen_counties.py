@@ -1,20 +1,16 @@
 """What each release's county and village stored, in their homes and elsewhere, opens whole."""
 
 import asyncio
-import json
-import time
 
 import pytest
-from frozen_county import PASSPHRASE, SCAN, WAIT_S, answers, opened, register
-from samples import COUNTIES, NEWEST_RELEASED, edition_of, releases, unpack
+from frozen_county import PASSPHRASE, SCAN, WAIT_S, opened, register
+from samples import COUNTIES, NEWEST_RELEASED, edition_of, releases
+from thawing import assert_answers, assert_verified, store_from, thaw
 
 from p2pmed import medical, open_node, start_from_kit
 from p2pmed.app.backup.backup_file import restore_home
 from p2pmed.app.drives.exchange import exchange
-from p2pmed.app.verify import audit_home
 from p2pmed.testing import until
-from p2pmed.values import replace
-from tests.county.conftest import access, seaweed  # noqa: F401
 from tests.medical.record.test_typed_model import first
 
 
@@ -26,44 +22,9 @@ def since(release):
 
 @pytest.fixture
 def stored(release, tmp_path, monkeypatch):
-    """Unpacks the county, and returns its release's answers.
-
-    The clock stands an hour later than then, since kits and credentials expire.
-    """
-    found = json.loads(
-        (unpack(COUNTIES / f"{release}.tar.xz", tmp_path) / "expected.json").read_text()
-    )
-    for folder in filter(lambda each: each.is_dir(), tmp_path.rglob("*")):
-        folder.chmod(0o700)
-    now_ns, back_ns = time.time_ns, time.time_ns() - (found["time_ms"] + 3_600_000) * 1_000_000
-    monkeypatch.setattr(time, "time_ns", lambda: now_ns() - back_ns)
-    monkeypatch.setattr("p2pmed.replica.membership.restart.LISTEN_MS", 0)
+    """Unpacks the county, and returns its release's answers."""
     monkeypatch.setattr("p2pmed.app.drives.exchange.QUIET_S", 0.05)
-    monkeypatch.setattr("p2pmed.replica.county_sync.anchors.rounds.ANCHOR_MS", 5)
-    monkeypatch.chdir(tmp_path)
-    return found
-
-
-def facts(answered):
-    """A prescription's resources are not stored: each version makes them from its terms."""
-    return {
-        (patient, name, kind, bool(hashed) if kind.startswith("Medication") else hashed)
-        for patient, entries in answered.items()
-        for name, (kind, hashed) in entries.items()
-    }
-
-
-async def assert_answers(node, expected):
-    """A later version may write more about a patient, such as who has read her record."""
-    then, now = facts(expected), facts(await answers(node))
-    assert any(hashed for *_, hashed in then)
-    assert then - now == set()
-
-
-def assert_verified(home):
-    findings = audit_home(home)
-    assert not findings.found
-    assert findings.counts["executed"], findings.notes
+    return thaw(COUNTIES / f"{release}.tar.xz", tmp_path, monkeypatch)
 
 
 async def carry_until_confirmed(drive, county, village, entry):
@@ -131,14 +92,10 @@ async def test_a_kit_starts_a_village_that_its_county_confirms(stored, tmp_path)
 
 
 @since("0.3")
-async def test_a_county_comes_back_from_its_store(stored, tmp_path, access):  # noqa: F811
+async def test_a_county_comes_back_from_its_store(stored, tmp_path, access):
     from p2pmed.county import store_backups
-    from p2pmed.county.store import Store
 
-    store = Store(replace(access, key=stored["store"]["key"]))
-    for file in filter(lambda each: each.is_file(), (tmp_path / "store").rglob("*")):
-        name = file.relative_to(tmp_path / "store").as_posix()
-        store.put(name, [file.read_bytes()], file.stat().st_size)
+    store = store_from(tmp_path / "store", access, stored["store"]["key"])
     seat = store_backups.find_server(store, "shan")
     await asyncio.to_thread(store_backups.restore, store, seat, tmp_path / "restored")
     assert_verified(tmp_path / "restored")
