@@ -6,6 +6,7 @@ import importlib
 import inspect
 import json
 import pkgutil
+import pydoc
 import runpy
 import subprocess
 import sys
@@ -24,7 +25,14 @@ import p2pmed.functions
 from p2pmed import medical
 from p2pmed.medical.record.access.patient_keys import UnlockedKeys
 
-PUBLIC = ("p2pmed", "p2pmed.kinds", "p2pmed.medical", "p2pmed.functions", "p2pmed.testing")
+PUBLIC = (
+    "p2pmed",
+    "p2pmed.consensus",
+    "p2pmed.functions",
+    "p2pmed.kinds",
+    "p2pmed.medical",
+    "p2pmed.testing",
+)
 HEAVY = ("aiohttp", "aiosqlite", "cryptography", "nacl", "sqlite3", "uvloop", "zeroconf")
 
 
@@ -49,6 +57,19 @@ def test_every_public_name_is_documented(name: str) -> None:
         if not (inspect.isclass(value) or inspect.isfunction(value)):
             continue
         assert (inspect.getdoc(value) or "").strip(), f"{name}.{public}"
+
+
+@pytest.mark.parametrize("name", PUBLIC)
+def test_help_can_be_shown_for_every_public_name(name: str) -> None:
+    """It evaluates the types of a class's fields, so none may exist for type checkers only."""
+    module = importlib.import_module(name)
+    faults = {}
+    for path in (name, *(f"{name}.{public}" for public in module.__all__)):
+        try:
+            assert pydoc.render_doc(path)
+        except NameError as error:
+            faults[path] = str(error)
+    assert faults == {}
 
 
 @pytest.mark.parametrize("name", sorted(set(PUBLIC) - {"p2pmed.functions"}))

@@ -6,15 +6,13 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from p2pmed.exports import imported
+from p2pmed.ledger.transaction import Entry
 from p2pmed.values import Redacted, Value
-
-if TYPE_CHECKING:
-    from p2pmed.ledger.transaction import Entry
-    from p2pmed.wire.codec import Wire
-    from p2pmed.world import Disk
+from p2pmed.wire.codec import Wire
+from p2pmed.world import Disk
 
 
 class Link(Value):

@@ -10,6 +10,7 @@ from types import NoneType, UnionType
 from typing import TYPE_CHECKING, Annotated, Any, Literal, TypeAlias
 
 from p2pmed.errors import Invalid, NotFound
+from p2pmed.exports import imported
 from p2pmed.functions.answers import Json, schema, written_choice
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.desk import Desk
@@ -20,6 +21,8 @@ from p2pmed.wire.saved_text import without_mark
 
 if TYPE_CHECKING:
     from p2pmed.functions.sheet_tables import Sheet
+else:  # help() needs the name. An alias is evaluated on demand: a node starts without that module.
+    type Sheet = imported("p2pmed.functions.sheet_tables").Sheet
 
 Form: TypeAlias = Literal[
     "", "json", "text", "table", "bytes", "code", "path", "new", "secret", "card", "people"

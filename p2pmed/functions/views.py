@@ -8,14 +8,12 @@ reads a view.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
+from typing import Any, Protocol, TypeAlias
 
 from p2pmed.errors import Invalid
+from p2pmed.kinds.tables import Table
+from p2pmed.ledger.transaction import Entry
 from p2pmed.values import Redacted, Value
-
-if TYPE_CHECKING:
-    from p2pmed.kinds.tables import Table
-    from p2pmed.ledger.transaction import Entry
 
 Row: TypeAlias = tuple[Any, ...]
 """From a mapping: the table's name, then a value for each column. From a query: the values."""

@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterable
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.exports import imported
 from p2pmed.ledger.state import Readable, View
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
@@ -24,6 +25,8 @@ from p2pmed.wire.hashing import labelled_digest
 
 if TYPE_CHECKING:
     from p2pmed.kinds.registry import Act
+else:  # help() needs the name. An alias is evaluated on demand: that module imports this one.
+    type Act[B] = imported("p2pmed.kinds.registry").Act[B]
 
 
 class RecordOpening(Value):

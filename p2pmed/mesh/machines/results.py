@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
 from p2pmed.errors import LocalProtocolError
+from p2pmed.functions.receipts import Receipt
 from p2pmed.values import Redacted
-
-if TYPE_CHECKING:
-    from p2pmed.functions.receipts import Receipt
 
 
 class Answer[R](Redacted, kw_only=True):
