@@ -1,9 +1,10 @@
 """An application's own transaction type: the fridge that keeps the vaccines cold.
 
-Shown: a body, a check that refuses by name, an apply that writes; the same verdict on every node.
+It has a body, a check that refuses with a named reason, and a function that writes the state.
+Every node reaches the same verdict.
 """
 
-from __future__ import annotations
+import argparse
 
 from p2pmed.kinds import Act, Rejection, Table, View, Wire, transaction
 from p2pmed.testing import local_network, run
@@ -22,14 +23,17 @@ LAST = Table("fridge.last", FridgeReading)
 
 
 def check(act: Act[FridgeReading], view: View) -> Rejection | None:
+    """Refuse a reading whose number is not the next one."""
     last = LAST.get(view, act.body.fridge.encode())
     expected = last.number + 1 if last else 1
-    return None if act.body.number == expected else Rejection.REFERENCE_MISMATCH
+    if act.body.number != expected:
+        return Rejection.REFERENCE_MISMATCH
+    return None
 
 
 @transaction("fridge.reading", FridgeReading, check, roles={"clinic", "pharmacy"})
 def read_fridge(act: Act[FridgeReading], view: View) -> None:
-    """Refused `reference_mismatch` unless the number is the next one."""
+    """Store the reading as its fridge's last one."""
     LAST.put(view, act.body, act.body.fridge.encode())
 
 
@@ -39,9 +43,12 @@ async def main() -> None:
         mu, tam = network.nodes
         for node, number in ((mu, 1), (tam, 2), (tam, 7)):
             reading = FridgeReading(fridge="mu-1", decidegrees=42, number=number)
-            place = await (await node.submit(reading)).decided(timeout=10)
+            receipt = await node.submit(reading)
+            place = await receipt.decided(timeout=10)
             print(f"reading {number}: {place.verdict.code}")
 
 
 if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.parse_args()
     run(main())

@@ -1,5 +1,9 @@
-"""A mesh without medicine works alone and deletes old commands; a county then adopts it."""
+"""A mesh without medicine works alone and deletes old commands; a county then adopts it.
 
+It makes the folders ``depot`` and ``shan`` in the current directory.
+"""
+
+import argparse
 import asyncio
 
 import p2pmed
@@ -8,13 +12,16 @@ WORDS = "six random words are best"
 
 
 class Freezer(p2pmed.Machine[str]):
+    """Which sample lies on which shelf."""
+
     @p2pmed.command
     def store(self, shelf: str, sample: str) -> None:
         self.rows[shelf] = sample
 
 
 async def main() -> None:
-    async with p2pmed.join("depot", p2pmed.invite("depot"), Freezer, loopback=True) as depot:
+    invitation = p2pmed.invite("depot")
+    async with p2pmed.join("depot", invitation, Freezer, loopback=True) as depot:
         freezer = depot.machine(Freezer)
         stored = await freezer.store.with_receipt("A1", "S-1")
         await freezer.purge()  # the row stays, and its command is deleted
@@ -22,10 +29,16 @@ async def main() -> None:
 
         p2pmed.invite("shan", role="county", place="shan", passphrase=WORDS)
         async with p2pmed.join("shan", None, Freezer, passphrase=WORDS, loopback=True) as county:
-            await county.mesh.adopt(p2pmed.invite("depot", role="county"))  # both agree
+            offer = p2pmed.invite("depot", role="county")  # the depot agrees
+            await county.mesh.adopt(offer)  # and so does the county
             await stored.receipt.anchored()
             print("with the county:", stored.receipt.level)
-            print(dict(await county.mesh.adopted["depot"].machine(Freezer).read()))
+            copy = county.mesh.adopted["depot"].machine(Freezer)
+            rows = await copy.read()
+            print(dict(rows))
 
 
-asyncio.run(main())
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.parse_args()
+    asyncio.run(main())

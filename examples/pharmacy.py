@@ -1,26 +1,29 @@
 """A pack of drugs goes from its maker to a pharmacy to a patient, and is handed out only once.
 
-Shown: commission, ship, receive and dispense; a clone of the pack that another pharmacy tries to
-dispense is refused by name; anybody can ask whether a pack is genuine.
+The pack is commissioned, shipped, received and dispensed. When another pharmacy tries to dispense
+a clone of it, that is refused. Anybody can ask whether a pack is genuine.
 """
 
-from __future__ import annotations
-
+import argparse
 import time
 
 from p2pmed import Node
 from p2pmed.medical import Commission, Pack, Receive, Ship, verify_unit
 from p2pmed.testing import local_network, run
 
-GTIN, SERIAL, LOT, EXPIRY_DAY = "09506000134352", "SN-001", "L-7", 25_000
+GTIN = "09506000134352"
+SERIAL = "SN-001"
+LOT = "L-7"
+EXPIRY_DAY = 25_000  # days since 1970
 PACK = Pack(gtin=GTIN, serial=SERIAL)
 
 
 def ask(node: Node) -> str:
-    answer = verify_unit(
-        node.final_state(), GTIN, SERIAL, LOT, EXPIRY_DAY, time_ms=int(time.time() * 1000)
-    )
-    return f"{'genuine' if answer.verified else 'do not use'}, {answer.status}"
+    """Say whether the pack may be used, and its status, as this node knows them."""
+    now_ms = int(time.time() * 1000)
+    answer = verify_unit(node.final_state(), GTIN, SERIAL, LOT, EXPIRY_DAY, time_ms=now_ms)
+    advice = "genuine" if answer.verified else "do not use"
+    return f"{advice}, {answer.status}"
 
 
 async def main() -> None:
@@ -42,9 +45,12 @@ async def main() -> None:
         print(f"dispensed: {place.verdict.code}; the pack is {ask(pharmacy)}")
 
         clone = await other.drugs.dispense(GTIN, SERIAL, patient)
-        verdict = (await clone.receipt.decided(timeout=10)).verdict
-        print(f"a clone of it elsewhere: {verdict.code}; {len(other.discrepancies())} discrepancy")
+        place = await clone.receipt.decided(timeout=10)
+        discrepancies = other.discrepancies()
+        print(f"a clone of it elsewhere: {place.verdict.code}; {len(discrepancies)} discrepancy")
 
 
 if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.parse_args()
     run(main())

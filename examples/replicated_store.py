@@ -1,16 +1,14 @@
 """A replicated key-value store over TCP and SQLite, which compacts its log and replaces a member.
 
-python replicated_store.py raft        # or: bft
-
 The members run in one process here, but share only the address book.
 """
 
+import argparse
 import asyncio
 import json
 import os
 import sqlite3
 import struct
-import sys
 import tempfile
 import time
 from contextlib import closing, suppress
@@ -25,7 +23,8 @@ from nacl.signing import SigningKey, VerifyKey
 
 from p2pmed.consensus import Member, Ready, public_key
 
-ENGINE: Literal["raft", "bft"] = "bft" if sys.argv[1:] == ["bft"] else "raft"
+Engine = Literal["raft", "bft"]
+
 COMPACT_EVERY = 100  # BFT needs all members to compact at the same indexes, to the same bytes
 FRAME = struct.Struct("!II")  # sender, length
 BYTES_MAX = 8 << 20  # of a frame
@@ -33,11 +32,16 @@ BOOK: dict[int, tuple[int, bytes]] = {}  # by address: port and public key
 
 
 def now() -> int:
+    """Return the members' clock, in milliseconds."""
     return int(time.monotonic() * 1000)
 
 
 class Store:
-    def __init__(self, folder: str, address: int, secret: bytes, founders: list[bytes]) -> None:
+    """One member of the group, with its database and its connections."""
+
+    def __init__(
+        self, engine: Engine, folder: str, address: int, secret: bytes, founders: list[bytes]
+    ) -> None:
         self.db = sqlite3.connect(Path(folder, f"{address}.db"))
         self.db.executescript(
             """PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;
@@ -48,42 +52,54 @@ class Store:
         rows = dict(self.db.execute("SELECT key, value FROM log"))
         (applied,) = self.db.execute("SELECT count FROM applied").fetchone()
         self.member = Member(
-            ENGINE, founders, secret, stored=rows, now=now(), applied=applied, index=address
+            engine, founders, secret, stored=rows, now=now(), applied=applied, index=address
         )
-        self.address, self.secret, self.applied = address, secret, applied
+        self.address = address
+        self.secret = secret
+        self.applied = applied
         self.waiting: dict[str, asyncio.Event] = {}  # calls, by the id of their command or read
         self.queues: dict[int, asyncio.Queue[bytes]] = {}
         self.tasks: set[asyncio.Task[None]] = set()
         self.timer: asyncio.TimerHandle | None = None
 
     async def start(self) -> Store:
+        """Listen, on the same port as before a restart, and begin to take part."""
         port = BOOK[self.address][0] if self.address in BOOK else 0
         self.server = await asyncio.start_server(self.accept, "127.0.0.1", port)
-        BOOK[self.address] = self.server.sockets[0].getsockname()[1], public_key(self.secret)
+        _, port = self.server.sockets[0].getsockname()
+        BOOK[self.address] = (port, public_key(self.secret))
         self.carry_out(self.member.tick(now()))
         return self
 
     async def stop(self) -> None:
+        """Close the connections and the database."""
         self.server.close()
         while self.tasks:
-            (task := self.tasks.pop()).cancel()
+            task = self.tasks.pop()
+            task.cancel()
             await asyncio.wait([task])
         if self.timer:
             self.timer.cancel()
         self.db.close()
 
     async def put(self, key: str, value: str) -> None:
-        """Callers set a timeout: it waits for a quorum, and a snapshot may bring its effect."""
-        command = msgspec.json.encode([name := os.urandom(8).hex(), key, value])
+        """Store a value, and wait until it is committed.
+
+        Set a timeout: this waits without a quorum, and also if the value arrives in a snapshot.
+        """
+        name = os.urandom(8).hex()
+        command = msgspec.json.encode([name, key, value])
         await self.wait(name, self.member.propose(command, now()))
 
     async def get(self, key: str) -> str | None:
+        """Read a value, with every write that was committed before the call."""
         name = os.urandom(8).hex()
         await self.wait(name, self.member.read(name, now()))
         row = self.db.execute("SELECT value FROM items WHERE key = ?", [key]).fetchone()
         return str(row[0]) if row else None
 
     async def wait(self, name: str, ready: Ready) -> None:
+        """Carry out a step, and wait until the command or read with this name is finished."""
         self.waiting[name] = asyncio.Event()
         try:
             self.carry_out(ready)
@@ -92,7 +108,26 @@ class Store:
             del self.waiting[name]
 
     def carry_out(self, ready: Ready) -> None:
-        member, finished = self.member, list(ready.reads)
+        """Do what the member asks for: store and apply, then send, then answer the callers."""
+        finished = self.commit(ready)
+        for receiver, message in ready.send:
+            self.enqueue(receiver, message)
+        for name in (*ready.reads, *finished):
+            if name in self.waiting:
+                self.waiting[name].set()
+        if self.timer:
+            self.timer.cancel()
+        delay_s = (self.member.deadline - now()) / 1000
+        self.timer = asyncio.get_running_loop().call_later(delay_s, self.tick)
+
+    def tick(self) -> None:
+        """Tell the member that its deadline has come."""
+        self.carry_out(self.member.tick(now()))
+
+    def commit(self, ready: Ready) -> list[str]:
+        """Write a step to the database, and return the names of the commands that it applied."""
+        finished = []
+        member = self.member
         del self.member  # if the commit fails, it is ahead of its rows, and must never run again
         with self.db:  # the log's rows and the state go into one commit, before anything is sent
             self.db.executemany("REPLACE INTO log VALUES (?, ?)", ready.store.items())
@@ -114,28 +149,27 @@ class Store:
                 self.applied = ready.index
                 self.db.execute("UPDATE applied SET count = ?", [ready.index])
         self.member = member
-        for receiver, message in ready.send:
-            if receiver not in self.queues:
-                self.queues[receiver] = asyncio.Queue(256)
-                self.tasks.add(asyncio.create_task(self.send_to(receiver)))
-            with suppress(asyncio.QueueFull):  # the member repeats what was lost
-                self.queues[receiver].put_nowait(message)
-        for name in finished:
-            if done := self.waiting.get(name):
-                done.set()
-        if self.timer:
-            self.timer.cancel()
-        self.timer = asyncio.get_running_loop().call_later(
-            (self.member.deadline - now()) / 1000, lambda: self.carry_out(self.member.tick(now()))
-        )
+        return finished
+
+    def enqueue(self, receiver: int, message: bytes) -> None:
+        """Queue a message for a peer, without waiting."""
+        if receiver not in self.queues:
+            self.queues[receiver] = asyncio.Queue(256)
+            self.tasks.add(asyncio.create_task(self.send_to(receiver)))
+        with suppress(asyncio.QueueFull):  # the member repeats what was lost
+            self.queues[receiver].put_nowait(message)
 
     def box(self, peer: int) -> Box:
-        """Only the two members can make or open its messages: that proves their sender."""
-        theirs = VerifyKey(BOOK[peer][1]).to_curve25519_public_key()
-        return Box(SigningKey(self.secret).to_curve25519_private_key(), theirs)
+        """Make the cipher that only this member and the peer share, which proves the sender."""
+        _, peer_key = BOOK[peer]
+        theirs = VerifyKey(peer_key).to_curve25519_public_key()
+        ours = SigningKey(self.secret).to_curve25519_private_key()
+        return Box(ours, theirs)
 
     async def send_to(self, peer: int) -> None:
-        while message := await self.queues[peer].get():
+        """Send a peer its queued messages, and connect again after a failure."""
+        while True:
+            message = await self.queues[peer].get()
             with suppress(OSError, KeyError):
                 _, writer = await asyncio.open_connection("127.0.0.1", BOOK[peer][0])
                 box = self.box(peer)
@@ -147,32 +181,43 @@ class Store:
                         message = await self.queues[peer].get()
 
     def accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self.tasks.add(task := asyncio.create_task(self.receive_from(reader)))
+        """Start to read from a new connection."""
+        task = asyncio.create_task(self.receive_from(reader))
+        self.tasks.add(task)
         task.add_done_callback(self.tasks.discard)
         task.add_done_callback(lambda _: writer.close())
 
     async def receive_from(self, reader: asyncio.StreamReader) -> None:
+        """Hand each authentic message of a connection to the member."""
         box = cache(self.box)
         with suppress(OSError, EOFError, CryptoError):
             while True:
-                sender, length = FRAME.unpack(await reader.readexactly(FRAME.size))
+                header = await reader.readexactly(FRAME.size)
+                sender, length = FRAME.unpack(header)
                 if sender not in BOOK or length > BYTES_MAX:
                     return
-                opened = box(sender).decrypt(await reader.readexactly(length))
+                sealed = await reader.readexactly(length)
+                opened = box(sender).decrypt(sealed)
                 if opened[:4] == sender.to_bytes(4):  # not one of ours, sent back
                     self.carry_out(self.member.receive(sender, opened[4:], now()))
 
 
-async def main(folder: str) -> None:
-    size = 3 if ENGINE == "raft" else 4
+async def main(engine: Engine, folder: str) -> None:
+    size = 3 if engine == "raft" else 4
     secrets = [os.urandom(32) for _ in range(size + 1)]
     founders = [public_key(secret) for secret in secrets[:size]]
-    stores = [await Store(folder, n, secrets[n], founders).start() for n in range(size)]
+
+    async def start(address: int) -> Store:
+        store = Store(engine, folder, address, secrets[address], founders)
+        return await store.start()
+
+    stores = [await start(address) for address in range(size)]
     await asyncio.gather(*(stores[1].put(f"bed {n % 10}", f"stay {n}") for n in range(250)))
     print("bed 9:", await stores[2].get("bed 9"))
 
-    await stores.pop(0).stop()  # lost for good
-    newcomer = await Store(folder, size, secrets[size], founders).start()
+    lost = stores.pop(0)
+    await lost.stop()  # permanently
+    newcomer = await start(size)
     members = {n: public_key(secrets[n]) for n in range(1, size + 1)}
     for store in stores:  # under BFT, one member alone cannot change the group
         store.carry_out(store.member.change(members, now()))
@@ -180,14 +225,18 @@ async def main(folder: str) -> None:
     print("members:", sorted(newcomer.member.members), "compacted:", newcomer.member.compacted)
     del BOOK[0]  # whoever finds the lost member's secret is no longer heard
 
-    await stores.pop(0).stop()  # without the newcomer there would be no quorum now
+    stopped = stores.pop(0)
+    await stopped.stop()  # without the newcomer there would be no quorum now
     await newcomer.put("bed 9", "free")
-    stores += [newcomer, await Store(folder, 1, secrets[1], founders).start()]
-    print("after a restart, bed 9:", await stores[-1].get("bed 9"))
-    for store in stores:
+    restarted = await start(stopped.address)
+    print("after a restart, bed 9:", await restarted.get("bed 9"))
+    for store in (*stores, newcomer, restarted):
         await store.stop()
 
 
 if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("engine", nargs="?", choices=("raft", "bft"), default="raft")
+    arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as directory:
-        asyncio.run(main(directory))
+        asyncio.run(main(arguments.engine, directory))

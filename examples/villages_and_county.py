@@ -1,5 +1,9 @@
-"""Two clinics of a village record a visit while the county is away; the county anchors it later."""
+"""Two clinics of a village record a visit while the county is away; the county anchors it later.
 
+It makes the folders ``county``, ``east`` and ``west`` in the current directory.
+"""
+
+import argparse
 import asyncio
 from functools import partial
 
@@ -18,12 +22,19 @@ async def main() -> None:
         await registered.replicated(1)
         pressure = Measurements(systolic=128, diastolic=82)
         visit = await west.visits.save(patient, ClinicVisit(measurements=pressure))
-        print("final in the village:", (await visit.receipt.final()).verdict.applied)
+        place = await visit.receipt.final()
+        print("final in the village:", place.verdict.applied)
+
         async with join("county") as county:
-            await (await west.consent.grant(patient, county.box_key)).anchored()
+            grant = await west.consent.grant(patient, county.box_key)
+            await grant.anchored()
             print("with the county:", visit.receipt.level)
             seen = await anext(county.patients.follow(Observation))  # typed, beside its FHIR
-            print([p.value.value for p in seen.typed.components if isinstance(p.value, Quantity)])
+            values = [component.value for component in seen.typed.components]
+            print([value.value for value in values if isinstance(value, Quantity)])
 
 
-asyncio.run(main())
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.parse_args()
+    asyncio.run(main())

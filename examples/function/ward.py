@@ -1,5 +1,6 @@
 """A function with a transaction type, operations, a view, a timeline entry, erasure and a page."""
 
+import argparse
 import json
 from collections.abc import Iterator, Sequence
 from typing import Annotated, Any
@@ -20,7 +21,6 @@ from p2pmed.functions import (
     Written,
     act,
 )
-from p2pmed.medical import Demographics, PatientName
 from p2pmed.testing import local_network, run
 
 
@@ -36,7 +36,7 @@ LAST = kinds.Table("ward.last_bed", BedTaken)
 
 @kinds.transaction("ward.bed_taken", BedTaken)
 def take_bed(taken: kinds.Act[BedTaken], view: kinds.View) -> None:
-    """Never refused."""
+    """Store the bed as its ward's last one. It is never refused."""
     LAST.put(view, taken.body, taken.body.ward.encode())
 
 
@@ -84,7 +84,8 @@ class Beds:
     ) -> Written:
         """Lay a patient in a bed."""
         DIETS[patient] = diet
-        return Written(receipt=await self._desk.submit(BedTaken(ward, bed), patient=patient))
+        receipt = await self._desk.submit(BedTaken(ward, bed), patient=patient)
+        return Written(receipt=receipt)
 
     @act(example="B")
     def last(self, ward: str) -> Bed:
@@ -104,6 +105,7 @@ class Beds:
 
 
 async def stays(desk: Desk, patient: bytes, entries: Sequence[Any]) -> list[Result]:
+    """Show each taken bed on the patient's timeline, as a FHIR Encounter."""
     found = []
     for entry in entries:
         taken = desk.body(entry)
@@ -130,13 +132,17 @@ TIMELINE = TimelineSource(kinds=frozenset({"ward.bed_taken"}), open=stays)
 
 
 def erase(erased: Erased) -> None:
+    """Delete what this application keeps about a patient whose whole record is erased."""
     if erased.wholly:
         DIETS.pop(erased.patient, None)
 
 
 def add_pages(site: Any) -> None:
+    """Add the page /beds, for those who may call ``beds.last``."""
+
     async def beds(request: Any) -> Any:
-        return site.show(request, "beds.html", last=site.node.service("beds").last("B"))
+        last = site.node.service("beds").last("B")
+        return site.show(request, "beds.html", last=last)
 
     site.add("/beds", beds, readers="beds.last")
 
@@ -158,14 +164,16 @@ BEDS = Function(
 async def main() -> None:
     async with local_network("hospital", functions=[BEDS]) as network:
         [node] = network.nodes
-        name, names = node.patients.new_pseudonym(), (PatientName(text="Wang"),)
-        who = Demographics(patient=name, names=names, birth_date="2021-05-04")
-        patient, _ = await node.patients.register(who)
-        await node.service("beds").take(patient, "B", 3, diet="no salt")
-        print(node.service("beds").last("B"))
-        print(await node.service("beds").born("2020-01-01"))
-        print(*(item.kind for item in await node.timelines.of(patient)))
+        patient, _ = await node.patients.register(family="Wang", birth_date="2021-05-04")
+        beds = node.service("beds")
+        await beds.take(patient, "B", 3, diet="no salt")
+        print(beds.last("B"))
+        print(await beds.born("2020-01-01"))
+        timeline = await node.timelines.of(patient)
+        print(*(item.kind for item in timeline))
 
 
 if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.parse_args()
     run(main())

@@ -1,4 +1,7 @@
-"""The state machine that both web examples serve."""
+"""The state machine that both web examples serve. As a program, it tries it without a node."""
+
+import argparse
+import asyncio
 
 import p2pmed
 
@@ -10,3 +13,16 @@ class Beds(p2pmed.Machine[str]):
     def take(self, bed: str, who: str) -> str:
         """Give a free bed to somebody, and return who has it."""
         return self.rows.setdefault(bed, who)
+
+
+async def main() -> None:
+    beds = Beds()
+    for who in ("Wang", "Li"):
+        holder = await beds.take("B3", who)
+        print(f"{who} asks for B3, and {holder} has it")
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.parse_args()
+    asyncio.run(main())

@@ -1,12 +1,14 @@
-"""A small clinic application: FastAPI, and a table of its own that the feed keeps.
+"""A small clinic application: FastAPI, and an SQL table that the change feed keeps current.
 
     FOLDER=... INVITATION=... P2PMED_PASSPHRASE=... uvicorn clinic:app
 
+Running this file with the same variables starts the same server.
 It uses only what docs/library/start.md teaches. Staff choose their passphrases with
 `p2pmed staff add NAME --role nurse --given off`.
 Before real patients come, serve it over TLS and encrypt the disk: the table is in the clear.
 """
 
+import argparse
 import asyncio
 import os
 import secrets
@@ -15,6 +17,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
 from typing import Annotated, Any
 
+import uvicorn
 from fastapi import Body, Depends, FastAPI, Header, HTTPException, Request
 from fastapi.responses import JSONResponse
 
@@ -45,7 +48,8 @@ async def keep_table(node: p2pmed.Node, db: sqlite3.Connection) -> None:
 def replace_patient(db: sqlite3.Connection, event: PatientChanged) -> None:
     """A patient who is erased, or no longer shared with this clinic, has no chart."""
     db.execute("DELETE FROM patient WHERE id = ?", (event.patient.hex(),))
-    if chart := event.chart:
+    chart = event.chart
+    if chart:
         visits = {record.visit for record in event.records if record.visit}
         row = event.patient.hex(), chart.name, chart.birth_date, len(visits)
         db.execute("INSERT INTO patient VALUES (?, ?, ?, ?)", row)
@@ -54,12 +58,13 @@ def replace_patient(db: sqlite3.Connection, event: PatientChanged) -> None:
 @asynccontextmanager
 async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, Any]]:
     """Run the node and the feed as long as the server."""
-    folder, words = os.environ["FOLDER"], os.environ["P2PMED_PASSPHRASE"]
+    folder = os.environ["FOLDER"]
+    passphrase = os.environ["P2PMED_PASSPHRASE"]
     with closing(sqlite3.connect(f"{folder}.sqlite")) as db:
         db.row_factory = sqlite3.Row
         db.executescript(SCHEMA)
         async with (
-            p2pmed.join(folder, os.environ["INVITATION"], passphrase=words) as node,
+            p2pmed.join(folder, os.environ["INVITATION"], passphrase=passphrase) as node,
             asyncio.TaskGroup() as tasks,
         ):
             feed = tasks.create_task(keep_table(node, db))
@@ -73,7 +78,9 @@ async def for_the_person(
     idempotency_key: Annotated[str, Header()] = "",
 ) -> AsyncIterator[Any]:
     """The node, working for whoever sent this request: her roles hold, and her name is on it."""
-    node, who = request.state.node, request.state.people.get(authorization.removeprefix("Bearer "))
+    node = request.state.node
+    token = authorization.removeprefix("Bearer ")
+    who = request.state.people.get(token)
     if who is None:
         raise HTTPException(401, "sign in first")
     async with node.request(by=who, once_key=idempotency_key):
@@ -93,7 +100,7 @@ async def refused(request: Request, error: p2pmed.P2pmedError) -> JSONResponse:
 
 @app.post("/unlock")
 async def unlock(request: Request, name: Text, passphrase: Text) -> Any:
-    """Sign a person in; colleagues stay signed in. After the laptop's sleep everybody must."""
+    """Sign a person in; colleagues stay signed in. After the laptop slept, all sign in again."""
     who = await request.state.node.sessions.sign_in(passphrase, name)
     token = secrets.token_hex()
     request.state.people[token] = who
@@ -103,7 +110,8 @@ async def unlock(request: Request, name: Text, passphrase: Text) -> Any:
 @app.get("/patients")
 async def patients(request: Request, _: Node) -> Any:
     """List the patients, from the application's own table."""
-    return [dict(row) for row in request.state.db.execute("SELECT * FROM patient ORDER BY name")]
+    rows = request.state.db.execute("SELECT * FROM patient ORDER BY name")
+    return [dict(row) for row in rows]
 
 
 @app.post("/patients")
@@ -135,3 +143,15 @@ async def read_visit(node: Node, record: str) -> Any:
 async def correct_visit(node: Node, record: str, visit: Annotated[ClinicVisit, Body()]) -> Any:
     """Correct a visit."""
     return to_json(await node.visits.amend(record, visit))
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("--port", type=int, default=8000, help="default: %(default)s")
+    arguments = parser.parse_args()
+    for variable in ("FOLDER", "INVITATION", "P2PMED_PASSPHRASE"):
+        if variable not in os.environ:
+            parser.error(f"set the environment variable {variable}")
+    uvicorn.run(app, port=arguments.port)

@@ -41,7 +41,8 @@ FRAGMENTS = {
     ]
     for page in (ROOT / "docs" / "library").glob("*.md")
 }
-BEDS = (ROOT / "examples" / "web" / "beds.py").read_text("utf-8")
+BEDS = (ROOT / "examples" / "web" / "beds.py").read_text("utf-8").partition("\n\nasync def")[0]
+"""The example up to the end of its class, so that a test can add a command."""
 QUIET = p2pmed.Config(host="127.0.0.1", port=0, discovery=False)
 
 

@@ -48,7 +48,7 @@ def test_a_lone_member_commits_reads_compacts_asks_for_its_successor_and_recover
 
 async def test_the_example_skips_unreadable_commands_and_stops_when_its_disk_fails(tmp_path):
     example = runpy.run_path(str(PAGES.parents[1] / "examples" / "replicated_store.py"))
-    given = (tmp_path, 0, bytes(32), [example["public_key"](bytes(32))])
+    given = ("raft", tmp_path, 0, bytes(32), [example["public_key"](bytes(32))])
     store = await example["Store"](*given).start()
     for command in (b"[" * 2_000, b'["a", "b", "\\ud800"]', b'["a", "b", "\xff"]', b""):
         store.carry_out(store.member.propose(command, example["now"]()))
