@@ -76,6 +76,7 @@ class Driver[EventT, EffectT]:
                     raise
                 await self._failed(error)
             finally:
+                self.is_stepping = False
                 self._stop_timer()
 
     async def _drive(self) -> None:

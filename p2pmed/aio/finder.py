@@ -89,6 +89,7 @@ class Finder:
         remember: Callable[[bytes, str], None],
         contested: Callable[[str], None],
         changed: Callable[[], None] = lambda: None,
+        task_ended: Callable[[asyncio.Task[None]], None] = lambda task: None,
     ) -> None:
         self._links = links
         self._tag = tag
@@ -99,6 +100,8 @@ class Finder:
         self._nearby = nearby or host.startswith("127.")
         self._remember = remember
         self._contested = contested
+        self._task_ended = task_ended
+        """Called when a task has ended for good, such as by a cancellation."""
         self._book = PeerBook(own_key=own_key, rng=rng, wants=wants, is_awaited=is_awaited)
         self._dialling: Driver[events.PeerBookEvent, events.PeerBookEffect] = Driver(
             self._book, clock=clock, perform=self._on_book, eased=changed
@@ -128,6 +131,8 @@ class Finder:
     async def run(self, port: int) -> AsyncIterator[None]:
         """Find, and be found at ``port``, until the block ends."""
         tasks = [asyncio.create_task(work) for work in self._work(port)]
+        for task in tasks:
+            task.add_done_callback(self._task_ended)
         try:
             yield
         finally:

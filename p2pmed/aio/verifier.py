@@ -75,8 +75,10 @@ class Verifier:
             parts, then = self._requested.popleft()
             try:
                 then(tuple(answer for part in parts for answer in part.result()))
-            except Exception as error:  # ours, whatever it is: the node stops over it
+            except BaseException as error:  # ours, whatever it is: the node stops over it
                 self._failed(error)
+                if isinstance(error, KeyboardInterrupt | SystemExit):
+                    raise
 
     def _count(self, checks: int) -> None:
         if self._pause is None:

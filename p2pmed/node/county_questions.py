@@ -199,7 +199,7 @@ class CountyQuestions:
         for thing in due:
             await self._node.inner.ask(partial(SendQuestion, thing=thing))
         if due:
-            await self._node.inner.changes.until(
+            await self._node.inner.until(
                 lambda: not any(map(self.is_awaited, due)), NEWS_WAIT_MS / 1000
             )
 
@@ -234,7 +234,7 @@ class CountyQuestions:
         return kept is not None and kept.asked.time < self._gap_news[1]
 
     async def _until(self, is_done: Callable[[], bool]) -> None:
-        await self._node.inner.changes.until(is_done, WAIT_MS / 1000)
+        await self._node.inner.until(is_done, WAIT_MS / 1000)
 
     @property
     def is_answered_here(self) -> bool:

@@ -445,7 +445,7 @@ class Meshes:
 
         if not has_passed():
             inner.shell.put(Leave(to=to or b""))
-        return await inner.changes.until(has_passed, HAND_OVER_S)
+        return await inner.until(has_passed, HAND_OVER_S)
 
     @act(ADMIN_ROLES, example="b1e2", words=words.moved, refusal=words.moved)
     async def add(self, devices: Devices, *, liars: Faulty = None) -> Moved:

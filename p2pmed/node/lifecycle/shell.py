@@ -5,9 +5,10 @@ once, in order; what depends on a flush comes out of the replica only after ``Pe
 After a run of steps the driver's own task writes the frames and then makes a quick commit, so
 neither wakes another task.
 
-Whatever opens is closed by ``run``'s ``async with``; one task group owns every task. A failing
-disk, or an error of the node itself, ends the shell: ``stopped`` says why. What a peer's message
-broke ends a life of the replica only (``node/lifecycle/restarts.py``).
+Whatever opens is closed by ``run``'s ``async with``, which owns every task. A failing disk, an
+error of the node itself, or anything else that ends one of these tasks, ends the shell: ``stopped``
+says why. What a peer's message broke ends a life of the replica only
+(``node/lifecycle/restarts.py``).
 """
 
 from __future__ import annotations
@@ -28,13 +29,14 @@ from p2pmed.aio.file_work import Filing
 from p2pmed.aio.finder import Finder
 from p2pmed.aio.inbox import Inbox
 from p2pmed.aio.links import Links
+from p2pmed.aio.task_ends import cause_of_end, error_for_callers
 from p2pmed.aio.verifier import Verifier
 from p2pmed.discovery.events import Source, Via
 from p2pmed.discovery.nearness import is_near
 from p2pmed.discovery.records import format_address, network_tag
 from p2pmed.discovery.web_addresses import read_endpoint
 from p2pmed.engine import Persist, Persisted
-from p2pmed.errors import OutOfReach, P2pmedError
+from p2pmed.errors import Closed, OutOfReach, P2pmedError
 from p2pmed.gossip.overlay import ENOUGH
 from p2pmed.limits import FRAME_BYTES_MAX
 from p2pmed.node.home.addresses import Addresses
@@ -92,6 +94,10 @@ class Shell:
         self.changes = Changes()
         """Announces each run of steps, and changes of the finder, the disk and ``stopped``."""
         self.stopped.add_done_callback(lambda _: self.changes.announce())
+        self._owner: asyncio.Task[Any] | None = None
+        """The task that entered ``run``."""
+        self._is_closing = False
+        """Whether ``run`` has begun to end its tasks."""
         self._world = world
         self._disk = disk
         self._files = files
@@ -130,6 +136,7 @@ class Shell:
             remember=self.addresses.reached,
             contested=lambda address: self._alarm("address", (), f"two machines use {address}"),
             changed=self.changes.announce,
+            task_ended=self._on_task_ended,
         )
 
     def _make_links(self) -> Links:
@@ -191,6 +198,7 @@ class Shell:
         Without ``network`` nothing is listened on, announced or dialled: for offline tools.
         Raises ``ConfigError`` if the port is taken, ``StorageError`` if the disk fails.
         """
+        self._owner = asyncio.current_task()
         async with contextlib.AsyncExitStack() as stack:
             if network:
                 stack.push_async_callback(self.links.close)
@@ -200,8 +208,8 @@ class Shell:
                 await stack.enter_async_context(self.finder.run(self.port))
             stack.push_async_callback(self._verifier.close)
             stack.push_async_callback(self._filing.close)
-            committing = asyncio.create_task(self._guard(self._committer.run()))
-            driving = asyncio.create_task(self._guard(self._driver.run()))
+            committing = self._start(self._committer.run)
+            driving = self._start(self._driver.run)
             stack.push_async_callback(_finish, [driving])
             stack.push_async_callback(self._drain, committing)
             if network:
@@ -218,19 +226,45 @@ class Shell:
 
     async def _drain(self, committing: asyncio.Task[None]) -> None:
         """Let the last flush end: what was asked for before the end is answered."""
+        self._is_closing = True
         if self.replica.flushes.deadline is not None and not self.stopped.done():
             self._committer.request(self.replica.flushes.last)  # the commit that was put off
         self._committer.stop()
         await asyncio.gather(committing, return_exceptions=True)
 
-    async def _guard(self, work: Coroutine[None, None, None]) -> None:
+    def _start(self, work: Callable[[], Coroutine[None, None, None]]) -> asyncio.Task[None]:
+        """Start a task without which the node cannot answer its callers."""
+        task = asyncio.create_task(self._guard(work))
+        task.add_done_callback(self._on_task_ended)
+        return task
+
+    async def _guard(self, work: Callable[[], Coroutine[None, None, None]]) -> None:
         await asyncio.sleep(0)  # a task that starts eagerly would step the core before its start
         try:
-            await work
-        except asyncio.CancelledError:
-            raise
-        except Exception as error:
-            self._fail(error)
+            await work()
+        except GeneratorExit:
+            raise  # the loop may be closed, and the task is being collected as garbage
+        except BaseException as error:
+            # Now: before the task's callback runs, another task could commit half a step.
+            self._on_ended_by(error)
+            if not isinstance(error, Exception):
+                raise
+
+    def _on_task_ended(self, task: asyncio.Task[None]) -> None:
+        """Also called for a task that was cancelled before it began, and so ran no handler."""
+        if (cause := cause_of_end(task)) is not None:
+            self._on_ended_by(cause)
+
+    def _on_ended_by(self, cause: BaseException) -> None:
+        is_cancelled = isinstance(cause, asyncio.CancelledError)
+        if is_cancelled and self._is_closing:
+            return
+        if is_cancelled and self._owner is not None and self._owner.cancelling():
+            # The program cancels all its tasks, as ``asyncio.run`` does at its end. That is no
+            # fault, and the disk stays usable, so that the owner can close it in order.
+            self._stop(Closed("the node is closed"))
+        else:
+            self._fail(cause)
 
     async def _begin_anew(self, error: Exception) -> None:
         """A step failed: go on with a new replica, or raise what the node has to stop over."""
@@ -253,8 +287,12 @@ class Shell:
         """The node cannot go on; whoever waits is told."""
         if not self.stopped.done():
             log.error("the node stops: %s", type(error).__name__)
+        self._disk.abandon("the node failed in the middle of a step")
+        self._stop(error_for_callers(error))
+
+    def _stop(self, error: Exception) -> None:
+        if not self.stopped.done():
             self.stopped.set_exception(error)
-            self._disk.abandon("the node failed in the middle of a step")
             self.stopped.exception()  # it is reported where it is awaited, never as unretrieved
 
     def _recall(self) -> None:

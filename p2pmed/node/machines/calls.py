@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from p2pmed.aio.task_ends import cause_of_end, error_for_callers
 from p2pmed.errors import REQUEST_ERRORS, CommandFailed, Conflict, LocalProtocolError
 from p2pmed.functions.receipts import Receipt
 from p2pmed.kinds.reasons import Rejection
@@ -131,6 +132,7 @@ class CallQueue:
         self._waiting.append(call)
         if self._sender is None:
             self._sender = asyncio.create_task(self._send_all(), context=Context())
+            self._sender.add_done_callback(self._on_sender_ended)
         elif self._is_held:
             self._changes.announce()
         return call.answer
@@ -176,12 +178,25 @@ class CallQueue:
                 try:
                     await (self._send_group(sent, calls) if is_grouped else self._send_each(sent))
                 except Exception as error:  # it belongs to these callers
+                    inner.refuse_if_stopped()  # then this error is only a consequence
                     _fail(sent, error)
-        except Exception as error:
-            _fail(self._waiting, error)
+        except GeneratorExit:
+            raise  # the loop may be closed, and the task is being collected as garbage
+        except BaseException as cause:
+            _fail([*sent, *self._waiting], error_for_callers(cause))
+            if not isinstance(cause, Exception):
+                raise
         finally:
             for call in (*sent, *self._waiting):
                 call.answer.cancel()
+            self._waiting.clear()
+            self._sender = None
+
+    def _on_sender_ended(self, sender: asyncio.Task[None]) -> None:
+        """A sender that was cancelled before it began has not run its own handlers."""
+        cause = cause_of_end(sender)
+        if cause is not None and self._sender is sender:
+            _fail(self._waiting, error_for_callers(cause))
             self._waiting.clear()
             self._sender = None
 

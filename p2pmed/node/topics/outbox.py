@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from contextvars import Context
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.task_ends import cause_of_end, error_for_callers
 from p2pmed.errors import Conflict
 from p2pmed.functions.receipts import Receipt
 from p2pmed.mesh.posts import GROUP_POSTS_MAX, MESSAGE_BYTES_MAX, POST, POSTS, Post, Posts
@@ -40,6 +41,7 @@ class Outbox:
         self._node, self._allowance = node, allowance
         self._loop = node.inner.shell.stopped.get_loop()
         self._waiting: list[_Waiting] = []
+        self._sending: list[_Waiting] = []
         self._sender: asyncio.Task[None] | None = None
 
     def put(self, topic: str, data: bytes) -> asyncio.Future[Receipt]:
@@ -48,14 +50,31 @@ class Outbox:
         self._node.inner.changes.must_be_own_loop()
         stored: asyncio.Future[Receipt] = self._loop.create_future()
         self._waiting.append(_Waiting(topic, self._node.sessions._actor, data, stored))
-        if self._sender is None or self._sender.done():
-            self._sender = asyncio.create_task(self._send_all(), context=Context())
+        if self._sender is None:
+            self._start_sender()
         return stored
+
+    def _start_sender(self) -> None:
+        self._sender = asyncio.create_task(self._send_all(), context=Context())
+        self._sender.add_done_callback(self._on_sender_ended)
+
+    def _on_sender_ended(self, sender: asyncio.Task[None]) -> None:
+        """Leave no message without a sender, whatever has ended this one."""
+        if (cause := cause_of_end(sender)) is not None:
+            for each in (*self._sending, *self._waiting):
+                if not each.stored.done():
+                    each.stored.set_exception(error_for_callers(cause))
+        self._sender = None
+        self._sending = []
+        self._waiting = [each for each in self._waiting if not each.stored.done()]
+        if self._waiting:  # published after the sender's last step, and before this callback
+            self._start_sender()
 
     async def _send_all(self) -> None:
         with self._node.sessions.unattended():  # each message names its own actor
             await self._until_known()
             while waiting := [each for each in self._waiting if not each.stored.done()]:
+                self._sending = waiting
                 self._waiting = []
                 await asyncio.gather(*map(self._send, self._groups(waiting)))
 
