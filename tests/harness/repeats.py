@@ -1,4 +1,4 @@
-"""Parameters that only repeat a test, such as further seeds, are left to ``tox -e slow``."""
+"""Parameters that only repeat a test, such as further seeds, are left to ``make test-slow``."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Whole nodes of a five-node village, by seed: nothing diverges, nothing acknowledged is lost.
 
 As many as fit in the ordinary run, ten at least, the engines in turn; four times as many with
-``tox -e slow``, and a thousand in ``tox -e simulation``.
+``make test-slow``, and a thousand in ``tox -e simulation``.
 """
 
 from __future__ import annotations
