@@ -23,8 +23,9 @@ from frozen_database import (
 from samples import DATABASES, NEWEST_RELEASED, edition_of, releases
 from thawing import assert_answers, assert_verified, store_from, thaw
 
-from p2pmed.county import months, store_backups
+from p2pmed.county import months, schema, store_backups
 from p2pmed.county.database import Database
+from p2pmed.county.feeder import Feeder
 from p2pmed.county.store_months import lost_months
 
 each_release = pytest.mark.parametrize("release", releases(DATABASES))
@@ -94,6 +95,8 @@ async def test_a_county_reads_its_old_records_and_writes_on(stored, url, store, 
     await database.run(months.must_be_whole)
     await verify_seat()
     async with running(url) as (shan, mu):
+        await database.run(Feeder(shan, database).prepare)  # the seat would only try again
+        await database.run(schema.must_have_views)
         await assert_answers(mu, stored["answers"])
         receipt = await open_records_to(shan, mu, stored["answers"])
         await assert_answers(shan, stored["answers"])
