@@ -32,12 +32,6 @@ def ward(monkeypatch):
     del sys.modules["ward"]
 
 
-async def test_the_program_runs(ward, capsys):
-    """Its state, its view and its timeline entry answer."""
-    await ward.main()
-    assert capsys.readouterr().out == "Bed(bed=3)\nCounted(people=1, closed=0)\nPatient Encounter\n"
-
-
 async def admitted(node):
     name, names = node.patients.new_pseudonym(), (PatientName(text="Wang"),)
     who = Demographics(patient=name, names=names, birth_date="2021-05-04")

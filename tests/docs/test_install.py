@@ -102,26 +102,3 @@ until_says '"peers": 1' p2pmed status --json --home clinic-b
         check=False,
     )
     assert done.returncode == 0, done.stdout + done.stderr
-
-
-def test_the_commands_of_the_readme(tmp_path: Path) -> None:
-    """Installed as it says, both servers answer. CI itself runs ``make test``."""
-    page = (ROOT / "README.md").read_text(encoding="utf-8")
-    demo, test, *install, start = re.findall(r"^\$ (.*)$", page, re.MULTILINE)
-    assert f"\n{test}\n" in (ROOT / ".ci/run").read_text(encoding="utf-8")
-    (practice,) = re.findall(r"`(p2pmed practice .*?)`", page)
-    script = "\n".join(install).replace("~", str(tmp_path))
-    subprocess.run(["sh", "-ec", script], cwd=ROOT, check=True)
-    if subprocess.run(["unshare", "-rn", "true"], check=False).returncode:
-        pytest.skip("no network namespaces here")
-    alone = ["unshare", "-rn", "sh", "-ec"]
-    environment = {"HOME": str(tmp_path), "PATH": f"{tmp_path}/p2pmed/bin:{os.environ['PATH']}"}
-    for command in (start, practice):
-        script = f"""ip link set lo up; : > said; {command} > said 2>&1 &
-        trap 'kill $!; wait' EXIT
-        until grep -q http://127 said; do kill -0 $!; sleep 1; done
-        python -c 'import sys, urllib.request as r; \
-r.build_opener(r.HTTPCookieProcessor).open(sys.argv[1])' $(grep -o 'http://127[^ ,]*' said)"""
-        subprocess.run([*alone, script], cwd=tmp_path, env=environment, check=True)
-    script = f"ip link set lo up; {demo} DEMO='--json --patients 9'"
-    subprocess.run([*alone, script], cwd=ROOT, check=True)

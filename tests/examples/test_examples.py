@@ -1,11 +1,13 @@
-"""Every example is a program that runs by itself, shows what it says, and leaves nothing."""
+"""Every example is code to copy: it runs, shows what it says, and explains its arguments."""
 
 from __future__ import annotations
 
 import ast
 import os
+import runpy
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -14,11 +16,34 @@ from tests.test_extras import WITHOUT
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 AS_MAIN = "import runpy; del sys.argv[0]; runpy.run_path(sys.argv[0], run_name='__main__')"
-LINES_MAX = 60
-LONGER = {"own_consensus.py": 80, "hospital_system.py": 190, "replicated_store.py": 200}
-PUBLIC = {"p2pmed", "p2pmed.consensus", "p2pmed.kinds", "p2pmed.medical", "p2pmed.testing"}
+DEFINITIONS = (
+    *(ast.Import, ast.ImportFrom, ast.Assign, ast.AnnAssign),
+    *(ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef),
+)
+PUBLIC = {
+    "p2pmed",
+    "p2pmed.consensus",
+    "p2pmed.functions",
+    "p2pmed.kinds",
+    "p2pmed.medical",
+    "p2pmed.testing",
+}
 
-JOINING = ("villages_and_county.py", "later_county.py")  # see test_join_programs.py
+RUN_BY = {
+    "villages_and_county.py": "docs/test_newcomer.py",
+    "join/rural_clinic.py": "docs/test_newcomer.py",
+    "web/clinic.py": "docs/test_newcomer.py",
+    "web/with_fastapi.py": "examples/test_web_examples.py",
+    "web/with_flask.py": "examples/test_web_examples.py",
+    "later_county.py": "examples/test_join_programs.py",
+    "join/clinics.py": "examples/test_join_programs.py",
+    "join/county.py": "examples/test_join_programs.py",
+    "join/machine.py": "examples/test_join_programs.py",
+    "join/near.py": "examples/test_join_programs.py",
+    "join/topic.py": "examples/test_join_programs.py",
+    "join/village.py": "examples/test_join_programs.py",
+}
+"""The examples that need other nodes or leave folders, and the tests that run them."""
 SHOWN = {
     "pharmacy.py": [
         "the pack is genuine, held",
@@ -38,6 +63,8 @@ SHOWN = {
         "members: [1, 2, 3] compacted: 200",
         "after a restart, bed 9: free",
     ],
+    "function/ward.py": ["Bed(bed=3)\nCounted(people=1, closed=0)\nPatient Encounter\n"],
+    "web/beds.py": ["Wang asks for B3, and Wang has it", "Li asks for B3, and Wang has it"],
     "add_a_laptop.py": ["the laptop's place: shan/Mu"],
     "embed_in_aiohttp.py": ["201 {", "'level': 'stored'", "the neighbour has it: "],
     "custom_transaction.py": [
@@ -48,12 +75,13 @@ SHOWN = {
 }
 """What each prints, in this order."""
 
-found = sorted(path.name for path in EXAMPLES.glob("*.py"))
+found = sorted(path.relative_to(EXAMPLES).as_posix() for path in EXAMPLES.rglob("*.py"))
 
 
-def test_every_example_is_run_here() -> None:
+def test_every_example_is_run() -> None:
     """An example that no test runs does not exist."""
-    assert found == sorted([*SHOWN, *JOINING])
+    assert found == sorted([*SHOWN, *RUN_BY])
+    assert all((EXAMPLES.parent / "tests" / test).is_file() for test in RUN_BY.values())
 
 
 @pytest.mark.parametrize("name", SHOWN)
@@ -81,16 +109,72 @@ def test_an_example_runs_and_shows_what_it_promises(name: str, tmp_path: Path) -
 
 
 @pytest.mark.parametrize("name", found)
-def test_an_example_is_short_and_uses_public_names_only(name: str) -> None:
-    """Whoever reads it learns one idea, and nothing they may not rely on."""
+def test_an_example_uses_public_names_only(name: str) -> None:
+    """Whoever copies it gets nothing that they may not rely on."""
     source = (EXAMPLES / name).read_text(encoding="utf-8")
-    assert len(source.splitlines()) <= LONGER.get(name, LINES_MAX)
     tree = ast.parse(source)
-    assert ast.get_docstring(tree)
     for node in ast.walk(tree):
         if isinstance(node, ast.ImportFrom) and (node.module or "").startswith("p2pmed"):
             assert node.module in PUBLIC
             assert not any(alias.name.startswith("_") for alias in node.names)
+
+
+@pytest.mark.parametrize("name", found)
+def test_an_example_has_a_docstring_a_main_guard_and_annotations(name: str) -> None:
+    """Outside the guard it only imports and defines."""
+    tree = ast.parse((EXAMPLES / name).read_text(encoding="utf-8"))
+    assert ast.get_docstring(tree)
+    _, *definitions, guard = tree.body
+    assert ast.unparse(guard).startswith("if __name__ == '__main__':")
+    assert [ast.unparse(node) for node in definitions if not isinstance(node, DEFINITIONS)] == []
+    for node in ast.walk(tree):
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
+            assert node.returns, node.name
+            arguments = (*node.args.args, *node.args.kwonlyargs)
+            assert {each.arg for each in arguments if not each.annotation} <= {"self"}, node.name
+
+
+@pytest.mark.parametrize("name", found)
+@pytest.mark.parametrize(("argument", "status"), [("--help", 0), ("--no-such-option", 2)])
+def test_an_example_explains_its_usage(
+    name: str,
+    argument: str,
+    status: int,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    """It does so before it starts a node or writes a file."""
+    program = EXAMPLES / name
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(program.parent)
+    monkeypatch.setattr(sys, "argv", [program.name, argument])
+    try:
+        with pytest.raises(SystemExit) as ended:
+            runpy.run_path(str(program), run_name="__main__")
+    finally:
+        sys.modules.pop("beds", None)  # the web examples import it
+    printed = capsys.readouterr()
+    assert ended.value.code == status
+    assert "usage: " in (printed.err if status else printed.out)
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_the_examples_are_formatted_and_linted_like_the_source() -> None:
+    """Their only exception is that they may print."""
+    project = tomllib.loads((EXAMPLES.parent / "pyproject.toml").read_text("utf-8"))
+    ruff = project["tool"]["ruff"]
+    ignored = ruff["lint"].pop("per-file-ignores")
+    assert {files: ignored[files] for files in ignored if "examples" in files} == {
+        "examples/**": ["T20"]
+    }
+    assert "examples" not in str(ruff)
+
+
+def test_the_readme_names_every_example() -> None:
+    """``web/beds.py`` is a part of the two that import it."""
+    readme = (EXAMPLES / "README.md").read_text("utf-8")
+    assert [name for name in found if name not in readme] == ["web/beds.py"]
 
 
 def test_the_readme_marks_the_examples_that_run_on_test_nodes() -> None:

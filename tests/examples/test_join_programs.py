@@ -1,7 +1,8 @@
 """The programs of ``examples/join``: from the built wheel, each in a network namespace.
 
 The bridge drops every datagram but those of mDNS, and ports change at each start, so the programs
-have no other way to meet. Every program is ended by ``kill -9`` and run again in its folder.
+have no other way to meet. Programs are ended by ``kill -9`` and run again in their folders.
+``tests/docs/test_newcomer.py`` runs ``rural_clinic.py``, in the village of the examples' README.
 """
 
 from __future__ import annotations
@@ -33,11 +34,15 @@ pytestmark = pytest.mark.timeout(900)
 
 
 @pytest.mark.parametrize("name", PAGES)
-def test_a_program_is_short_and_stands_on_its_page(name: str) -> None:
-    """Fifteen lines, blank ones included."""
-    source = (FOLDER / f"{name}.py").read_text(encoding="utf-8")
-    assert len(source.splitlines()) <= 15
-    assert source in (ROOT / "docs" / "library" / f"{PAGES[name]}.md").read_text(encoding="utf-8")
+def test_a_program_stands_on_its_page(name: str) -> None:
+    """All of its ``main``, word for word."""
+    page = (ROOT / "docs" / "library" / f"{PAGES[name]}.md").read_text(encoding="utf-8")
+    assert main_of(FOLDER / f"{name}.py") in page
+
+
+def main_of(program: Path) -> str:
+    source = program.read_text(encoding="utf-8")
+    return source[source.index("async def main") : source.index("\n\nif __name__")]
 
 
 @pytest.fixture(scope="module")
@@ -51,15 +56,13 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def printed_by(name: str, lines: int, wheel: Path, tmp_path: Path) -> list[str]:
+def test_a_later_county(wheel: Path, tmp_path: Path) -> None:
     """From the wheel, without extras, in an empty folder; its nodes meet by mDNS on loopback."""
-    program = ROOT / "examples" / name
-    assert len(program.read_text(encoding="utf-8").splitlines()) <= lines
-    run = f"import p2pmed, runpy; print(p2pmed.__file__); runpy.run_path({str(program)!r})"
+    code = f"{WITHOUT}import p2pmed; print(p2pmed.__file__)\n{AS_MAIN}"
     done = subprocess.run(
-        [sys.executable, "-W", "error", "-c", WITHOUT + run],
+        [sys.executable, "-W", "error", "-c", code, ROOT / "examples" / "later_county.py"],
         cwd=tmp_path,
-        env={"PYTHONPATH": str(wheel)},
+        env={"PYTHONPATH": str(wheel), "P2PMED_CHEAP_KEYSTORE": "1"},
         capture_output=True,
         text=True,
         check=False,
@@ -67,19 +70,6 @@ def printed_by(name: str, lines: int, wheel: Path, tmp_path: Path) -> list[str]:
     assert (done.returncode, done.stderr) == (0, "")
     where, *said = done.stdout.splitlines()
     assert Path(where).is_relative_to(wheel)
-    return said
-
-
-def test_the_mission_in_thirty_lines(wheel: Path, tmp_path: Path) -> None:
-    assert printed_by("villages_and_county.py", 30, wheel, tmp_path) == [
-        "final in the village: True",
-        "with the county: anchored",
-        "[128, 82]",
-    ]
-
-
-def test_a_later_county_in_under_forty_lines(wheel: Path, tmp_path: Path) -> None:
-    said = printed_by("later_county.py", 39, wheel, tmp_path)
     assert said == ["alone: final", "with the county: anchored", "{'A1': 'S-1'}"]
 
 
@@ -88,7 +78,11 @@ class Village:
 
     def __init__(self, net: Lan, folder: Path, wheel: Path) -> None:
         self.net, self.folder = net, folder
-        self.environment = {"PYTHONPATH": str(wheel), "P2PMED_PASSPHRASE": "six words or more"}
+        self.environment = {
+            "PYTHONPATH": str(wheel),
+            "P2PMED_PASSPHRASE": "six words or more",
+            "P2PMED_CHEAP_KEYSTORE": "1",
+        }
         self.running: list[asyncio.subprocess.Process] = []
 
     async def start(self, host: str, *words: Any) -> asyncio.subprocess.Process:
@@ -102,10 +96,8 @@ class Village:
         return process
 
     async def run(self, program: str, host: str, *words: str) -> asyncio.subprocess.Process:
-        """With no extra but the one that the program's page names."""
-        pages = "[sys.modules.pop(each) for each in ('jinja2', 'babel', 'markupsafe')]\n"
-        code = WITHOUT + (pages if program == "rural_clinic.py" else "") + AS_MAIN
-        return await self.start(host, "-c", code, FOLDER / program, host, *words)
+        """Start an example, without any extra."""
+        return await self.start(host, "-c", WITHOUT + AS_MAIN, FOLDER / program, host, *words)
 
     async def said(self, host: str, *words: str) -> str:
         process = await self.start(host, *words)
@@ -121,6 +113,7 @@ class Village:
                 text = await self.said(host, "-m", "p2pmed", *words, "--home", host, "--json")
                 if done(answer := json.loads(text)):
                     return answer
+                await asyncio.sleep(1)
 
 
 async def line(process: asyncio.subprocess.Process) -> str:
@@ -146,6 +139,7 @@ async def kill(*processes: asyncio.subprocess.Process) -> None:
 @pytest.fixture
 async def village(tmp_path: Path, wheel: Path) -> AsyncIterator[Village]:
     if reason := why_not():
+        assert not os.environ.get("CI"), f"CI must run the examples: {reason}"
         pytest.skip(reason)
     with lan(len(HOSTS)) as net:
         net.drop("udp dport != 5353")
@@ -158,7 +152,6 @@ async def village(tmp_path: Path, wheel: Path) -> AsyncIterator[Village]:
             await kill(*made.running)
 
 
-@slow
 async def test_who_is_near(village: Village) -> None:
     """Each sees the other come, go and come back."""
     invitation = await village.invite()
@@ -170,7 +163,6 @@ async def test_who_is_near(village: Village) -> None:
         assert await line(mu) == "PeerDown tam"
 
 
-@slow
 async def test_a_topic(village: Village) -> None:
     """A newcomer gets a killed sender's message from a third node; the sender then resumes."""
     invitation = await village.invite()
@@ -187,8 +179,7 @@ async def test_a_topic(village: Village) -> None:
     assert await lines_until(mu, "lo one", "mu two") == {"lo one", "mu two"}
 
 
-@slow
-@pytest.mark.parametrize("engine", ["raft", "bft"])
+@pytest.mark.parametrize("engine", ["raft", pytest.param("bft", marks=slow)])
 async def test_a_state_machine(village: Village, engine: str) -> None:
     """One gets the bed; a dead seat is replaced, and the rest go on without the first device."""
     program = str(village.folder / "beds.py")
@@ -212,11 +203,11 @@ async def test_a_state_machine(village: Village, engine: str) -> None:
     assert await line(await village.run(program, "new", invitation)) == said
 
 
-@slow
-async def test_two_clinics(village: Village) -> None:
+@pytest.mark.parametrize("starts", [1, pytest.param(2, marks=slow)])
+async def test_two_clinics(village: Village, starts: int) -> None:
     """The one that is named reads the visits of both, also those from before the kill."""
     invitation = await village.invite("--role", "clinic", "--place", "shan")
-    for runs in (1, 2):
+    for runs in range(1, starts + 1):
         mu = await village.run("clinics.py", "mu", invitation)
         tam = await village.run("clinics.py", "tam", invitation, (await line(mu)).split()[-1])
         await line(tam)
@@ -225,7 +216,6 @@ async def test_two_clinics(village: Village) -> None:
         await kill(mu, tam)
 
 
-@slow
 async def test_villages_and_their_county(village: Village) -> None:
     """Two clinics begin in one ledger while the county is away; it comes, anchors and reads."""
     invite = ("-m", "p2pmed", "invite", "new", "--role")
@@ -244,55 +234,7 @@ async def test_villages_and_their_county(village: Village) -> None:
         assert await line(county) == "Blood pressure: upper 128 mmHg; lower 82 mmHg"
 
 
-@slow
-async def test_a_rural_clinic(village: Village) -> None:
-    """It serves the pages on loopback, and the doctor reaches it."""
-    (village.folder / "invitation").write_text(await village.invite("--role", "clinic"))
-    clinic = await village.run("rural_clinic.py", "mu", "invitation", "0")
-    address = (await line(clinic)).split()[-1]
-    get = "import sys, urllib.request as r; print(r.build_opener(r.ProxyHandler({}))"
-    get += ".open(sys.argv[1]).read().decode())"
-    assert "<html" in await village.said("mu", "-c", get, address)
-    assert "it answers" in await village.said("mu", "-m", "p2pmed", "doctor", "--home", "mu")
-
-
-README = (ROOT / "examples" / "README.md").read_text(encoding="utf-8")
 SHELL = "import os, sys; os.execvp('sh', ['sh', '-c', sys.argv[1]])"
-
-
-def test_the_readme_names_every_example() -> None:
-    programs = (path.relative_to(FOLDER.parent) for path in FOLDER.parent.rglob("*.py"))
-    named = (f"{e.parent.name}/" if e.parent.name in ("web", "function") else e for e in programs)
-    assert [each for each in named if Path(each).as_posix() not in README] == []
-
-
-@slow
-async def test_the_readmes_village(village: Village) -> None:
-    """Its own commands, each on its machine. One that prints something is asked until it does."""
-    (village.folder / "examples").symlink_to(ROOT / "examples")
-    (export,) = re.findall(r"(?m)^\$ (export .*)$", README)
-    begin = f'export PYTHONUNBUFFERED=1 PATH="{Path(sys.executable).parent}:$PATH"\n{export}\nexec '
-    hosts, programs = dict(zip(("east", "west", "county"), HOSTS, strict=False)), {}
-
-    async def printed(machine: str, command: str) -> str:
-        process = await village.start(hosts[machine], "-c", SHELL, begin + command)
-        if command.startswith("python "):
-            programs[machine] = process
-            return "" if machine == "county" else await line(process)
-        text = (await process.communicate())[0].decode()
-        assert expected or process.returncode == 0, (command, text)
-        return text
-
-    steps = re.findall(r"(?m)^ +(\w+)\$ (.*)\n(?: +([^$`\n]+)$)?", README)
-    assert len(steps) == 13
-    for machine, command, expected in steps:
-        async with asyncio.timeout(WAIT_S):
-            while expected not in await printed(machine, command):
-                await asyncio.sleep(1)
-    assert await line(programs["county"]) == "Blood pressure: upper 138 mmHg; lower 84 mmHg"
-    peers = await village.said("mu", "-m", "p2pmed", "peers", "--home", "east", "--json")
-    peers += await village.said("tam", "-m", "p2pmed", "peers", "--home", "west", "--json")
-    assert "mDNS" in peers
 
 
 COMMANDS = {

@@ -1,18 +1,24 @@
-"""The examples for FastAPI and Flask, through those frameworks' own test clients."""
+"""The examples for FastAPI and Flask, through their test clients and as real servers."""
 
 import asyncio
 import importlib
+import json
+import os
+import shlex
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
+from urllib.request import ProxyHandler, build_opener
 
 import pytest
+from newcomer import Terminal
 
 import p2pmed
 
 ROOT = Path(__file__).parents[2]
 QUIET = p2pmed.Config(host="127.0.0.1", port=0, discovery=False)
+QUIET_SETTINGS = 'host = "127.0.0.1"\nport = 0\ndiscovery = false\n'
 
 
 @pytest.fixture
@@ -113,23 +119,51 @@ def test_the_clinic_takes_visits_and_keeps_its_table(example, tmp_path, monkeypa
 def test_flask_calls_the_node_from_its_threads(example, tmp_path):
     """One of eight gets the bed; a second node in the folder is refused."""
     program = example("with_flask")
+    app = program.create_app()
 
     def take(who):
-        return program.app.test_client().post(f"/beds/B3?who={who}").json["who"]
+        return app.test_client().post(f"/beds/B3?who={who}").json["who"]
 
-    with program.background as background, ThreadPoolExecutor(8) as threads:
+    with app.extensions["p2pmed"] as background, ThreadPoolExecutor(8) as threads:
+        beds = background.node.machine(program.Beds)
         assert len(set(threads.map(take, "abcdefgh"))) == 1
-        assert background.call(program.beds.waiting_for) == ""
+        assert background.call(beds.waiting_for) == ""
         with pytest.raises(TimeoutError):
             background.run(asyncio.Event().wait(), timeout=0.01)
         with pytest.raises(p2pmed.InUse):
             p2pmed.NodeThread(p2pmed.join(tmp_path / "a", None, program.Beds))
     with pytest.raises(p2pmed.Closed, match="closed"):
-        background.run(program.beds.read())
+        background.run(beds.read())
 
 
+@pytest.mark.linux("its terminal is bash")
 @pytest.mark.parametrize("name", ["with_fastapi", "with_flask"])
-def test_the_manual_shows_the_example(name):
-    """Word for word."""
+def test_an_example_serves_when_it_is_run_as_a_program(name, tmp_path):
+    """Without its variables it says which to set."""
+    terminal = Terminal([], tmp_path, {"PATH": os.environ["PATH"]}, tmp_path, [])
+    command = shlex.join([sys.executable, str(ROOT / "examples" / "web" / f"{name}.py")])
+    unprepared = terminal.start(command)
+    assert unprepared.wait() == 2
+    assert "set the environment variable FOLDER" in unprepared.printed
+
+    invitation = p2pmed.invite(tmp_path / "a")
+    (tmp_path / "a" / "p2pmed.toml").write_text(QUIET_SETTINGS)
+    terminal.environment |= {"FOLDER": "a", "INVITATION": invitation}
+    server = terminal.start(f"{command} --port 0")
+    try:
+        address = server.wait_for(r"http://127\.0\.0\.1:\d+(?=\D)")
+        with build_opener(ProxyHandler({})).open(f"{address}/beds/B3?who=Li", b"") as answer:
+            assert json.load(answer) == {"who": "Li"}
+        server.interrupt()
+    finally:
+        server.kill()
+
+
+@pytest.mark.parametrize(
+    ("name", "start"), [("with_fastapi", "@asynccontextmanager"), ("with_flask", "def create_app")]
+)
+def test_the_manual_shows_the_example(name, start):
+    """Word for word, without its imports and its main guard."""
     text = (ROOT / "examples" / "web" / f"{name}.py").read_text()
-    assert text in (ROOT / "docs" / "library" / "frameworks.md").read_text()
+    shown = text[text.index(start) : text.index("\n\nif __name__")]
+    assert shown in (ROOT / "docs" / "library" / "frameworks.md").read_text()
