@@ -4,7 +4,7 @@ Each is asked on both sides of its edition. The tests take no arguments: ``plant
 """
 
 from types import SimpleNamespace as Stub
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock, Mock, patch
 
 import msgspec
 import pytest
@@ -29,6 +29,7 @@ from p2pmed.mesh.posts import TOPICS
 from p2pmed.mesh.reclaims import inherits
 from p2pmed.node.machines.binding import _Caller
 from p2pmed.node.status import old_programs
+from p2pmed.replica.county_sync.copies import need_mode
 from p2pmed.replica.membership.restart import Restart
 from p2pmed.replica.ordering.rule_upgrades import RuleUpgrades
 from p2pmed.replica.ordering.stored_outlines import StoredOutline
@@ -167,3 +168,16 @@ def test_rebuilt_rules_have_the_topics_of_their_edition():
 def test_assumed_rules_are_those_of_edition_7():
     assumed = outlines.assumed(Registry([*kinds(), *TOPICS]), EmptyState())
     assert assumed.rules_hash == Registry([*registry_of(7), *TOPICS]).rules_hash
+
+
+def test_a_villages_parcel_lists_single_entries_from_edition_13():
+    def form(edition):
+        mode = Mock(_registry=Registry(kinds()))
+        mode.places.return_value = {"shan/mu"}
+        mode._chains.heads.return_value = [(b"ledger", 1)]
+        mode._village_blocks.editions.return_value = [(0, name_of(edition))]
+        mode._shared_logs.home.return_value = "shan/mu"
+        with patch.object(need_mode, "validator_keys", return_value=[b"laptop"]):
+            return need_mode.SyncByNeed.parcel_forms(mode)["shan/mu"]
+
+    assert (form(12), form(13)) == (need_mode.NEEDS_LOGS, need_mode.TAKES_LISTINGS)
