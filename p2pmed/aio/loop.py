@@ -29,7 +29,9 @@ def run[T](work: Coroutine[Any, Any, T]) -> T:
         with asyncio.Runner(loop_factory=lambda: asyncio.ProactorEventLoop(Proactor())) as runner:
             return runner.run(work)
     try:
-        import uvloop
+        from uvloop import run as run_on_uvloop
     except ImportError:
-        return asyncio.run(work)
-    return uvloop.run(work)
+        pass  # running the work here would put this error before each of its tracebacks
+    else:
+        return run_on_uvloop(work)
+    return asyncio.run(work)

@@ -130,7 +130,7 @@ async def serve(
         for name in medical_modules() if has_medicine(home) else ():
             imported(name)
     shield()
-    passphrase = passphrase or await start_passphrase(options)
+    passphrase = await start_passphrase(options, passphrase)
     opening = open_node(
         home,
         passphrase=passphrase,
@@ -212,8 +212,10 @@ async def _until_stop_signal(node: Node, *events: asyncio.Event) -> None:
 # ``app/updates/trial.py`` says how a version is tried.
 
 
-async def start_passphrase(options: RunOptions) -> str:
-    """What opens the home: typed, from a file, or waited for."""
+async def start_passphrase(options: RunOptions, known: str = "") -> str:
+    """What opens the home: ``known`` already, typed, from a file, or waited for."""
+    if known:
+        return known
     if not options.wait:
         return read_passphrase(options.home, options.passphrase_file)
     from p2pmed.app.web.passphrase_wait import wait_for_passphrase

@@ -1,4 +1,7 @@
-"""The demonstration, as a user runs it: real processes, counted from their stores."""
+"""The demonstration, as a user runs it: real processes, counted from their stores.
+
+``tests/docs/test_newcomer.py`` runs ``make demo`` itself, in every run of CI.
+"""
 
 from __future__ import annotations
 
@@ -62,6 +65,7 @@ def check(status: int, report: dict[str, Any]) -> None:
     assert report["county_height"] > 0
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(SECONDS + 10)
 def test_a_made_up_village_day_reaches_the_county_in_another_year(tmp_path: Path) -> None:
     """Through a kill, a cut and a file on a USB drive, every record is anchored."""
