@@ -232,7 +232,7 @@ def test_cancelling_all_tasks_closes_the_node_without_a_failure(
     assert not [each for each in caplog.records if each.levelno >= logging.ERROR]
 
 
-@pytest.mark.parametrize("place", ["step", "signature check"])
+@pytest.mark.parametrize("place", ["step", "sender", "signature check"])
 def test_a_keyboard_interrupt_still_ends_the_program(place: str) -> None:
     def press_control_c(*_: object) -> None:
         raise KeyboardInterrupt
@@ -241,6 +241,9 @@ def test_a_keyboard_interrupt_still_ends_the_program(place: str) -> None:
         async with network() as node:
             if place == "step":
                 node.inner.replica.step = press_control_c
+            elif place == "sender":
+                node.machine(Beds)._caller.queue._send_group = press_control_c
+                await keep_calling(node)
             else:
                 checks = [(bytes(32), bytes(64), b"")] * (IN_PLACE_MAX + 1)
                 node.inner.shell._verifier.check(checks, press_control_c)
