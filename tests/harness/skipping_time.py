@@ -22,11 +22,7 @@ from nacl import bindings
 
 from p2pmed.aio.clock import SystemEntropy
 from p2pmed.identity import sealing
-
-try:
-    from p2pmed.testing.seeded_wrap import SeededWrapper
-except ImportError:  # before 0.10.0, under which the comparison runs this too
-    from p2pmed.testing.wrapping import SeededWrapper
+from p2pmed.testing.seeded_wrap import SeededWrapper
 
 TURN_NS = 20_000
 """What one turn of the loop takes, so that a task which never rests does not stop the clock."""
