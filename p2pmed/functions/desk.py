@@ -353,6 +353,9 @@ class Desk(Protocol):
     def changes(self) -> ChangeNotifier:
         """The notifier that wakes tasks when the node's state changes, such as on unlocking."""
 
+    def refuse_if_stopped(self) -> None:
+        """Raise the error that stopped the node, or ``Closed``: for waits that a caller awaits."""
+
     def unread(self, cursor: bytes | None) -> AbstractContextManager[UnreadEntries]:
         """Open a reader of the transactions that are stored after ``cursor``, or from now on."""
 

@@ -147,6 +147,10 @@ class NodeDesk:
         """The notifier that wakes tasks waiting for a node condition, such as being unlocked."""
         return self._node.inner.changes
 
+    def refuse_if_stopped(self) -> None:
+        """Raise the error that stopped the node, or ``Closed``: for waits that a caller awaits."""
+        self._node.inner.refuse_if_stopped()
+
     def unread(self, cursor: bytes | None) -> AbstractContextManager[Unread]:
         """Open a reader of the transactions that are stored after ``cursor``, or from now on."""
         return self._node.inner.news.reading(cursor)

@@ -281,3 +281,20 @@ async def test_a_message_that_comes_as_the_sender_ends_is_sent(node: Node) -> No
             await news.publish(b"hello")
             for _ in range(turns):
                 await asyncio.sleep(0)
+
+
+async def test_the_waits_of_a_clinic_fail_too() -> None:
+    invite("shan", "county", "shan")
+    async with joined("east", invite("shan", "clinic", "shan/mu"), engine="raft") as node:
+        facility = node.service("facility")
+        calls = {
+            "applicant": facility.applicant,
+            "admitted": facility.admitted,
+            "join": lambda: facility.join("west"),
+            "changes": lambda: read_all(node.patients.changes()),
+        }
+        waiting = {name: asyncio.create_task(failure_of(call())) for name, call in calls.items()}
+        await node.patients.register(family="Wang")  # meanwhile all of them begin to wait
+        cancel_driver(node)
+        waited = {name: await task for name, task in waiting.items()}
+        assert waited == dict.fromkeys(calls, TASK_ENDED)

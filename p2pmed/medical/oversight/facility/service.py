@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+import math
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
@@ -125,7 +126,7 @@ class Facilities:
         """
         desk = self._desk
         if desk.is_invited(desk.key):  # it may have started a moment ago
-            await desk.changes.until(lambda: desk.facility(clinic) in desk.places(), MEETING_S)
+            await self._until(lambda: desk.facility(clinic) in desk.places(), MEETING_S)
         if (place := desk.facility(clinic)) not in desk.places() - {""}:
             raise NotFound(
                 say("no clinic or computer called {0} is known here", clinic),
@@ -274,19 +275,30 @@ class Facilities:
     async def admitted(self) -> None:
         """Wait until this computer is one of the clinic that it named, and has shared its keys."""
         async for _ in self._desk.changes.rounds(PAUSE_S):
+            self._desk.refuse_if_stopped()
             await self.settle()
             if self._has_colleagues and not is_waiting(self._desk, self._desk.key):
                 break
         with suppress(TimeoutError):  # the colleague with the search keys may be switched off
             async with asyncio.timeout(MEETING_S):
                 async for _ in self._desk.changes.rounds(PAUSE_S):
+                    self._desk.refuse_if_stopped()
                     if not await self._node.search._keys.are_awaited():
                         return
 
     async def applicant(self) -> Applicant:
         """Wait until a computer asks to be admitted here, and return it."""
-        await self._desk.changes.until(self._applicants)
+        await self._until(self._applicants)
         return self._applicants()[0]
+
+    async def _until(self, holds: Callable[[], object], seconds: float = math.inf) -> None:
+        """Wait for a condition on behalf of a caller, who gets the error if the node stops."""
+
+        def holds_while_running() -> object:
+            self._desk.refuse_if_stopped()
+            return holds()
+
+        await self._desk.changes.until(holds_while_running, seconds)
 
     async def settle(self) -> None:
         """Do now what the background task does: accept an admission, and share keys."""
