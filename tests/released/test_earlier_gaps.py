@@ -10,12 +10,13 @@ from tests.node.test_losses import dated, findings, running
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
+# This program runs under 0.7.0, so it keeps the module names of that release.
 RESTORE = """
 import asyncio, sys
 from pathlib import Path
 from p2pmed import open_node
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.app.backup.backup_file import back_up_stopped, restore_home
+from p2pmed.node.home.backup import back_up_stopped, restore_home
 from p2pmed.node.home.restore_gap import write_gaps
 from p2pmed.testing.homes import PASSPHRASE, local_network
 
