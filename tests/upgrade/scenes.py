@@ -256,7 +256,9 @@ async def test_guardians():
         await node.consent.grant(child.patient, other.keys.box_public, by=acting, **period)
         await node.consent.revoke(child.patient, given.id)
         revocation = body("card.revoke", card=own.card, reason="lost")
-        await (await node.submit(revocation, patient=mother.patient)).final(timeout=20)
+        receipt = await node.submit(revocation, patient=mother.patient)
+        with suppress(p2pmed.P2pmedError):  # since 0.10.0, final() raises the refusal
+            await receipt.final(timeout=20)
 
 
 @pytest.fixture
