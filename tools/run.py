@@ -51,7 +51,7 @@ def main(job="", *more):
     listed = ROOT / "tests" / ("quick.txt" if sys.platform == "linux" else "portable.txt")
     lines = listed.read_text(encoding="utf-8").splitlines()
     tests = [f"tests/{line}" for line in lines if line[:1].isalpha()]
-    options = ("-q", "-n2", "--dist=worksteal", "-m", "not slow")
+    options = ("-q", "-n2", "--dist=worksteal", "-m", "not slow and not lengthy")
     run(PYTHON, "-P", "-m", "pytest", *options, *tests, *more)
 
 

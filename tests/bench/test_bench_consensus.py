@@ -36,6 +36,7 @@ def test_the_full_suite_measures_every_size() -> None:
     assert set(SUITES["full"].meshes) == sizes
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("engine", ["bft", "raft"])
 async def test_one_node_has_limits_too(engine: str, tmp_path: Path) -> None:
     """A mesh of one is measured beside the bare work of one, and loses no leader."""

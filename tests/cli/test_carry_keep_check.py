@@ -228,6 +228,7 @@ def test_files_in_the_way(type_in: Type, homes: Path) -> None:
     assert "cannot be read" in missing.json["error"]
 
 
+@pytest.mark.lengthy
 def test_a_running_node(type_in: Type, homes: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The same commands ask the node that runs, by relative paths of the person who types."""
     monkeypatch.chdir(homes)
@@ -327,6 +328,7 @@ def test_doctor_is_content(type_in: Type, homes: Path) -> None:
     assert all(row["says"] for row in answer.json["checks"])
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(("name", "peers"), [("clinic", "warn"), ("newcomer", "ok")])
 def test_doctor_of_a_running_node(type_in: Type, homes: Path, name: str, peers: str) -> None:
     """The running node is asked; its port is its own, and only a county expects no neighbour."""
@@ -337,6 +339,7 @@ def test_doctor_of_a_running_node(type_in: Type, homes: Path, name: str, peers: 
     assert (found["node"], found["port"], found["peers"]) == ("ok", "ok", peers)
 
 
+@pytest.mark.lengthy
 def test_doctor_finds_a_program_that_was_changed(
     type_in: Type, homes: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

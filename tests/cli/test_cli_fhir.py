@@ -143,6 +143,7 @@ def test_rubbish_is_refused_by_name_and_the_rest_is_kept(home: Path, tmp_path: P
     assert {p.name for p in (tmp_path / "out").iterdir()} == {"good.json", *FAULTY}
 
 
+@pytest.mark.lengthy
 def test_what_cannot_be_begun_is_one_sentence(
     home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -181,6 +182,7 @@ def test_help_ends_in_an_example() -> None:
         assert "fhir" in _run(group, "--help")[0]
 
 
+@pytest.mark.lengthy
 def test_a_running_node_takes_files_over_its_control_socket(running: Path, tmp_path: Path) -> None:
     """The same answers, with paths relative to where the command stands, not the node."""
     inbox = tmp_path / "inbox"

@@ -6,6 +6,8 @@ import asyncio
 import os
 import sys
 
+import pytest
+
 import p2pmed
 from p2pmed.app.admin.control_client import is_served
 from p2pmed.cli.run import ready_line
@@ -22,6 +24,7 @@ def test_whoever_starts_a_node_reads_where_its_pages_are() -> None:
     assert told.endswith("locked (at start): `p2pmed unlock`")
 
 
+@pytest.mark.lengthy
 async def test_a_node_goes_on_if_nobody_reads_its_output(tmp_path):
     home, config = tmp_path / "home", p2pmed.Config(host="127.0.0.1", port=0, discovery=False)
     create_network(tmp_path / "authority", "Shan", PASSPHRASE, cheap=True)

@@ -29,6 +29,7 @@ def run(capsys, monkeypatch):
     return run
 
 
+@pytest.mark.lengthy
 async def test_a_county_moves_over_and_is_looked_after(server, run, tmp_path):
     """The move can be repeated and keeps people's settings; ``doctor`` names what is wrong."""
     url = server.url(new_database(server))

@@ -183,6 +183,7 @@ async def test_what_was_dropped_reads_as_before(county, access):
     assert rows.items() <= all_rows(seat).items()
 
 
+@pytest.mark.lengthy
 async def test_nothing_is_dropped_on_one_copy_and_a_lost_one_is_made_again(county, access):
     """An altered row of the database is neither counted as a copy, nor read."""
     seat, home = await new_seat(county, access, window_days=1)

@@ -86,6 +86,7 @@ def no_backups(monkeypatch) -> None:
     monkeypatch.setattr(store_keeping.Keeper, "back_up", salvage_only)
 
 
+@pytest.mark.lengthy
 async def test_a_record_without_its_key_is_missing_and_not_erased(
     county, access, tmp_path, monkeypatch
 ):

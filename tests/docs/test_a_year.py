@@ -215,6 +215,7 @@ def test_two_networks_by_mistake(tmp_path: Path) -> None:
     assert "Na Li" in shown
 
 
+@pytest.mark.lengthy
 def test_a_backup_each_day(tmp_path: Path) -> None:
     """Set up once for a stick; where none is plugged in, the laptop's disk is not taken for it."""
     daily = printed("operate/backup.md", "Each day")
@@ -277,6 +278,7 @@ def test_a_laptop_is_lost(tmp_path: Path) -> None:
     assert "reads what the lost one could" in shown
 
 
+@pytest.mark.lengthy
 def test_a_node_starts_with_the_machine(tmp_path: Path, on_disk: Path) -> None:
     """The unit is one that systemd takes, and what it starts runs by the passphrase it keeps."""
     if shutil.which("systemd-creds") is None:

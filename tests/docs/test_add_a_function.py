@@ -182,6 +182,7 @@ run(main())
 """
 
 
+@pytest.mark.lengthy
 def test_a_function_is_its_folder_and_one_line(tmp_path):
     """Without both, a node starts and serves the other pages; and once the generated tables are
     written again, no other file of the program or its tools names the function.

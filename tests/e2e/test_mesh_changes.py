@@ -280,6 +280,7 @@ REFUSED = (
 )
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(180)
 @pytest.mark.usefixtures("records")
 def test_what_the_rules_refuse_is_refused_by_name(

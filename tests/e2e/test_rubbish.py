@@ -163,6 +163,7 @@ def test_a_home_in_use_by_another_process_is_said(
         refused(run("mesh", "status", "--home", home), "in use")
 
 
+@pytest.mark.lengthy
 def test_a_node_starts_though_a_command_has_its_home_open(home: Path) -> None:
     """``run`` waits for the command inside; a second ``run`` is refused at once."""
     import fcntl
@@ -264,6 +265,7 @@ def test_a_folder_that_cannot_be_written_is_said(tmp_path: Path, network: Path) 
         refused(run("network", "create", folder / "authority", "--name", "x"), "read-only")
 
 
+@pytest.mark.lengthy
 def test_a_full_disk_is_said_and_loses_nothing(tmp_path: Path, network: Path) -> None:
     """Records are taken until the disk is full; then one sentence, and all taken are there."""
     folder = tmp_path / "small"

@@ -45,6 +45,7 @@ def test_answers_are_true_rights_end_and_all_becomes_final(seed):
     assert not "\n".join(faults_of(seed))
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("holds", GUARDIAN_SEEDS)
 def test_a_guardians_blocked_card_closes_the_record_at_a_visited_clinic(holds):
@@ -89,6 +90,7 @@ def test_a_place_goes_on_as_before_or_names_a_gap(episode):
     assert not found, found
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     "seed", [pytest.param(e, marks=() if e == GAP_SEED else pytest.mark.slow) for e in range(100)]

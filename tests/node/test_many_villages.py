@@ -71,6 +71,7 @@ def calls_for_one(road: Road, county: Core, hamlet: Core) -> int:
     return sum(calls)
 
 
+@pytest.mark.lengthy
 def test_a_lone_transaction_takes_no_more_calls_among_many_villages(large) -> None:
     """One walk over 260 logs or ledgers would show."""
     few, many = (calls_for_one(road, c, hamlets[0]) for road, c, hamlets in (county_of(2), large))

@@ -40,6 +40,7 @@ async def neighbours():
         yield county, mu, tam, patient
 
 
+@pytest.mark.lengthy
 def test_a_neighbours_prescription_comes_while_the_county_is_away():
     async def story(move_wall):
         async with neighbours() as (county, mu, tam, patient):
@@ -63,6 +64,7 @@ def test_a_neighbours_prescription_comes_while_the_county_is_away():
     skipping_time.run(story, 1)
 
 
+@pytest.mark.lengthy
 def test_a_neighbour_carries_a_villages_work_only_after_a_long_absence(monkeypatch):
     monkeypatch.setattr(need_mode, "CARRY_AFTER_MS", 90_000)
 

@@ -263,6 +263,7 @@ async def test_a_command_takes_the_card_first_and_warns_of_an_incomplete_record(
     assert (await ask("refer.check", order=["4548-4"]))["absent"]
 
 
+@pytest.mark.lengthy
 async def test_a_patient_who_moves_is_followed_at_her_new_clinic_and_insured(county):
     """Her later entries come too. The insurer's decision comes without its accounts log."""
     mu, tam = await county.villages("mu", "tam")

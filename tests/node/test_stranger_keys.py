@@ -6,6 +6,7 @@ import asyncio
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
 
+import pytest
 import skipping_time
 
 from p2pmed.replica.county_sync.anchors.anchor_tracker import AnchorWatch
@@ -50,6 +51,7 @@ async def changed_over(monkeypatch):
         yield SimpleNamespace(network=network, town=town, mu=mu, **patients)
 
 
+@pytest.mark.lengthy
 def test_only_a_strangers_keys_go_and_a_later_grant_brings_them_back(monkeypatch):
     async def story(move_wall):
         async with changed_over(monkeypatch) as it:
@@ -79,6 +81,7 @@ def test_only_a_strangers_keys_go_and_a_later_grant_brings_them_back(monkeypatch
     skipping_time.run(story, 1)
 
 
+@pytest.mark.lengthy
 def test_no_key_goes_before_the_county_has_confirmed_and_hold_all_brings_them_back(monkeypatch):
     async def story(move_wall):
         covers = AnchorWatch.covers

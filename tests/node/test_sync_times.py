@@ -119,6 +119,7 @@ def test_an_answer_moves_the_time_only_when_the_entries_that_it_names_are_here(m
     skipping_time.run(story, 1)
 
 
+@pytest.mark.lengthy
 def test_a_hospitals_laptop_with_a_ledger_of_its_own_is_not_taken_for_the_county():
     async def story(move_wall):
         async with village_and_county() as (network, county, mu):
@@ -137,6 +138,7 @@ def test_a_hospitals_laptop_with_a_ledger_of_its_own_is_not_taken_for_the_county
     skipping_time.run(story, 1)
 
 
+@pytest.mark.lengthy
 def test_a_colleague_gets_the_time_and_the_warning_from_the_laptop_with_the_line():
     async def story(move_wall):
         async with village_and_county() as (network, county, mu):
@@ -360,6 +362,7 @@ def test_an_idle_far_line_carries_little_and_a_recall_at_once(monkeypatch):
     skipping_time.run(story, 1)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("way_out", ["found", "follow"])
 def test_a_laptop_follows_another_place_only_when_told_and_leaves_with_all_it_did(way_out):
     async def story(move_wall):

@@ -38,11 +38,13 @@ def test_a_village_answers_as_its_twin_and_holds_no_stranger(seed):
     assert not found, found
 
 
+@pytest.mark.lengthy
 def test_a_village_knows_of_delivered_goods_what_its_twin_knows():
     found = "\n".join(faults_of(LIE, only_deliveries=True))
     assert not found, found
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("story_class", [OldLogs, ASharedDrive])
 def test_a_way_brings_what_concerns_a_village_and_no_more(story_class):
     found = "\n".join(faults_of(LIE, story_class=story_class))
@@ -59,6 +61,7 @@ def test_after_each_way_every_reading_is_the_twins_or_marked(story_class, monkey
     assert not found, found
 
 
+@pytest.mark.lengthy
 def test_a_village_finds_a_prescription_under_another_key_or_says_so():
     found = "\n".join(faults_of(0, story_class=KeysStory))
     assert not found, found

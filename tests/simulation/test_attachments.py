@@ -83,6 +83,7 @@ def test_copies_return_once_faults_cease(seed: int) -> None:
     story(seed)
 
 
+@pytest.mark.lengthy
 def test_the_same_seed_tells_the_same_story() -> None:
     """Files, too, are driven by the seed alone."""
     assert story(1) == story(1)

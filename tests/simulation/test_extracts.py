@@ -38,6 +38,7 @@ def decided(node: SimNode) -> list[tuple[str, ...]]:
     return sorted(row.body.to for _, row in SETTLEMENT_TABLE.scan(node.home.chain.state))
 
 
+@pytest.mark.lengthy
 def test_a_place_gets_its_familys_decisions_also_earlier_ones_and_of_a_revoked_insurer() -> None:
     """The village is away when the insurer is revoked; what that writes afterwards never comes."""
     story = insured()

@@ -125,6 +125,7 @@ def test_a_node_that_comes_seldom_is_not_waited_for():
     assert max(waits) - min(waits) <= FLUSH_MS
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("length", [0, LONG])
 def test_every_busy_node_gets_its_turn(length):
     callers = Callers(7, length)

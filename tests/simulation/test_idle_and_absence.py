@@ -47,6 +47,7 @@ def test_an_idle_village_writes_nothing(engine: Literal["bft", "raft"]) -> None:
     assert not simulation.oracle.violations
 
 
+@pytest.mark.lengthy
 def test_thirty_days_alone_cost_nothing_and_are_caught_up() -> None:
     """A device that is alone does not stir; what it wrote is final everywhere on its return."""
     village = _village("bft")
@@ -168,6 +169,7 @@ def _anchors(node: SimNode) -> int:
     )
 
 
+@pytest.mark.lengthy
 def test_an_idle_county_and_its_village_come_to_rest() -> None:
     """A village orders the county's anchors; that must not call for the next anchor."""
     simulation = Simulation(1)

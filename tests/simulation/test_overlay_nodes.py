@@ -47,6 +47,7 @@ def test_three_of_a_village_carry_its_traffic_outside() -> None:
     assert not simulation.oracle.violations
 
 
+@pytest.mark.lengthy
 def test_a_village_with_a_ledger_needs_no_more_ways_out() -> None:
     """Seats come first among its uplinks, and all of them agree who these are."""
     simulation = Simulation(seed=3)

@@ -190,6 +190,7 @@ def test_an_old_anchor_in_the_countys_log_holds_up_no_recall() -> None:
     assert copy_verdict(mine.home.chain.state, recall).verdict.applied
 
 
+@pytest.mark.lengthy
 def test_two_such_villages_merge_and_all_of_both_is_anchored() -> None:
     """They meet on one network; what the guest dispensed before counts by its old ledger."""
     story = formed()

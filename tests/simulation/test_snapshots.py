@@ -110,6 +110,7 @@ def test_a_state_that_was_taken_over_is_judged_by_the_last_block_executed_on_it(
     assert [violation.promise for violation in simulation.oracle.violations] == ["final is true"]
 
 
+@pytest.mark.lengthy
 def test_a_snapshot_of_the_old_ledger_is_not_put_into_its_successor() -> None:
     """Who moved on while it joined forgets what it fetched, also if the old seats come back."""
     story = Absence("bft")

@@ -6,6 +6,7 @@ was tried.
 
 from datetime import date, timedelta
 
+import pytest
 from situations import new_clinic
 
 from p2pmed.medical import ClinicVisit, Measurements, MedicationOrder
@@ -46,6 +47,7 @@ ORDERS = (
 )
 
 
+@pytest.mark.lengthy
 async def test_at_least_28_of_30_usual_orders_pass_without_a_question(tmp_path):
     asked = {}
     async with new_clinic(tmp_path) as clinic:

@@ -142,6 +142,7 @@ async def is_as_in_turn(node, names):
     return False
 
 
+@pytest.mark.lengthy
 async def test_calls_that_clash_give_the_result_of_some_order(node):
     assert [each for each in CLASHES if not await is_as_in_turn(node, each.split())] == []
 

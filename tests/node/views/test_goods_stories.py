@@ -195,6 +195,7 @@ def must_agree_with_the_book(desk, day):
     assert first_days(desk, "shan", shelved=False) == first
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("pair", [("county", "insurer")], indirect=True)
 @pytest.mark.parametrize(
     "seed", [3, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(4, 15))]

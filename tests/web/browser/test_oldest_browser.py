@@ -55,6 +55,7 @@ async def check_draft_and_lock(browser, node):
     assert await browser.run("return document.querySelector('[name=note]').value") == "Sleeps badly"
 
 
+@pytest.mark.lengthy
 @pytest.mark.usefixtures("scripts")
 async def test_a_visit_in_the_oldest_firefox(served):
     (node, url), version = served, re.search(r"Firefox (\d+)", MANUAL.read_text("utf-8"))[1]

@@ -126,6 +126,7 @@ async def test_a_tick_opens_that_category_and_no_other(guest: Any) -> None:
     }  # what is open is not said to stay closed
 
 
+@pytest.mark.lengthy
 async def test_a_wrong_pin_or_another_card_grants_nothing(guest: Any) -> None:
     other = await enrolled(guest.tam, "Li Na")
     for wrong in ({"pin": "1"}, {"pin": ""}, {"card": "x"}, {"card": other.card.text}):

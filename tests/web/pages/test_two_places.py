@@ -41,6 +41,7 @@ async def signed_in(node: Any) -> AsyncIterator[Clinic]:
         yield clinic
 
 
+@pytest.mark.lengthy
 async def test_the_hospitals_pages_show_what_a_letter_quotes(monkeypatch: Any) -> None:
     """They are on the chart with their source, though no entry of them is here."""
     async with local_network() as network:

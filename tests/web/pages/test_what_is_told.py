@@ -520,6 +520,7 @@ async def test_a_refused_upload_keeps_what_was_closed_by_hand(clinic: Any) -> No
         assert 'name="close_text" value="Bruises" checked' in await page.text()
 
 
+@pytest.mark.lengthy
 async def test_a_form_with_too_many_choices_or_parts_is_refused(clinic: Any) -> None:
     """The refusal names the bound; empty parts count too."""
     await clinic.node.patients.receive(family="Htun", age="30")

@@ -199,6 +199,7 @@ def with_every_text(kind, mark, above=()):
     return made or ({"id": "a"} if bare in table.elements and "." not in bare else {})
 
 
+@pytest.mark.lengthy
 async def test_every_text_of_every_type_is_on_the_page(case):
     """And each press of Seen takes away the items of that page, and no others."""
     marks, numbers = {}, count()

@@ -24,6 +24,7 @@ async def calls(node):
     return sorted((each.lot, each.product) for each in (await node.messages.due()).people)
 
 
+@pytest.mark.lengthy
 async def test_fills_elsewhere_reach_each_laptop_and_one_call_is_enough(county, opened_at, meet):
     clinic = Laptops("one place", opened_at, meet, None, None, None)
     one, other = await clinic.open("A"), await clinic.open("B")

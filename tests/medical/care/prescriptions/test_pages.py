@@ -140,6 +140,7 @@ async def test_what_is_typed_wrong_is_asked_about(clinic: Any) -> None:
     assert "Scan the code on the printed prescription" in page
 
 
+@pytest.mark.lengthy
 async def test_prescribe_and_fill_in_a_browser(clinic: Any, browser: Any) -> None:
     """On a phone, readable for everybody; the scanner presses Enter."""
     await _patient(clinic, allergic=False)

@@ -108,6 +108,7 @@ async def test_a_case_from_consent_to_its_end(at: Any, tmp_path: Path) -> None:
     assert NAME in (await at.mu.consultations.question(at.consult)).words
 
 
+@pytest.mark.lengthy
 async def test_every_end_of_a_consent_ends_its_cases(at: Any, monkeypatch: Any) -> None:
     """Its date, a call, the older withdrawal, erasure; neither replay nor renewal revives one."""
     teaching, cases = at.mu.teaching, []

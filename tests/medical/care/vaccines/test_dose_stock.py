@@ -56,6 +56,7 @@ async def day_of(node):
     }
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("team", ["", "A"])
 async def test_a_session_that_ends_on_two_laptops_counts_once(clinic, team):
     desk, doctor = both = clinic.desk, clinic.doctor

@@ -62,6 +62,7 @@ async def test_a_visit_is_saved_corrected_and_moved_alike_with_any_orders(clinic
     assert seen == [seen[0]] * 3
 
 
+@pytest.mark.lengthy
 async def test_refills_and_a_changed_dose_fit_the_empty_notes_size(clinic, meet, monkeypatch):
     (desk, doctor), real, days, sizes = clinic, SystemClock.wall_ms, 0, []
     monkeypatch.setattr(SystemClock, "wall_ms", lambda clock: real(clock) + days * 86_400_000)

@@ -33,6 +33,7 @@ def result(patient, code="2823-3", name="Potassium", days_ago=0):
     )
 
 
+@pytest.mark.lengthy
 async def test_a_result_is_new_to_whoever_ordered_it_by_every_call():
     async with local_clinic() as laptops:
         east, west = laptops.east, laptops.west

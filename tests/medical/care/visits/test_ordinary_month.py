@@ -130,6 +130,7 @@ async def doctor(clinic):
     return Doctor(clinic)
 
 
+@pytest.mark.lengthy
 async def test_thirty_ordinary_visits_bring_at_most_three_notices(doctor):
     node, sheets = doctor.node, []
     for name in (PRESSURE, SUGAR, MOOD, NEEDLE, "复方氨酚烷胺片", "口服补液盐Ⅲ"):

@@ -121,6 +121,7 @@ async def desk(clinic: Any, request: Any) -> Desk:
     return Desk(clinic, who.patient, await clinic.find("Mei"))
 
 
+@pytest.mark.lengthy
 async def test_a_visit_is_given_prescribed_and_billed_from_one_form(desk: Desk) -> None:
     node = desk.node
     await node.stock.receive(CEFTRIAXONE, "10", lot="C1", expiry="2090-01")

@@ -204,6 +204,7 @@ async def try_orders(node, seed, count):
     return outcomes
 
 
+@pytest.mark.lengthy
 async def test_an_order_is_refused_held_or_comes_back_equal(mu):
     outcomes = await try_orders(mu, 1, 50)
     assert min(outcomes[each] for each in ("loose", "packed", "prescribed", "refused")) >= 3

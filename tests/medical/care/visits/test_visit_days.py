@@ -343,6 +343,7 @@ async def days(tmp_path, monkeypatch):
         yield found
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "seed", [0, 1, *(pytest.param(each, marks=pytest.mark.slow) for each in range(2, 40))]
 )

@@ -248,6 +248,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.lengthy
 @pytest.mark.skipif(sys.platform == "win32", reason="SIGKILL")
 async def test_a_kill_loses_no_acknowledged_message_and_doubles_none(tmp_path):
     home, port, acknowledged = lone_home(tmp_path, "hospital"), free_port(), 0

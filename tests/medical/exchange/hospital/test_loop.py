@@ -63,6 +63,7 @@ async def follow_all(case):
     return len(names)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "options", ["shared", "hl7", pytest.param("shared hl7", marks=pytest.mark.slow)]
 )

@@ -387,6 +387,7 @@ async def test_what_0_5_0_filed_moves_with_its_patient_s_last_number(case, feed,
         assert (await feed.values(owner), await feed.values(former)) == ([7], [])
 
 
+@pytest.mark.lengthy
 @ONE_WAY
 @pytest.mark.parametrize("days", [10, pytest.param(365, marks=pytest.mark.slow)])
 async def test_a_feed_with_namesakes_and_estimated_births_is_routed_rightly(case, feed, days):

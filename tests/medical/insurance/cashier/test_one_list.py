@@ -198,6 +198,7 @@ def text_of(page: str) -> str:
     return " ".join(html.unescape(re.sub(r"(?s)<svg.*?</svg>|<[^>]*>", " ", page)).split())
 
 
+@pytest.mark.lengthy
 async def test_sheet_claim_and_cashier_agree(opened: Any, meet: Any) -> None:
     village = await Village.of(opened, meet, PRODUCT)
     node, jar = village.clinic, aiohttp.CookieJar(unsafe=True)

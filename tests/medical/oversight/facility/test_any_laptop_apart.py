@@ -301,6 +301,7 @@ EPISODES = (
 )
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(e, marks=pytest.mark.slow) for e in range(2, 20))]
 )

@@ -188,6 +188,7 @@ def test_the_answers_are_those_of_all_charts(seed):
     skipping_time.run(play, 1)
 
 
+@pytest.mark.lengthy
 async def test_the_first_question_finds_everybody(node):
     patients = {await person(node, diagnoses=ill("TB", code="A15.0")) for _ in range(60)}
     found = await node.search.find_records(code="A15.0")

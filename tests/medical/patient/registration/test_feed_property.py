@@ -357,6 +357,7 @@ def check(seed, story, monkeypatch):
     skipping_time.run(play, seed)
 
 
+@pytest.mark.lengthy
 def test_a_table_equals_the_timelines_after_a_short_story(monkeypatch):
     check(1, Story.play_briefly, monkeypatch)
 

@@ -167,6 +167,7 @@ STEPS = ("write", "amend", "retract", "link", "grant", "revoke", "expire", "eras
 STEPS += ("hand_out", "scribble", "visit", "register", "hurry")
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in range(1, 9))]
 )

@@ -4,6 +4,8 @@ import asyncio
 import json
 from datetime import date, datetime, timedelta
 
+import pytest
+
 from p2pmed.cli import practice
 from p2pmed.cli.demo.history import FILE
 from p2pmed.cli.demo.village import village_in
@@ -60,6 +62,7 @@ async def write_history(node, home):
     assert chart.medicines.items
 
 
+@pytest.mark.lengthy
 async def test_at_most_one_ordinary_visit_in_ten_meets_a_question(tmp_path):
     """As on a page: each of its own people, and twenty who are new."""
     home, asked = tmp_path / "practice-clinic", []

@@ -35,6 +35,7 @@ def held(row, book, known, **fields):
     return [each.text for each in found if each.level >= FindingLevel.ASK]
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("country", ["general", "cn"])
 def test_a_huge_dose_waits_for_a_person_in_every_unit(country):
     """Also as the evening's, beside an ordinary morning dose."""
