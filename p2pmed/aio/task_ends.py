@@ -14,11 +14,7 @@ def error_for_callers(cause: BaseException) -> Exception:
     """
     if isinstance(cause, Exception):
         return cause
-    return Failed(
-        f"a task of the node was ended by {type(cause).__name__}",
-        hint="close the node, and open it again",
-        code="task-ended",
-    )
+    return Failed("the node failed to answer", code="task-ended")
 
 
 def cause_of_end(task: asyncio.Task[None]) -> BaseException | None:
