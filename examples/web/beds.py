@@ -17,9 +17,9 @@ class Beds(p2pmed.Machine[str]):
 
 async def main() -> None:
     beds = Beds()
-    for who in ("Wang", "Li"):
-        holder = await beds.take("B3", who)
-        print(f"{who} asks for B3, and {holder} has it")
+    for patient in ("Wang", "Li"):
+        holder = await beds.take("B3", patient)
+        print(f"{patient} asks for B3, and {holder} has it")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The error for callers that wait on a task which has ended without answering them."""
+"""Turn the unexpected end of a node's task into an error for the callers that wait on it."""
 
 from __future__ import annotations
 
@@ -8,9 +8,10 @@ from p2pmed.errors import Failed
 
 
 def error_for_callers(cause: BaseException) -> Exception:
-    """``cause`` if it is an ordinary exception, or else ``Failed`` with the code ``task-ended``.
+    """Return the error that waiting callers get when ``cause`` has ended their task.
 
-    A caller that got a cancellation or a ``SystemExit`` would take it for its own.
+    An ordinary exception is passed on. Anything else becomes ``Failed``, because a caller that got
+    a cancellation or a ``SystemExit`` would take it for its own.
     """
     if isinstance(cause, Exception):
         return cause
@@ -18,5 +19,5 @@ def error_for_callers(cause: BaseException) -> Exception:
 
 
 def cause_of_end(task: asyncio.Task[None]) -> BaseException | None:
-    """What ended a finished task; ``None`` if it returned."""
+    """Return the exception that ended a finished task, or ``None`` if it returned normally."""
     return asyncio.CancelledError() if task.cancelled() else task.exception()

@@ -47,7 +47,7 @@ QUIET_MS: Final = 10_000
 
 
 class PracticeSetup(NamedTuple):
-    """What a new practice home is made from."""
+    """The settings for creating a practice site's data directory."""
 
     site: str = "clinic"
     people: int = PEOPLE

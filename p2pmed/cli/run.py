@@ -213,7 +213,7 @@ async def _until_stop_signal(node: Node, *events: asyncio.Event) -> None:
 
 
 async def start_passphrase(options: RunOptions, known: str = "") -> str:
-    """What opens the home: ``known`` already, typed, from a file, or waited for."""
+    """Return the node's passphrase: ``known`` if it is given, or else as the options say."""
     if known:
         return known
     if not options.wait:
@@ -226,7 +226,7 @@ async def start_passphrase(options: RunOptions, known: str = "") -> str:
 
 
 class TrialResult(NamedTuple):
-    """What came of running the node by another version of the program."""
+    """The outcome of trying an updated version of p2pmed on this node."""
 
     status: int | None = None
     """The exit status of that version, or ``None`` if this program has to run the node."""
@@ -238,7 +238,7 @@ class TrialResult(NamedTuple):
 
 
 def run_other_program(options: RunOptions) -> TrialResult:
-    """Run the node by the version that its home is to be tried with, if there is one."""
+    """If an update is on trial in the data directory, run the node with that version."""
     home = options.home
     if not (home / "update").exists():  # nothing need be loaded to know that
         return TrialResult()

@@ -354,7 +354,7 @@ class Desk(Protocol):
         """The notifier that wakes tasks when the node's state changes, such as on unlocking."""
 
     def refuse_if_stopped(self) -> None:
-        """Raise the error that stopped the node, or ``Closed``: for waits that a caller awaits."""
+        """Raise the node's failure if it has failed, or ``Closed`` if it is closed."""
 
     def unread(self, cursor: bytes | None) -> AbstractContextManager[UnreadEntries]:
         """Open a reader of the transactions that are stored after ``cursor``, or from now on."""

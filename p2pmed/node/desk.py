@@ -148,7 +148,7 @@ class NodeDesk:
         return self._node.inner.changes
 
     def refuse_if_stopped(self) -> None:
-        """Raise the error that stopped the node, or ``Closed``: for waits that a caller awaits."""
+        """Raise the node's failure if it has failed, or ``Closed`` if it is closed."""
         self._node.inner.refuse_if_stopped()
 
     def unread(self, cursor: bytes | None) -> AbstractContextManager[Unread]:

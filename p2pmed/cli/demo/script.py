@@ -487,7 +487,7 @@ async def until(
     *,
     seconds: float = PATIENCE_S,
 ) -> None:
-    """Look every quarter of a second until it is so, or a node has died.
+    """Poll the nodes until ``done`` is true, the time is up, or a node has died.
 
     Raises ``ConfigError`` with ``failure``.
     """
