@@ -14,7 +14,7 @@ import copy
 import inspect
 import traceback
 from collections.abc import (
-    AsyncIterator,
+    AsyncGenerator,
     Callable,
     Coroutine,
     Iterable,
@@ -182,10 +182,10 @@ class Caller(Protocol):
         self, name: str, args: Sequence[Any], kwargs: Mapping[str, Any], key: bytes
     ) -> Answer[Any]: ...
     async def read(self, span: Span, *, local: bool) -> Rows[Any]: ...
-    def overturned(self) -> AsyncIterator[Overturned]: ...
+    def overturned(self) -> AsyncGenerator[Overturned]: ...
     async def purge(self) -> None: ...
     def places(self) -> list[str]: ...
-    def watch(self, prefix: str, after: int | None) -> AsyncIterator[Change[Any]]: ...
+    def watch(self, prefix: str, after: int | None) -> AsyncGenerator[Change[Any]]: ...
     def lease(self, name: str, seconds: float) -> AbstractAsyncContextManager[Lease]: ...
     def waiting_for(self) -> str: ...
 
@@ -314,7 +314,7 @@ class Machine[V]:
         """
         await self._calling().purge()
 
-    def overturned(self) -> AsyncIterator[Overturned]:
+    def overturned(self) -> AsyncGenerator[Overturned]:
         """Iterate over state machine calls that conflicted when re-executed, as after a merge.
 
         These are the calls whose answer changed, and those whose rows the node cannot settle.
@@ -327,7 +327,7 @@ class Machine[V]:
         """At a county: the villages whose rows ``node.machine(cls, place=...)`` reads."""
         return self._calling().places()
 
-    def watch(self, prefix: str = "", *, after: int | None = None) -> AsyncIterator[Change[V]]:
+    def watch(self, prefix: str = "", *, after: int | None = None) -> AsyncGenerator[Change[V]]:
         """Iterate over the changes of rows in their order, until the node closes.
 
         It begins above the revision ``after``, or else now. Raises ``Compacted`` if those changes

@@ -11,6 +11,7 @@ from collections.abc import AsyncGenerator, Iterable
 from typing import TYPE_CHECKING, Protocol
 
 from p2pmed.aio.loop_yield import yield_to_loop
+from p2pmed.aio.streams import resumable
 from p2pmed.aio.write_locks import without_write_lock
 from p2pmed.functions.program_arguments import id_in_hex
 from p2pmed.functions.receipts import FinalPlace
@@ -260,7 +261,8 @@ class Reading(Protocol):
         told only that it missed some. Raises what stopped the node.
         """
         with self.inner.news.reading(None) as now:  # the generator only begins at its first step
-            return self.inner.news.events(kinds, now.cursor() if cursor is None else cursor)
+            events = self.inner.news.events(kinds, now.cursor() if cursor is None else cursor)
+        return resumable(events)
 
     @property
     def alarms(self) -> deque[node_events.Alarm]:

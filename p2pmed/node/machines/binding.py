@@ -6,12 +6,13 @@ import asyncio
 import logging
 import secrets
 import traceback
-from collections.abc import AsyncIterator, Awaitable, Coroutine, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
+from p2pmed.aio.streams import resumable
 from p2pmed.errors import (
     REQUEST_ERRORS,
     ConfigError,
@@ -217,7 +218,10 @@ class _Caller:
             return [self._followed] if home and home.chain.height else []
         return villages.places(self._node.final_state(), self.queue.rules.prefix)
 
-    async def overturned(self) -> AsyncIterator[Overturned]:
+    def overturned(self) -> AsyncGenerator[Overturned]:
+        return resumable(self._overturned())
+
+    async def _overturned(self) -> AsyncGenerator[Overturned]:
         node, calls = self._node, OverturnedCalls(self._node, self.queue.rules, self.queue.settler)
         async for _ in node.inner.changes.rounds(WATCH_S):
             if node.inner.shell.stopped.cancelled():
@@ -267,13 +271,13 @@ class _Caller:
         node.inner.refuse_if_halted()
         await self.queue.order(kind.body(0, b"[]"), 2)
 
-    def watch(self, prefix: str, after: int | None) -> AsyncIterator[Change[Any]]:
+    def watch(self, prefix: str, after: int | None) -> AsyncGenerator[Change[Any]]:
         self.queue.fit.require()
         if after is None and not self._node.inner.core.is_placing:
             after = History(self._node.final_state(), self._rules.prefix).revision
-        return self._changes(prefix.encode(), after)
+        return resumable(self._changes(prefix.encode(), after))
 
-    async def _changes(self, prefix: bytes, revision: int | None) -> AsyncIterator[Change[Any]]:
+    async def _changes(self, prefix: bytes, revision: int | None) -> AsyncGenerator[Change[Any]]:
         node, rules = self._node, self._rules
         while not node.inner.shell.stopped.cancelled():
             state, received = await self._state(), node.heard

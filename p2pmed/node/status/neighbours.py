@@ -15,6 +15,7 @@ from collections import Counter, deque
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from p2pmed.aio.streams import resumable
 from p2pmed.engine import Instant
 from p2pmed.identity.credentials import sort_roles
 from p2pmed.kinds.registry import Member
@@ -198,12 +199,15 @@ class Neighbours:
         now = self._node.inner.world.clock.now()
         return [(alarm, now - at) for alarm, at in self._last.items() if now - at < within_ms]
 
-    async def events(self) -> AsyncGenerator[NeighbourEvent]:
+    def events(self) -> AsyncGenerator[NeighbourEvent]:
         """Peers that come, go, fall behind and catch up, and alarms; ends with the node.
 
         It begins with a ``PeerUp`` for everybody who is connected. A peer that was gone and back
         between two iterations yields both events. Raises what stopped the node.
         """
+        return resumable(self._events())
+
+    async def _events(self) -> AsyncGenerator[NeighbourEvent]:
         self._node.inner.changes.must_be_own_loop()
         reported: dict[bytes, _PeerNotice] = {}
         alarms: deque[Alarm] = deque(maxlen=ALARMS_WAITING_MAX)

@@ -7,12 +7,13 @@ encrypted. Its id lists the parts' hashes and sizes, so whoever has the id can f
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncIterable, AsyncIterator, Callable
+from collections.abc import AsyncGenerator, AsyncIterable, Callable
 from contextlib import aclosing
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.streams import resumable
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Invalid, NotFound, Unavailable
 from p2pmed.ledger.drafts import Draft
@@ -25,8 +26,6 @@ from p2pmed.wire.chunks import CHUNK_BYTES, FILE_BYTES_MAX, chunk_count
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-
     from p2pmed.node.ports import OperatorPort
 
 PART_BYTES: Final = FILE_BYTES_MAX
@@ -91,12 +90,15 @@ class Files:
     async def _send_request(self, make: Callable[[int], events.AttachmentEvent]) -> None:
         await self._node.inner.ask(lambda request: AboutFiles(make(request)))
 
-    async def stream(self, file: str) -> AsyncIterator[bytes]:
+    def stream(self, file: str) -> AsyncGenerator[bytes]:
         """Iterate over a file's bytes, which are fetched first if they are not here.
 
         Raises ``Invalid`` for a text that is no id, and ``NotFound`` or ``Unavailable`` if nobody
         in reach has the file.
         """
+        return resumable(self._read_blocks(file), keeps_turn=True)
+
+    async def _read_blocks(self, file: str) -> AsyncGenerator[bytes]:
         for name, size in _parts(file):
             await self._send_request(partial(events.Fetch, file=name, size=size))
             if not await in_thread(self._shelf.check, name, size, 0, chunk_count(size)):
@@ -113,7 +115,7 @@ class Files:
 
     async def get(self, file: str) -> bytes:
         """All of a file in memory; otherwise like ``stream``."""
-        return b"".join([block async for block in self.stream(file)])
+        return b"".join([block async for block in self._read_blocks(file)])
 
     async def delete(self, file: str) -> None:
         """Take back this device's ``put``; nodes delete a file once all who put it have done so.

@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Iterator
 from typing import TYPE_CHECKING, Any, Final, cast
 
+from p2pmed.aio.streams import resumable
 from p2pmed.errors import ConfigError
 from p2pmed.functions.receipts import Receipt
 from p2pmed.kinds.reasons import Rejection
@@ -114,7 +115,7 @@ class Topic[T]:
         """
         if not reader:
             with self._node.inner.news.reading(None) as unread:
-                return self._messages(unread.cursor(), b"")
+                return resumable(self._messages(unread.cursor(), b""))
         name, disk = (
             labelled_digest("topic reader", cbor.encode([self.name, reader])),
             self._node.desk.disk,
@@ -122,7 +123,7 @@ class Topic[T]:
         cursor, old = (
             disk.get(Space.LOCAL, each + name) or BEGINNING for each in (CURSOR, CURSOR_1)
         )
-        return self._messages(cursor, CURSOR + name, old)
+        return resumable(self._messages(cursor, CURSOR + name, old))
 
     async def _messages(
         self, cursor: bytes, row: bytes, old: bytes = BEGINNING

@@ -11,13 +11,21 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncIterable, AsyncIterator, Callable, Iterable, Sequence
+from collections.abc import (
+    AsyncGenerator,
+    AsyncIterable,
+    AsyncIterator,
+    Callable,
+    Iterable,
+    Sequence,
+)
 from contextlib import asynccontextmanager
 from datetime import datetime
 from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, Final, Literal, TypeAlias
 
+from p2pmed.aio.streams import resumable
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import (
     REQUEST_ERRORS,
@@ -722,13 +730,18 @@ class Attachments:
 
     async def read(self, patient: Patient, attachment: bytes | str) -> bytes:
         """All of an attachment in memory; otherwise like ``stream``."""
-        return b"".join([block async for block in self.stream(patient, attachment)])
+        return b"".join([block async for block in self._read_blocks(patient, attachment)])
 
-    async def stream(self, patient: bytes | str, attachment: bytes | str) -> AsyncIterator[bytes]:
+    def stream(self, patient: bytes | str, attachment: bytes | str) -> AsyncGenerator[bytes]:
         """Iterate over an attachment's bytes, which are fetched if they are not here.
 
         ``attachment`` is the id that ``overview`` gives. Nothing reaches the disk in the clear.
         """
+        return resumable(self._read_blocks(patient, attachment), keeps_turn=True)
+
+    async def _read_blocks(
+        self, patient: bytes | str, attachment: bytes | str
+    ) -> AsyncGenerator[bytes]:
         async with self.open(await self._link_to_read(patient, attachment)) as reader:
             async for block in reader:
                 yield block

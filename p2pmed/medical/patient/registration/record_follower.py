@@ -18,7 +18,7 @@ from p2pmed.medical.patient.registration.feed.batches import Batches
 from p2pmed.medical.patient.registration.feed.owners import Owners, patients_after, undone_by
 from p2pmed.medical.patient.registration.feed.statuses import RecordStatusCache
 from p2pmed.medical.patient.registration.feed.stream import (
-    Stream,
+    RecordStream,
     decode_cursor,
     own_keys,
     resource_type,
@@ -98,7 +98,7 @@ class _Work(NamedTuple):
     """If they are earlier records: what was open without it."""
 
 
-class Follower(Stream[Followed[T]]):
+class Follower(RecordStream[Followed[T]]):
     """One reader. Raises ``Invalid`` or ``NotFound`` for a wrong type or cursor."""
 
     def __init__(

@@ -40,7 +40,7 @@ from p2pmed.medical.patient.registration.feed.events import (
 )
 from p2pmed.medical.patient.registration.feed.owners import patients_after
 from p2pmed.medical.patient.registration.feed.stream import (
-    Stream,
+    RecordStream,
     decode_cursor,
     own_keys,
     own_places,
@@ -104,7 +104,7 @@ class _Cause(NamedTuple):
 _NOTHING: Final = _Cause("", b"")
 
 
-class ChangeFeed(Stream[FeedEvent]):
+class ChangeFeed(RecordStream[FeedEvent]):
     """One reader. Raises ``Invalid`` for a wrong type or cursor."""
 
     def __init__(

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from abc import abstractmethod
-from collections.abc import AsyncGenerator, Iterable
+from collections.abc import Iterable
 from contextlib import ExitStack, suppress
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Final, TypeVar
 
+from p2pmed.aio.streams import Stream
 from p2pmed.errors import Closed, DecodeError, Invalid, Locked
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.record.facilities import shared_wrap_entries
@@ -35,8 +36,8 @@ _FOR_ALL_STAFF: Final = ("Claim", "Coverage", "Patient")
 _OTHERS: Final = "follow MedicationDispense for dispensings; node.events has the ledger's own types"
 
 
-class Stream(AsyncGenerator[T]):
-    """An asynchronous generator that goes on after a cancelled or failed ``anext``.
+class RecordStream(Stream[T]):
+    """A stream that decrypts only while it is read, and also goes on after a failed ``anext``.
 
     So ``_next`` keeps its progress in attributes, and drops a piece of work only once it is done.
     """
@@ -44,7 +45,6 @@ class Stream(AsyncGenerator[T]):
     def __init__(self, node: RegistrationContext, types: Iterable[str]) -> None:
         self._node, self._types = node, sorted(types)
         self._stack = ExitStack()
-        self._is_closed = self._is_running = False
 
     @abstractmethod
     async def _next(self) -> T | None:
@@ -63,30 +63,20 @@ class Stream(AsyncGenerator[T]):
             return await self._next()
         return None
 
-    async def asend(self, value: None) -> T:
-        """Wait for the next event."""
+    async def _wait_for_item(self) -> T:
         self._node.desk.changes.must_be_own_loop()
-        if self._is_running:
-            raise RuntimeError("another task is reading this feed")
-        self._is_running = True
-        try:
-            while not (self._is_closed or self._node.desk.is_stopped):
-                change_event = self._node.heard  # taken first: what happens meanwhile is not lost
-                if (event := await self._next_if_open()) is not None:
-                    return event
-                look_s = LOOK_S if self._node.sessions.unlocked else LOCKED_LOOK_S
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(look_s):
-                        await self._node.news(change_event)
-        finally:
-            self._is_running = False
+        while not (self._is_closed or self._node.desk.is_stopped):
+            change_event = self._node.heard  # taken first: what happens meanwhile is not lost
+            if (event := await self._next_if_open()) is not None:
+                return event
+            look_s = LOOK_S if self._node.sessions.unlocked else LOCKED_LOOK_S
+            with suppress(TimeoutError):
+                async with asyncio.timeout(look_s):
+                    await self._node.news(change_event)
         raise StopAsyncIteration
 
-    async def athrow(self, typ: Any, val: Any = None, tb: Any = None) -> T:
-        """End the feed, and raise the error; ``aclose`` calls this."""
-        self._is_closed = True
+    async def _release(self) -> None:
         self._stack.close()
-        raise val or typ
 
 
 def resource_type(wanted: object) -> str:
