@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Iterator, Sequence
 from decimal import Decimal
 from functools import partial
@@ -10,6 +11,7 @@ from typing import Final
 
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.medical.catalogue.diagnoses import Certainty, Diagnosis, typed_diagnosis
+from p2pmed.medical.catalogue.lab_lines import read_lab_line
 from p2pmed.medical.catalogue.lookup import ConceptCatalogue
 from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.catalogue.proposals import proposed_problems, proposed_test
@@ -18,7 +20,6 @@ from p2pmed.medical.catalogue.results import (
     GivenNumber,
     LabResult,
     lab_result_of,
-    parse_lab_result,
     unit_of,
 )
 from p2pmed.medical.catalogue.rows import PROBLEM_KINDS, ConceptRow
@@ -29,6 +30,7 @@ from p2pmed.values import Redacted, replace
 OFFERED: Final = 6
 SUBSTANCES: Final = ("allergy", "medicine")
 """The kinds of words that are coded as substances."""
+_BOUNDS: Final = str.maketrans({"≤": "<=", "≥": ">="})
 _CHOICE: Final = re.compile(rf" \((?:#[a-z0-9._-]+|[#\w.-]+, (?:{'|'.join(Certainty)}))\)")
 
 
@@ -61,7 +63,7 @@ def without_choice(text: str) -> str:
 
 def typed(catalogue: ConceptCatalogue, kind: str, text: str) -> Diagnosis | LabResult:
     """What the text of a ``test``, a ``reason`` or a ``diagnosis`` means."""
-    return parse_lab_result(catalogue, text) if kind == "test" else typed_diagnosis(catalogue, text)
+    return read_lab_line(catalogue, text) if kind == "test" else typed_diagnosis(catalogue, text)
 
 
 def meaning_of(
@@ -152,7 +154,8 @@ def _amounts(row: ConceptRow, test: LabResult) -> list[GivenNumber]:
     """A result's number in each unit of a row. Three decimals in words may also be thousands."""
     units = [unit_of(row), *(each.partition("=")[0] for each in row.units if "=" in each)]
     numbers = [test.given] if test.given else []
-    if not numbers and (said := re.search(r"([<>]?)(\d+)(?:[.,](\d+))?", test.said[:80])):
+    text = unicodedata.normalize("NFKC", test.said[:80]).translate(_BOUNDS)
+    if not numbers and (said := re.search(r"(?:([<>]=?) ?)?(\d+)(?:[.,](\d+))?", text)):
         sign, whole, part = said.groups("")
         digits = [whole + part] * (len(part) == 3) + [f"{whole}.{part}"]
         numbers = [GivenNumber(Decimal(each), "", sign) for each in digits]
@@ -176,11 +179,10 @@ def chosen(
 
     Raises ``Invalid`` or ``NotFound``.
     """
-    own, meant = typed(catalogue, kind, text), [picked(catalogue, kind, each) for each in picks]
+    own = typed(catalogue, kind, text)
     if isinstance(own, LabResult):
-        if len(meant) > 1:
-            raise Invalid(say("a test counts as one row"))
-        return [_test(own, each) for each in meant if isinstance(each, LabResult)] or [text]
+        return [": ".join(filter(None, chosen_test(catalogue, own, picks))) if picks else text]
+    meant = [picked(catalogue, kind, each) for each in picks]
     if not meant:
         is_same = certainty in ("", own.certainty)
         return [text if is_same else replace(own, certainty=Certainty(certainty)).choice]
@@ -196,18 +198,13 @@ def chosen(
 
 
 def chosen_test(
-    catalogue: ConceptCatalogue, name: str, said: str, picks: Sequence[str]
+    catalogue: ConceptCatalogue, test: LabResult, picks: Sequence[str]
 ) -> tuple[str, str]:
-    """Look up a test whose name and result were typed in separate fields."""
+    """Return the name and the result of a test that was read already, with the pick applied."""
     meant = [picked(catalogue, "test", each) for each in picks]
-    if len(meant) > 1:
+    if len(meant) != 1 or not isinstance(meant[0], LabResult):
         raise Invalid(say("a test counts as one row"))
-    own = lab_result_of(catalogue, name, said)
-    return next((_parts(own, each) for each in meant if isinstance(each, LabResult)), (name, said))
-
-
-def _test(own: LabResult, meant: LabResult) -> str:
-    return ": ".join(filter(None, _parts(own, meant)))
+    return _parts(test, meant[0])
 
 
 def _parts(own: LabResult, meant: LabResult) -> tuple[str, str]:

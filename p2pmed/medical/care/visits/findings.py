@@ -5,10 +5,8 @@ Rule: a name is split only if it stands alone. A code, a certainty or a number i
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Sequence
 from decimal import Decimal
-from typing import Final
 
 from p2pmed.errors import InvalidArgument
 from p2pmed.medical.care.visits.measurements.number_checks import Question
@@ -27,23 +25,14 @@ from p2pmed.medical.catalogue import (
     Diagnosis,
     LabResult,
     lab_result_of,
-    parse_lab_result,
     typed_diagnosis,
 )
 from p2pmed.medical.catalogue.diagnoses import diagnosis_with
-from p2pmed.medical.catalogue.proposals import proposed_test
+from p2pmed.medical.catalogue.lab_lines import read_lab_line, value_in_name
 from p2pmed.medical.catalogue.results import GivenNumber
 from p2pmed.medical.record.typed.fields import Quantity
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Redacted, replace
-
-_VALUE: Final = re.compile(
-    r"(?<![\d.,/-])(?<!\d:)(?:(?<![A-Za-z])|(?=\d+[.,]\d))(?P<bound>[<>]=? ?)?(?P<whole>\d+)"
-    r"(?P<decimals>[.,]\d+)? ?(?:(?P<unit>[^\s/]*[^\s\d/]/|×10)|(?P<percent>%)|(?P<end>$))?"
-)
-"""A number that stands apart, and what follows it. Those in B12 and 19-9 do not."""
-_NUMBERED: Final = re.compile(r"(?i)(?:^|\W)(?:ca|covid|hpv|il|ki|b|chem|factor|type|day|week)$")
-"""The last word of a name that goes on with a whole number, as CA 125 does; model-made."""
 
 
 class Findings(Redacted):
@@ -117,9 +106,7 @@ def read_test(catalogue: ConceptCatalogue, given: LabTest) -> LabResult:
         return lab_result_of(catalogue, given.name, GivenNumber(Decimal(result)))
     if result or given.literal:
         return lab_result_of(catalogue, given.name, str(result))
-    read = parse_lab_result(catalogue, given.name)
-    name, said, is_sure = _value_in_name(catalogue, read)
-    return lab_result_of(catalogue, name, said) if is_sure else read
+    return read_lab_line(catalogue, given.name)
 
 
 def doubts_of_tests(said: Findings) -> Iterator[Question]:
@@ -141,35 +128,9 @@ def _limits_as_measurement(test: LabResult) -> tuple[Decimal, Decimal] | None:
     return None
 
 
-def _value_in_name(catalogue: ConceptCatalogue, test: LabResult) -> tuple[str, str, bool]:
-    """The name and the value in the words of a pending test, and whether it surely is a value.
-
-    It is with a concentration's unit or a bound, and after the name of a measured test.
-    """
-    for value in () if test.said or test.row else _VALUE.finditer(test.words):
-        name, said = test.words[: value.start()].strip(" :："), test.words[value.start() :]
-        is_number = value["decimals"] or value["percent"] or value["end"] is not None
-        is_sure = value["unit"] or value["bound"] or (is_number and _is_measured(catalogue, name))
-        if name and (is_sure or (is_number and not _goes_on_with_name(name, value))):
-            return name, said, bool(is_sure)
-    return "", "", False
-
-
-def _is_measured(catalogue: ConceptCatalogue, name: str) -> bool:
-    test = lab_result_of(catalogue, name)
-    row = test.row or proposed_test(catalogue, test).row
-    return bool(row and row.units)
-
-
-def _goes_on_with_name(name: str, number: re.Match[str]) -> bool:
-    """One digit counts a sample or a type, as in Sputum 2."""
-    is_whole = not (number["decimals"] or number["percent"])
-    return is_whole and (len(number["whole"]) == 1 or _NUMBERED.search(name) is not None)
-
-
 def result_in_name(catalogue: ConceptCatalogue, test: LabTest) -> LabTest | None:
     """What may have been meant by a pending test whose name may hold a value, as CRP 120 does."""
-    name, said, _ = _value_in_name(catalogue, read_test(catalogue, test))
+    name, said, _ = value_in_name(catalogue, read_test(catalogue, test))
     return replace(test, name=name, result=said) if said and not test.literal else None
 
 

@@ -9,12 +9,12 @@ from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 
 from p2pmed.errors import Invalid
-from p2pmed.medical.care.visits.findings import result_in_name
+from p2pmed.medical.care.visits.findings import read_test, result_in_name
 from p2pmed.medical.care.visits.orders.medicine_fields import TypedFieldTexts
 from p2pmed.medical.care.visits.usual_values import usual_clinic_values
 from p2pmed.medical.care.visits.value import LabTest
 from p2pmed.medical.catalogue import ConceptCatalogue
-from p2pmed.medical.catalogue.choices import chosen, chosen_test, without_choice
+from p2pmed.medical.catalogue.choices import chosen_test, without_choice
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -69,10 +69,8 @@ def entered_tests(
 
 
 def _with_choice(catalogue: ConceptCatalogue, test: LabTest, picks: Sequence[str]) -> LabTest:
-    if test.result == "":
-        name = chosen(catalogue, "test", test.name, picks)[0]
-        return replace(test, name=name, literal=test.literal and name == test.name)
-    name, said = chosen_test(catalogue, test.name, test.text[len(test.name) + 2 :], picks)
+    """The row is read first: a pick names the test, and must not hide a value in its name."""
+    name, said = chosen_test(catalogue, read_test(catalogue, test), picks)
     return replace(test, name=name, result=said)
 
 

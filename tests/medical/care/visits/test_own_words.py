@@ -51,7 +51,7 @@ async def test_a_code_is_asked_for_where_it_changes_something_now(doctor):
     ):
         _, _, box = await doctor.clinic.post("/codes/counts-as", kind=kind, words=text)
         assert (
-            "Choose the diagnosis under which" in box,
+            "you can choose later" in box,
             can_wait(shipped_catalogue(), kind, text),
         ) == (
             asks,
