@@ -416,7 +416,8 @@ class Alarm(Value):
     that does not vote until people decide), ``failure`` (of a step), ``other_result`` (of a
     state machine's command), ``overturned`` (the answer to one), ``gave_way`` (a leader that cannot
     work), ``machine_missing`` (this program lacks a class of its network), ``out_of_step`` (a
-    county has missed a village's calls), ``villages`` (little or no room for further ledgers)."""
+    county has missed a village's calls), ``villages`` (little or no room for further
+    ledgers), ``time_behind`` (blocks have a time that is days behind the clock)."""
     ids: tuple[bytes, ...]
     """The ids of what it concerns, such as transactions or devices."""
     text: str = ""

@@ -21,6 +21,7 @@ from p2pmed.node.machines.calls import Answer, CallQueue
 from p2pmed.node.machines.overturned_calls import OverturnedCalls, notify_villages
 from p2pmed.replica import events
 from p2pmed.replica.maintenance.findings import NodeFinding
+from p2pmed.replica.maintenance.pruner import DAY_MS
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -40,7 +41,7 @@ async def tend(node: OperatorPort, queues: list[CallQueue]) -> None:
     A validator refuses such a block without halting, so without the alarm calls would only wait.
     """
     chores, reported = [_Upkeep(node, queue) for queue in queues], ""
-    started_ms = node.desk.now_ms()
+    started_ms, late_time = node.desk.now_ms(), _LateTimeWarning(node)
     async for _ in node.inner.changes.rounds(PAUSE_S):
         is_explained = node.inner.halted or any(queue.fit.fault() for queue in queues)
         is_explained = is_explained or _is_replaying(node, started_ms)
@@ -49,6 +50,7 @@ async def tend(node: OperatorPort, queues: list[CallQueue]) -> None:
             log.error("%s", trouble)
             node.inner.news.on_notice(events.Alarm("other_result", (), trouble))
         reported = trouble
+        late_time.look()
         for each in chores if not node.inner.core.is_placing else ():
             try:
                 await each.look()
@@ -60,6 +62,33 @@ def _is_replaying(node: OperatorPort, started_ms: int) -> bool:
     """Whether the node is stuck at a block from before its start, perhaps of an older class."""
     home = node.inner.core.home
     return home is not None and home.is_astray and home.astray_ms < started_ms
+
+
+class _LateTimeWarning:
+    """Tells the program once when blocks get a time that is days behind this computer's clock."""
+
+    def __init__(self, node: OperatorPort) -> None:
+        self._node = node
+        self._first_height = self._height()
+        self._is_told = False
+
+    def _height(self) -> int:
+        home = self._node.inner.core.home
+        return home.chain.height if home else 0
+
+    def look(self) -> None:
+        behind_ms = self._node.inner.core.ledgers.time.leap_ms
+        if not behind_ms:
+            self._first_height, self._is_told = self._height(), False
+        # Not before a block is made: neighbours may yet confirm the date.
+        elif not self._is_told and self._height() != self._first_height:
+            self._is_told = True
+            text = (
+                f"time_ms is {behind_ms / DAY_MS:.1f} days behind this computer's clock; "
+                "if the date is right, confirm it: `p2pmed clock confirm DATE`"
+            )
+            log.warning("%s", text)
+            self._node.inner.news.on_notice(events.Alarm("time_behind", (), text))
 
 
 class _Upkeep:

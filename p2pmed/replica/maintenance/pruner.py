@@ -3,7 +3,8 @@
 An entry becomes a stub (``ledger/stubs.py``) if all of this holds:
 
 * its type may go (``Kind.prunable``) and has a retention, which nothing medical has by default;
-* the home ledger made it final, or one that it follows, so many days ago by the ledger's time;
+* the home ledger made it final, or one that it follows, so many days ago, and it was written
+  before that. A block's own time is too early while nobody has confirmed the date after a rest;
 * where a county's ledger is known, that one has it too;
 * no open contradiction names it; its log is not disputed; it is neither the first entry of its
   log, which says who writes, nor the last one that is ordered; an erasure finds no others by it;
@@ -271,18 +272,27 @@ class Pruning(Component):
         if place not in work.times:
             stored = self._chains.block_at(*place)
             assert stored is not None  # it was decided here, or came with a snapshot
-            work.times[place] = block_time_ms(stored)
+            noted_ms = 0 if work.command.purged_ms else self._ledgers.time.noted_final_ms(*place)
+            work.times[place] = max(block_time_ms(stored), noted_ms)
         return work.now_ms - work.times[place]
 
     def _is_due(self, entry: Entry, age_ms: int, work: _Pass, home: LocalLedger) -> bool:
         days = work.command.keep.get(entry.kind)
         if days is None or age_ms < days * DAY_MS or entry.id in work.disputed:
             return False
+        if self._was_written_within(entry, days, work):
+            return False
         if self._me in keepers(home.epoch, entry.id, work.command.copies):
             return False
         if self._must_keep(self._registry.body(entry)):
             return False
         return not self._anchoring.watches or self._anchoring.is_anchored(entry)
+
+    def _was_written_within(self, entry: Entry, days: int, work: _Pass) -> bool:
+        """Whether its author's clock makes it younger than that. A purge goes by blocks alone."""
+        written_ms = self._ledgers.time.unless_future(entry.envelope.wall)
+        is_kept_for_a_time = days > 0 and not work.command.purged_ms
+        return is_kept_for_a_time and work.now_ms - written_ms < days * DAY_MS
 
     def _place_of(self, home: LocalLedger, entry: Entry) -> tuple[bytes, int] | None:
         """The block that made ``entry`` final: of the home, or of a ledger that it follows."""

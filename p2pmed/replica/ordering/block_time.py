@@ -29,6 +29,9 @@ _ROW: Final = b"accepted time"
 """Row of ``Space.LOCAL``: milliseconds since 1970 (8)."""
 _CONFIRMED: Final = b"confirmed time"
 """The same: what the machine's clock showed when a person last confirmed the date."""
+_LATE_BLOCK: Final = b"late block"
+"""The same, before a ledger and a height (8): the end of the hour, by the machine's clock, in which
+that block became final while the accepted time was behind."""
 
 
 class TrustedTime:
@@ -47,6 +50,7 @@ class TrustedTime:
         self._save_at = clock.now()
         self._slept_ms: Callable[[], int] = getattr(clock, "slept_ms", lambda: 0)
         self._slept = self._slept_ms()
+        self._late_hour: tuple[bytes, int] | None = None
 
     @property
     def accepted_ms(self) -> int:
@@ -88,6 +92,27 @@ class TrustedTime:
         raw = self._disk.get(Space.LOCAL, _CONFIRMED)
         is_confirmed = raw and 0 <= self.machine_ms - int.from_bytes(raw, signed=True) < STEP_MS
         return 0 if is_confirmed else ledger_ms
+
+    def note_final(self, ledger: bytes, height: int) -> None:
+        """Stage when a block became final, if the time in its header may be far behind."""
+        if not self.leap_ms:
+            return
+        hour_end_ms = (self.machine_ms // HOUR_MS + 1) * HOUR_MS
+        if self._late_hour != (ledger, hour_end_ms):
+            self._late_hour = ledger, hour_end_ms
+            key = _LATE_BLOCK + ledger + height.to_bytes(8)
+            self._disk.stage(Space.LOCAL, key, hour_end_ms.to_bytes(8, signed=True))
+
+    def noted_final_ms(self, ledger: bytes, height: int) -> int:
+        """The last time that ``note_final`` has for this block or an earlier one; else 0."""
+        start = _LATE_BLOCK + ledger
+        end = start + (height + 1).to_bytes(8)
+        rows = self._disk.scan(Space.LOCAL, start, end, limit=1, reverse=True)
+        return self.unless_future(int.from_bytes(rows[0][1], signed=True)) if rows else 0
+
+    def unless_future(self, time_ms: int) -> int:
+        """A time that some clock has shown; 0 if it is so far ahead that the clock was wrong."""
+        return time_ms if time_ms <= max(self.machine_ms, self.accepted_ms) + STEP_MS else 0
 
     def save(self, effects: StepEffects) -> None:
         """Stage the accepted time, if it has moved by an hour."""

@@ -540,6 +540,7 @@ class Ledgers(Component):
         home = self.home
         assert home is not None
         self.chains.advance(decided.header, decided.next_epoch)
+        self.time.note_final(decided.header.ledger, decided.header.height)
         if decided.next_epoch is None:
             self.overlay.restart()
         else:  # with the epoch the rules may change
