@@ -14,7 +14,7 @@ from itertools import cycle, islice
 from typing import Any, Final, NamedTuple
 
 from p2pmed.cli.demo.village import Illness, Order, Village
-from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN
+from p2pmed.medical.fhir.display.absence import NONE_KNOWN
 from p2pmed.medical.record.typed.fields import SNOMED_CT, Coding, codeable_concept, fhir_json
 from p2pmed.sentences import say, say_as
 

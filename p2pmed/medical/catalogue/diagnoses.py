@@ -17,7 +17,7 @@ from p2pmed.medical.catalogue.lookup import (
 from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.catalogue.rows import ICD_CODE, OWN, PROBLEM_KINDS, ConceptRow, system_of
 from p2pmed.medical.fhir.common_elements import resource_codes
-from p2pmed.medical.fhir.display.codes import codings_of, concept_codes
+from p2pmed.medical.fhir.display.codes import CAUSE_OF_DEATH, codings_of, concept_codes
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.repeats import cached_by_resource
 from p2pmed.medical.record.typed.fields import HL7_CODE_SYSTEMS, ICD_10
@@ -48,8 +48,6 @@ _VERTEBRA: Final = re.compile(r".+\([Tt]1[012]\)")
 _SIDE: Final = re.compile(r"^[左右双]侧?|[ ,，(（]*(?:[很极]?高|中|低)危组?[)）]?$")
 """The side before a Chinese name, or the risk group behind it: neither changes its code."""
 VISIT_REASON_CODE: Final = "29299-5"
-CAUSE_OF_DEATH: Final = "79378-6"
-"""LOINC: the code of an Observation, and the category of a Condition."""
 _OF_A_VISIT: Final = re.compile("Encounter/[0-9a-f]{32}")
 
 

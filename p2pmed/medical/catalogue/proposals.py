@@ -16,7 +16,7 @@ from p2pmed.medical.catalogue.lookup import ConceptCatalogue, shipped_catalogue
 from p2pmed.medical.catalogue.name_spelling import CHARS_MAX, every_word
 from p2pmed.medical.catalogue.results import TEST_KINDS, LabResult, answers_in
 from p2pmed.medical.catalogue.rows import PROBLEM_KINDS, ConceptRow
-from p2pmed.medical.fhir.display.no_allergy import says_none
+from p2pmed.medical.fhir.display.absence import says_none
 from p2pmed.values import Redacted, replace
 
 NAME_WORDS_MAX: Final = 12

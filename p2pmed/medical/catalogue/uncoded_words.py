@@ -23,6 +23,7 @@ from p2pmed.medical.catalogue.results import may_be_test
 from p2pmed.medical.catalogue.rows import OWN, SUBSTANCE_SYSTEM
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.common_elements import resource_status
+from p2pmed.medical.fhir.display.absence import is_absence
 from p2pmed.medical.fhir.display.codes import codings_of
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.display.sections import is_from_home
@@ -42,7 +43,7 @@ def waiting_in(
     """The kind and the words of each reason, diagnosis or test that waits."""
     kind = members.get("resourceType")
     if kind == "Condition" and (found := diagnosis_in(catalogue, members)).waits:
-        if found.words and needs_code(catalogue, members):
+        if _is_worth_coding(catalogue, members, found.words):
             yield "diagnosis", found.words
     elif kind == "Observation" and (
         may_be_test(members) or catalogue.row_in(members.get("code"), ["test"])
@@ -57,6 +58,10 @@ def waiting_in(
         yield from (
             ("reason", e.words) for e in reasons_in(catalogue, members) if e.waits and e.words
         )
+
+
+def _is_worth_coding(catalogue: ConceptCatalogue, members: Mapping[str, Any], words: str) -> bool:
+    return bool(words) and needs_code(catalogue, members) and not is_absence(members)
 
 
 def read_by_name(

@@ -11,7 +11,7 @@ from collections.abc import Callable, Container, Iterable
 from typing import Final
 
 from p2pmed.medical.fhir.display import ResourceDescription, resource_description
-from p2pmed.medical.fhir.display.no_allergy import ALL, none_of
+from p2pmed.medical.fhir.display.absence import ALL, none_of
 from p2pmed.medical.patient.chart import ChartItem, ChartItems, ContraindicationReason
 from p2pmed.medical.patient.chart.allergies import (
     ALLERGIES,

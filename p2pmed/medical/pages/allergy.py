@@ -12,7 +12,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.care.prescriptions.pages import open_despite
 from p2pmed.medical.catalogue import ConceptCatalogue
 from p2pmed.medical.catalogue.rows import LANGUAGES, ConceptRow
-from p2pmed.medical.fhir.display.no_allergy import says_none
+from p2pmed.medical.fhir.display.absence import says_none
 from p2pmed.medical.pages.record_translation import RECORD
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.record.access.gap_cautions import unasked_gaps

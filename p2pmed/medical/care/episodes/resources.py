@@ -7,9 +7,9 @@ from enum import StrEnum
 from typing import Any, Final
 
 from p2pmed.medical.catalogue import ConceptCatalogue, Diagnosis
-from p2pmed.medical.catalogue.diagnoses import CAUSE_OF_DEATH
 from p2pmed.medical.catalogue.medicines import PRODUCT
 from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.display.codes import CAUSE_OF_DEATH
 from p2pmed.medical.fhir.display.parts import json_objects, member_text
 from p2pmed.medical.fhir.labels import category_meta
 from p2pmed.medical.patient.chart import ENDS, RELATIVE, ROLES, ChartItem, dosages_of

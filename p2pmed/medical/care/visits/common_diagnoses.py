@@ -13,6 +13,7 @@ from typing import Final
 from p2pmed.functions.views import OpenedRecord
 from p2pmed.medical.catalogue import ConceptCatalogue, ConceptRow, diagnosis_in, shipped_catalogue
 from p2pmed.medical.catalogue.suitability import SexAndAge
+from p2pmed.medical.fhir.display.absence import is_absence
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
@@ -41,9 +42,10 @@ def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
     elif (
         record.type == "Condition" and record.ours and record.category not in RESTRICTED_CATEGORIES
     ):
-        meant = diagnosis_in(shipped_catalogue(), parse_json(record.raw, "record"))
+        members = parse_json(record.raw, "record")
+        meant = diagnosis_in(shipped_catalogue(), members)
         code = f"#{meant.row.id}" if meant.row else next(iter(meant.codes), "")
-        if code and meant.certainty != "ruled-out":
+        if code and meant.certainty != "ruled-out" and not is_absence(members):
             yield "day_diagnosis", record.written_ms, code
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from p2pmed.medical.care.visits.resources import VisitSubject
-from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN
+from p2pmed.medical.fhir.display.absence import NONE_KNOWN
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.patient.chart import STATUS, Chart
 from p2pmed.medical.record.typed.documents import AllergyIntolerance

@@ -51,9 +51,9 @@ from p2pmed.medical.catalogue import (
 from p2pmed.medical.catalogue.diagnoses import VISIT_REASON_CODE, Diagnosis, diagnosis_with
 from p2pmed.medical.catalogue.lookup import concept_wording
 from p2pmed.medical.fhir.common_elements import resource_codes, resource_status
+from p2pmed.medical.fhir.display.absence import NONE_KNOWN
 from p2pmed.medical.fhir.display.codes import concept_codes
 from p2pmed.medical.fhir.display.findings import typed_text
-from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record import flag_texts
 from p2pmed.medical.patient.chart import (

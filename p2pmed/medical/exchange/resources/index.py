@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 WAIT_S: Final = 5.0
 """For everybody's records, before a client is asked to come again."""
 A_SLICE: Final = 512
-VERSION: Final = int.from_bytes(blake2b(f"11 {table_text()}".encode(), digest_size=4).digest())
+VERSION: Final = int.from_bytes(blake2b(f"12 {table_text()}".encode(), digest_size=4).digest())
 """Raise the number in it when terms are made otherwise, or the tables change."""
 
 RESOURCES: Final = View(

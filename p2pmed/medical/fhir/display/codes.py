@@ -47,6 +47,8 @@ VISITS: Final = {
     "VR": "Visit by telephone or video",
 }
 """Kinds of visits (HL7 v3-ActCode, to which FHIR binds ``Encounter.class``)."""
+CAUSE_OF_DEATH: Final = "79378-6"
+"""LOINC: the code of an Observation, and the category of a Condition."""
 DOCUMENTS: Final = {"34109-9": "Document", "11524-6": "ECG"}
 """The LOINC codes that ``attach add`` writes or proposes; it gives them no words."""
 

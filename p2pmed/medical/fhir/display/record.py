@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from p2pmed.functions.function import is_on_page
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
+from p2pmed.medical.fhir.display.absence import is_absence, names_nothing
 from p2pmed.medical.fhir.display.codes import codings_of, concept_sentence, concept_text
 from p2pmed.medical.fhir.display.elements import element_texts
 from p2pmed.medical.fhir.display.findings import (
@@ -270,10 +271,21 @@ def _about(members: Mapping[str, Any], led: Led) -> str:
         return say("Telephone call")
     if members.get("resourceType") == "Task" and concept_text(members.get("code")) == COMPARED:
         return COMPARED
-    found = next(filter(None, _tellings(members, led)), "")
+    found = _unnamed_allergen(members) or next(filter(None, _tellings(members, led)), "")
     site, whose = concept_text(members.get("bodySite")), _focus(members, led)
     more = join_parts(", ", (site, whose and say("of {0}, not of the patient", whose)))
     return say("{0} ({1})", found, more) if found and more else found
+
+
+def _unnamed_allergen(members: Mapping[str, Any]) -> str:
+    """What an allergy is to whose code says "none" or "not known"; empty for any other record."""
+    if members.get("resourceType") != "AllergyIntolerance" or is_absence(members):
+        return ""
+    if not names_nothing(members.get("code")):
+        return ""
+    substances = (each.get("substance") for each in json_objects(members.get("reaction")))
+    named = (concept_text(each) for each in substances if not names_nothing(each))
+    return ", ".join(dict.fromkeys(filter(None, named))) or say("an unknown substance")
 
 
 def _focus(members: Mapping[str, Any], led: Led) -> str:

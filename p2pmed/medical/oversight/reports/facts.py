@@ -30,8 +30,8 @@ from p2pmed.medical.catalogue.rows import OWN, ConceptRow
 from p2pmed.medical.catalogue.uncoded_words import MEDICINE, needs_code, read_by_name, waiting_in
 from p2pmed.medical.earlier.stored_english import value_in_stored_text
 from p2pmed.medical.fhir.common_elements import resource_codes, resource_status
+from p2pmed.medical.fhir.display.absence import is_absence
 from p2pmed.medical.fhir.display.codes import concept_codes, concept_sentence, concept_text
-from p2pmed.medical.fhir.display.no_allergy import none_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record_status import (
     belongs_in_summary,
@@ -177,6 +177,12 @@ def person_in(patient: bytes, raw: bytes) -> Person:
     )
 
 
+def _tells_of_patient(members: Mapping[str, Any]) -> bool:
+    is_refuted = "refuted" in concept_codes(members.get("verificationStatus"))
+    is_valid = belongs_in_summary(members) or is_refuted
+    return is_valid and not is_about_other_person(members) and not is_absence(members)
+
+
 def facts_in(
     record: OpenedRecord, catalogue: ConceptCatalogue | None = None
 ) -> Iterator[ReportFact]:
@@ -184,8 +190,7 @@ def facts_in(
     if record.type not in _TYPES and record.type != _REQUEST:
         return
     members, catalogue = parse_json(record.raw, "record"), catalogue or shipped_catalogue()
-    is_refuted = "refuted" in concept_codes(members.get("verificationStatus"))
-    if not (belongs_in_summary(members) or is_refuted) or is_about_other_person(members):
+    if not _tells_of_patient(members):
         return
     said = [*_said(catalogue, record, members)]
     if record.type != _REQUEST:
@@ -317,9 +322,9 @@ def _said(
     elif record.type in _MEDICINES:
         yield from _medicine(catalogue, record, members)
     elif record.type == "AllergyIntolerance" and belongs_in_summary(members):
-        code, is_none = members.get("code"), is_no_longer_current(members) or none_of(members)
+        code, is_over = members.get("code"), is_no_longer_current(members)
         if concept_text(code) and not (
-            is_none or OWN in str(code) or allergens_in(code, {}, catalogue)
+            is_over or OWN in str(code) or allergens_in(code, {}, catalogue)
         ):
             yield {"what": "uncoded", "mark": "allergy", "text": concept_text(code), "here": False}
     elif record.type == "Immunization":
@@ -504,7 +509,7 @@ def _source_rows(record: OpenedRecord, facts: list[ReportFact]) -> Iterator[Row]
 
 REPORT_FACTS_VIEW: Final = View(
     name="reports",
-    version=26,
+    version=27,
     tables={
         "report_person": "died INT, died_by INT, undated_ms INT, born INT, who BLOB",
         "report_fact": "day INT, here INT, written_ms INT, found TEXT, fact BLOB",

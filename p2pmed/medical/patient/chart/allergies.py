@@ -15,12 +15,13 @@ from p2pmed.medical.catalogue.rows import SUBSTANCE_SYSTEM
 from p2pmed.medical.earlier.stored_english import CHARS_MAX, value_in_stored_text
 from p2pmed.medical.fhir.common_elements import resource_time
 from p2pmed.medical.fhir.display import resource_description
+from p2pmed.medical.fhir.display.absence import ALL, TO_MEDICINES, none_of
 from p2pmed.medical.fhir.display.codes import concept_codes, concept_sentence, concept_text
-from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, UNSAID, none_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty, with_parts
 from p2pmed.medical.fhir.display.record_status import is_no_longer_current
 from p2pmed.medical.fhir.repeats import cached_by_resource
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.chart.absences import denials_among
 from p2pmed.medical.patient.chart.illnesses import (
     NamedIllness,
     free_words_in,
@@ -74,7 +75,11 @@ def must_not_have(
 
     So in a ``partial`` record, where any missing entry may be an allergy, it says nothing.
     """
-    items, past, denials = [*_diagnosed(illnesses, catalogue)], list[ChartItem](), list[ChartItem]()
+    items, past, absences = (
+        [*_diagnosed(illnesses, catalogue)],
+        list[ChartItem](),
+        list[ChartItem](),
+    )
     for record, members in records:
         kind = members.get("resourceType")
         if kind in MEDICATION_TYPES and members.get("doNotPerform") is True:
@@ -85,12 +90,15 @@ def must_not_have(
                     item_of(record, members), name=suspects, ground=ContraindicationReason.REACTION
                 )
             )
-        elif kind == ALLERGY and (none := none_of(members)) != UNSAID:
-            into = past if is_no_longer_current(members) else denials if none else items
+        elif kind == ALLERGY:
+            into = (
+                absences if none_of(members) else past if is_no_longer_current(members) else items
+            )
             into.append(replace(item_of(record, members), ground=ContraindicationReason.ENTRY))
     if partial:
         return listed(items, past, closed=True)
-    found = replace(listed(items, past, closed=closed), denials=listed(denials, ()).items)
+    denials = listed(denials_among(absences), ()).items
+    found = replace(listed(items, past, closed=closed), denials=denials)
     denied = [each for each in valid_denials(found) if none_of(each.resource) == ALL]
     allergic = [each for each in items if each.ground in ALLERGIES]
     if not all(none.is_before(each, if_unsure=False) for none in denied for each in allergic):

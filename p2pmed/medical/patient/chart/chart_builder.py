@@ -11,6 +11,7 @@ from typing import Any, Final
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.catalogue import ConceptCatalogue, diagnosis_in, shipped_catalogue
 from p2pmed.medical.catalogue.medicines import MedicineCodes, StoredCodes
+from p2pmed.medical.fhir.display.absence import NOT_KNOWN, is_absence, none_of
 from p2pmed.medical.fhir.display.codes import concept_codes
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.display.record_status import (
@@ -22,8 +23,9 @@ from p2pmed.medical.fhir.display.stored_summary import death_of
 from p2pmed.medical.fhir.observations import OBSERVATION, observations_in
 from p2pmed.medical.fhir.repeats import caching_by_resource
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.chart.absences import with_denials
 from p2pmed.medical.patient.chart.age import Age, age_of
-from p2pmed.medical.patient.chart.allergies import must_not_have, with_doubts
+from p2pmed.medical.patient.chart.allergies import ALLERGY, must_not_have, with_doubts
 from p2pmed.medical.patient.chart.family import Relative, relatives_of
 from p2pmed.medical.patient.chart.illnesses import (
     NamedIllness,
@@ -139,7 +141,8 @@ class Chart(Redacted, kw_only=True, dict=True):
         They come from visit reasons, tests and allergy denials.
         """
         denials = ((each.record, each.resource) for each in self.must_not_have.denials)
-        worded = (*_visits(self.records), *self.observations, *denials)
+        unanswered = _with_notes(_absences(self.records))
+        worded = (*_visits(self.records), *self.observations, *denials, *unanswered)
         return tuple({e: None for _, one in worded for e in free_words_in(one, self.catalogue)})
 
     def latest(self, code: str) -> Sequence[SourceRecord]:
@@ -210,16 +213,17 @@ def chart_of(
     stops, codes = (each for each in every if ends_treatment(each[1])), codes or StoredCodes()
     sure = [each for each in barred.items if each.ground is not ContraindicationReason.WORDS]
     medicines = medicines_of(own, today, closed=closed, stops=stops, barred=sure, codes=codes)
-    worded = chain(problems.sources(), _visits(own), observations)
+    absences = _absences(own)
+    worded = chain(problems.sources(), _visits(own), observations, _with_notes(absences))
     return Chart(
         day=today,
         age=age,
         pregnancy=replace(pregnancy, state=unsaid) if is_unknown else pregnancy,
         weight=replace(weight, state=unsaid) if weight.state is FactState.UNKNOWN else weight,
         must_not_have=with_doubts(barred, worded, medicines, catalogue, codes),
-        problems=problems,
+        problems=with_denials(problems, absences, ("Condition",)),
         illnesses=illnesses,
-        medicines=medicines,
+        medicines=with_denials(medicines, absences, MEDICATION_TYPES),
         records=tuple(own),
         observations=observations,
         death=FactState.KNOWN if died else FactState.NONE if person and not partial else unsaid,
@@ -280,6 +284,16 @@ def grounds_in(members: Mapping[str, Any]) -> set[ContraindicationReason | None]
 
 def _visits(records: Iterable[SourceRecord]) -> list[SourceRecord]:
     return [each for each in records if each[1].get("resourceType") == "Encounter"]
+
+
+def _absences(records: Iterable[SourceRecord]) -> list[SourceRecord]:
+    return [each for each in records if is_absence(each[1])]
+
+
+def _with_notes(absences: Iterable[SourceRecord]) -> list[SourceRecord]:
+    """The entries "allergies not known" that have a note, which may tell of one all the same."""
+    noted = (each for each in absences if "note" in each[1] and none_of(each[1]) in NOT_KNOWN)
+    return [each for each in noted if each[1].get("resourceType") == ALLERGY]
 
 
 def _counts(members: Mapping[str, Any]) -> bool:

@@ -24,8 +24,8 @@ from p2pmed.medical.catalogue import (
 from p2pmed.medical.catalogue.diagnoses import VISIT_REASON_CODE
 from p2pmed.medical.catalogue.proposals import allergies_named, proposed_problems
 from p2pmed.medical.fhir.common_elements import resource_codes
+from p2pmed.medical.fhir.display.absence import says_none
 from p2pmed.medical.fhir.display.codes import concept_text
-from p2pmed.medical.fhir.display.no_allergy import says_none
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.observations import OBSERVATION
 from p2pmed.medical.fhir.repeats import cached_by_resource

@@ -164,6 +164,7 @@ async def fill(
 
 CHARTS: Final = View(
     name="charts",
+    version=2,
     tables={
         "chart_term": "term TEXT, rank BLOB",
         "chart_record": "type TEXT, text TEXT, day TEXT, state TEXT, since TEXT, is_sure INT, "

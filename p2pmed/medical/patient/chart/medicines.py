@@ -14,6 +14,7 @@ from typing import Any, Final
 from p2pmed.medical.catalogue.medicines import UNKNOWN, MedicineCodes, ProductCode, codes_of_system
 from p2pmed.medical.earlier.stored_english import value_in_stored_text
 from p2pmed.medical.fhir.common_elements import resource_status
+from p2pmed.medical.fhir.display.absence import is_absence
 from p2pmed.medical.fhir.display.codes import codings_of, concept_sentence, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record_status import is_no_longer_current, is_only_planned
@@ -242,10 +243,9 @@ def _outdated(group: Sequence[ChartItem], current: Sequence[ChartItem]) -> Itera
 
 def _is_listed(members: Mapping[str, Any]) -> bool:
     """A dose under an order is listed as that order."""
-    is_medicine = members.get("resourceType") in MEDICATION_TYPES
-    return (
-        is_medicine and members.get("doNotPerform") is not True and not is_dose_under_order(members)
-    )
+    if members.get("resourceType") not in MEDICATION_TYPES or is_absence(members):
+        return False
+    return members.get("doNotPerform") is not True and not is_dose_under_order(members)
 
 
 def _stops_until(

@@ -15,6 +15,7 @@ from p2pmed.medical.catalogue import (
     diagnosis_in,
     shipped_catalogue,
 )
+from p2pmed.medical.fhir.display.absence import is_absence
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record_status import is_no_longer_current
@@ -71,7 +72,8 @@ def diagnoses_in(
     records: Iterable[SourceRecord], catalogue: ConceptCatalogue
 ) -> list[tuple[ChartItem, Diagnosis]]:
     """Pair each Condition in ``records``, current or past, with its catalogue diagnosis."""
-    found = (item_of(*each) for each in records if each[1].get("resourceType") == "Condition")
+    conditions = (each for each in records if each[1].get("resourceType") == "Condition")
+    found = (item_of(*each) for each in conditions if not is_absence(each[1]))
     return [(each, diagnosis_in(catalogue, each.resource)) for each in found]
 
 

@@ -12,6 +12,7 @@ from typing import Any, Final, TypeAlias
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.catalogue.medicines import ProductCode
 from p2pmed.medical.fhir.display import resource_description
+from p2pmed.medical.fhir.display.absence import names_nothing
 from p2pmed.medical.fhir.display.codes import concept_codes, concept_text
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
@@ -163,6 +164,8 @@ class ChartItems(Redacted, kw_only=True):
 def item_of(record: bytes, members: Mapping[str, Any]) -> ChartItem:
     """In the record's own words."""
     name = concept_text(members.get("medicationCodeableConcept") or members.get("code"))
+    if members.get("resourceType") == "AllergyIntolerance" and names_nothing(members.get("code")):
+        name = ""  # its reaction may name the substance
     status = members.get("verificationStatus")
     sure = status is None or UNSURE.isdisjoint(concept_codes(status))
     return ChartItem(

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.fhir.common_elements import resource_status
-from p2pmed.medical.fhir.display.no_allergy import none_of
+from p2pmed.medical.fhir.display.absence import is_absence
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record_status import (
     belongs_in_summary,
@@ -58,6 +58,8 @@ def statuses_of(
     today, number = str(chart.day), (chart.day - DAY_ZERO).days
     listed = {
         **dict(_of_allergies(chart.must_not_have)),
+        **dict(_of_denials(chart.problems, "inactive")),
+        **dict(_of_denials(chart.medicines, "completed")),
         **{each.record: _current(each) for each in chart.problems.items},
         **{each.record: _past_illness(each, chart) for each in chart.problems.past},
         **{e.record: _past_medicine(e, today) for e in chart.medicines.outdated},
@@ -84,7 +86,7 @@ def unlisted_standing(members: Mapping[str, Any], today: date) -> Standing:
     kind, day = members.get("resourceType"), occurred_day(members)
     if resource_status(members) in _PLANNED:
         return Standing("not-begun", day if day > str(today) else "")
-    if kind == ALLERGY and none_of(members) and belongs_in_summary(members):
+    if is_absence(members) and belongs_in_summary(members) and not is_no_longer_current(members):
         return Standing("assumed-over", "", is_sure=False)  # a partial chart trusts no denial
     if kind in _LISTED:  # such as a diagnosis that is ruled out, a stop, or one dose
         return Standing("ended", _period_text(members, "effectivePeriod") or day)
@@ -128,6 +130,14 @@ def _of_allergies(barred: ChartItems) -> Iterator[tuple[bytes, Standing]]:
         first = min(each.day for each in barred.items or barred.doubts)
         ended = Standing("ended", max(first, denial.day), status="inactive")
         yield denial.record, ended if barred.items else _assumed(ended.day, "unconfirmed")
+
+
+def _of_denials(found: ChartItems, ended_status: str) -> Iterator[tuple[bytes, Standing]]:
+    """An entry that denies all illnesses or medicines holds while the list is empty."""
+    for denial in found.denials:
+        days = [max(each.day, denial.day) for each in found.items]
+        ended = Standing("ended", min(days, default=""), status=ended_status)
+        yield denial.record, ended if days else _current(denial)
 
 
 def _assumed(day: str, status: str = UNKNOWN) -> Standing:

@@ -21,6 +21,7 @@ from p2pmed.medical.catalogue import (
 )
 from p2pmed.medical.catalogue.diagnoses import reasons_in
 from p2pmed.medical.catalogue.medicines import MedicineCodes, ProductCode
+from p2pmed.medical.fhir.display.absence import is_absence
 from p2pmed.medical.fhir.display.codes import codings_of
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.observations import observations_in
@@ -136,6 +137,8 @@ def of_record(
     members: Mapping[str, Any], catalogue: ConceptCatalogue, codes: MedicineCodes
 ) -> set[str]:
     """The terms of a record, whatever its standing; none of a diagnosis that it rules out."""
+    if is_absence(members):
+        return set()
     meant = reasons_in(catalogue, members)
     if members.get("resourceType") == "Condition":
         meant = [diagnosis_in(catalogue, members)]

@@ -24,7 +24,7 @@ from p2pmed.medical.catalogue import ConceptCatalogue
 from p2pmed.medical.catalogue.medicines import MedicineCodes
 from p2pmed.medical.fhir.bundles import urls_of
 from p2pmed.medical.fhir.display import ResourceDescription
-from p2pmed.medical.fhir.display.no_allergy import none_of
+from p2pmed.medical.fhir.display.absence import is_absence
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.display.record_status import is_no_longer_current
 from p2pmed.medical.fhir.display.references import References
@@ -35,6 +35,8 @@ from p2pmed.medical.patient.chart import (
     ALLERGIES,
     MEDICATION_TYPES,
     Chart,
+    ChartItem,
+    ChartItems,
     ContraindicationReason,
     FactState,
     chart_of,
@@ -151,9 +153,9 @@ def assemble(
     """The summary of a person: ``kept`` in causal order, with a Patient among them.
 
     ``who`` is the record that says who it is about; without it, the last Patient does. Raises
-    ``InvalidTransaction`` if there is no Patient. With ``has_gap`` it denies no allergy.
+    ``InvalidTransaction`` if there is no Patient. With ``has_gap`` it denies nothing.
     """
-    kept = [each for each in kept if not (has_gap and _is_denial(each))]
+    kept = [each for each in kept if not (has_gap and is_absence(each.members))]
     patients = [each for each in kept if each.type == "Patient"]
     if not patients:
         raise InvalidTransaction(
@@ -177,8 +179,16 @@ def assemble(
     )
 
 
-def _is_denial(each: Kept) -> bool:
-    return each.type == "AllergyIntolerance" and bool(none_of(each.members))
+def _valid_denials(found: ChartItems) -> Sequence[ChartItem]:
+    return () if found.overruled else found.denials
+
+
+def _without_absent_illnesses(kept: Sequence[Kept], chart: Chart) -> Iterator[Kept]:
+    """Leave out "no known problems" and the like, unless the chart says so too."""
+    valid = {each.record for each in _valid_denials(chart.problems)}
+    for each in kept:
+        if each.type != "Condition" or each.record in valid or not is_absence(each.members):
+            yield each
 
 
 def _with_gap(heading: Heading) -> Heading:
@@ -254,7 +264,7 @@ class _Document(MutableStruct):
             self.patient.members, named, day, codes=self.codes, catalogue=self.catalogue
         )
         medicines = (*chart.medicines.items, *(e for e in chart.medicines.past if not e.ended))
-        shown = {each.record for each in medicines}
+        shown = {each.record for each in (*medicines, *_valid_denials(chart.medicines))}
         past = {each.record for each in chart.problems.past}
         stopped = [e.resource.get("context") for e in chart.medicines.past if e.ended]
         barred = [e.resource.get("context") for e in medicines if e.state is FactState.CONFLICT]
@@ -273,7 +283,7 @@ class _Document(MutableStruct):
         denials = {each.record for each in barring.overruled}
         placed = {"not_to_be_given": self._reactions(chart)}
         self.kept = (*self.kept, *self._found_allergies(chart))
-        for each in self.kept:
+        for each in _without_absent_illnesses(self.kept, chart):
             section = _section_of(each, ran_out)
             if section == "problems" and each.record in past:
                 section, each = "past_problems", replace(each, marks=(*each.marks, PAST))

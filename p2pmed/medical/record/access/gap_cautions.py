@@ -12,7 +12,7 @@ from p2pmed.functions.receipts import Receipt
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.common_elements import is_void, resource_status
-from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, none_of
+from p2pmed.medical.fhir.display.absence import ALL, TO_MEDICINES, none_of
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.record.access import lookups, visitor_records

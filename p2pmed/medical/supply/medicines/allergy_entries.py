@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.catalogue import ConceptCatalogue
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN, says_none
+from p2pmed.medical.fhir.display.absence import NONE_KNOWN, says_none
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.patient.chart import ContraindicationReason
 from p2pmed.medical.record.access.gap_cautions import note_asked, note_beside_record

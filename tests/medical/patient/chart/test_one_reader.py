@@ -79,7 +79,10 @@ ALLOWED = {
     "patient/registration/record_follower": ("medicines", "follows the records of one type"),
     "patient/registration/order_roles": ("medicines", "asks a prescriber's role for an order"),
     "patient/summaries/ips_profile": ("allergies problems results", "checks a document's profile"),
-    "patient/summaries/summary": ("allergies medicines results", "sorts records into sections"),
+    "patient/summaries/summary": (
+        "allergies medicines problems results",
+        "sorts records into sections",
+    ),
     # They use such a word for something else.
     "exchange/epcis/from_xml": ("values", "an element of EPCIS"),
     "exchange/epcis/event_hash": ("values", "an element of EPCIS"),

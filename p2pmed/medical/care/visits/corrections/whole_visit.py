@@ -33,8 +33,8 @@ from p2pmed.medical.care.visits.orders.signed_orders import is_signed_for
 from p2pmed.medical.care.visits.patient_context import patient_context_of
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.common_elements import resource_codes
+from p2pmed.medical.fhir.display.absence import NONE_KNOWN
 from p2pmed.medical.fhir.display.codes import concept_text
-from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.resources import occurred_day

@@ -134,7 +134,7 @@ def _days(rows: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Any, ...]]:
 
 DAYS: Final = View(
     name="days",
-    version=15,
+    version=16,
     tables={
         "day_fact": "fact BLOB",
         "day_listed": "first INT, last INT, version BLOB",
