@@ -78,6 +78,14 @@ def _must_be_unicode(name: str, found: object) -> None:
             raise InvalidArgument.of(name, say("the text contains a broken character"))
 
 
+def require_text(name: str, given: object) -> None:
+    """Raise ``InvalidArgument`` unless the argument ``name`` is a text that can be stored."""
+    if not isinstance(given, str):
+        raise wrong_type(name, say("a text is needed"), given)
+    if not given.isascii():
+        _must_be_unicode(name, given)
+
+
 def _date(name: str, has_time: bool, given: object) -> date:
     if isinstance(given, str):
         with suppress(ValueError):

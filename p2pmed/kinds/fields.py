@@ -94,6 +94,8 @@ def check_types(body: Wire) -> None:
         codec.convert(codec.plain(body), type(body))
     except (DecodeError, TypeError) as error:
         raise InvalidTransaction(in_words(str(error), type(body))) from None
+    except RecursionError:
+        raise InvalidTransaction("a value contains itself, or is nested too deeply") from None
     check_fields(body)  # it may count on each of them
 
 

@@ -54,6 +54,7 @@ from p2pmed.errors import (
     LocalProtocolError,
     StorageError,
 )
+from p2pmed.functions.checked_values import require_text
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.traits import NotSealed
@@ -85,7 +86,13 @@ from p2pmed.mesh.machines.schema import (
     read_schema,
     type_of,
 )
-from p2pmed.mesh.machines.values import ENCODER, VALUE_BYTES_MAX, Json, without_defaults
+from p2pmed.mesh.machines.values import (
+    ENCODER,
+    VALUE_BYTES_MAX,
+    Json,
+    contains_itself,
+    without_defaults,
+)
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, Value, replace
 from p2pmed.wire.codec import Wire
@@ -273,10 +280,14 @@ class Machine[V]:
         With ``local`` it returns at once what is final on this node, which may be stale.
         """
         _check_limit(limit, self.rows_max)
+        require_text("prefix", prefix)
+        require_text("start", start or "")
+        require_text("end", end or "")
         return await self._calling().read(Span(prefix, start or "", end, limit), local=local)
 
     async def get(self, key: str, *, local: bool = False) -> V | None:
         """The value of one row, or ``None`` if there is none; otherwise like ``read``."""
+        require_text("key", key)
         rows: Rows[V] = await self._calling().read(Span(key, key, key + "\0"), local=local)
         return rows.get(key)
 
@@ -333,6 +344,7 @@ class Machine[V]:
         It begins above the revision ``after``, or else now. Raises ``Compacted`` if those changes
         are no longer kept.
         """
+        require_text("prefix", prefix)
         return self._calling().watch(prefix, after)
 
     def once(self, key: str) -> Self:
@@ -340,7 +352,8 @@ class Machine[V]:
 
         A repeat, from any node, gets the outcome of the first call.
         """
-        if not isinstance(key, str) or not 0 < len(key.encode()) <= KEY_BYTES_MAX:
+        require_text("key", key)
+        if not 0 < len(key.encode()) <= KEY_BYTES_MAX:
             raise InvalidTransaction(say("a key is a text of 1 to {0} bytes", KEY_BYTES_MAX))
         keyed = object.__new__(type(self))
         keyed._caller, keyed._once_key = self._calling(), key.encode()
@@ -674,6 +687,8 @@ class Rules:
             return each.takes[-1].encode(values)
         except (TypeError, ValueError, msgspec.MsgspecError) as error:
             raise InvalidTransaction(say("{0}: {1}", name, str(error))) from None
+        except RecursionError:
+            raise contains_itself(name) from None
 
     def keyed(self, name: str, arguments: bytes, key: bytes) -> bytes:
         """The key of ``Machine.once``, after two hashes of its call, of which a repeat shares one.

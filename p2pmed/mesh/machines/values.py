@@ -15,7 +15,8 @@ from typing import Any, Final, get_args, get_origin
 import msgspec
 from msgspec.inspect import Field, type_info
 
-from p2pmed.errors import CommandFailed
+from p2pmed.errors import CommandFailed, InvalidTransaction
+from p2pmed.sentences import say
 
 VALUE_BYTES_MAX: Final = 16 * 1024
 """Of a row, of a result, and of the arguments of one call."""
@@ -38,6 +39,14 @@ class TooLarge(CommandFailed, ValueError):
 
     def __init__(self, text: str, limit: int) -> None:
         super().__init__(text.format(limit))
+
+
+def contains_itself(field: str) -> InvalidTransaction:
+    """The caller's error for a value that ``Json.encode`` met with a ``RecursionError``.
+
+    ``encode`` cannot raise it itself: what it raises within a command is part of the state.
+    """
+    return InvalidTransaction.of(field, say("a value contains itself, or is nested too deeply"))
 
 
 class Json:

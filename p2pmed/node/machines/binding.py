@@ -22,6 +22,7 @@ from p2pmed.errors import (
     NotFound,
     P2pmedError,
 )
+from p2pmed.functions.checked_values import require_text
 from p2pmed.functions.receipts import Receipt
 from p2pmed.ledger.state import Readable
 from p2pmed.mesh.machines import groups, leases, origins, villages
@@ -39,6 +40,7 @@ from p2pmed.node.machines.overturned_calls import OverturnedCalls
 from p2pmed.node.writing.receipt_source import NodeReceiptSource
 from p2pmed.replica.county_sync.anchors.followed_mesh import is_following_county
 from p2pmed.sentences import say
+from p2pmed.values import MutableStruct
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import OperatorPort
@@ -78,6 +80,8 @@ def bind[M: Machine[Any]](
         place = _followed_place(node)
     elif not mesh_place(node.inner.core, node.inner.core.identity.chain)[1]:
         raise ConfigError("only a county keeps rows by place", hint="leave out `place`")
+    else:
+        require_text("place", place)
     bound = object.__new__(machine)
     bound._caller = _Caller(node, queue, place)
     return bound
@@ -93,6 +97,11 @@ def _followed_place(node: OperatorPort) -> str | None:
 
 def _only_reads() -> LocalProtocolError:
     return LocalProtocolError("a county only reads a village's rows")
+
+
+class _LeaseAttempt(MutableStruct):
+    was_sent: bool = False
+    """Whether a request has left this node. If none has, there is nothing to give back."""
 
 
 class _Caller:
@@ -171,8 +180,9 @@ class _Caller:
             raise _only_reads()
         self._begin_waiting()  # as ``_explained``: a further coroutine would cost a call a tenth
         try:
-            outcome, cause, entry = await self.queue.put(name, arguments, keyed)
+            outcome, cause, entry = await (answer := self.queue.put(name, arguments, keyed))
         except asyncio.CancelledError as cancelled:
+            self.queue.withdraw(answer)
             self._explain(name, cancelled)
             raise
         finally:
@@ -297,15 +307,17 @@ class _Caller:
 
     @asynccontextmanager
     async def lease(self, name: str, seconds: float) -> AsyncIterator[Lease]:
-        if not isinstance(name, str) or not 0 < len(name.encode()) <= KEY_BYTES_MAX:
+        require_text("name", name)
+        if not 0 < len(name.encode()) <= KEY_BYTES_MAX:
             raise InvalidTransaction(say("a key is a text of 1 to {0} bytes", KEY_BYTES_MAX))
         most = leases.LEASE_MS_MAX // 1000
         if not isinstance(seconds, int | float) or not 1 <= seconds <= most:
             raise ConfigError(say("{0} is a number from 1 to {1}", "seconds", most))
         request = leases.Request(name.encode(), secrets.token_bytes(16), round(seconds * 1000))
         is_held = False
+        attempt = _LeaseAttempt()
         try:
-            token, until = await self._acquire(request)
+            token, until = await self._acquire(request, attempt)
             request.token = token
             self.queue.post(groups.LEASE, msgspec.msgpack.encode(request))  # for a later merge
             try:
@@ -324,12 +336,13 @@ class _Caller:
                 ) from None
         finally:
             # Also after a cancelled attempt, which the ledger may still grant.
-            back = msgspec.msgpack.encode(msgspec.structs.replace(request, ms=0))
-            released = self.queue.post(groups.LEASE, back)
-            if is_held:
-                await asyncio.wait({released}, timeout=RELEASE_S)
+            if attempt.was_sent:
+                back = msgspec.msgpack.encode(msgspec.structs.replace(request, ms=0))
+                released = self.queue.post(groups.LEASE, back)
+                if is_held:
+                    await asyncio.wait({released}, timeout=RELEASE_S)
 
-    async def _request(self, request: leases.Request) -> tuple[int, float]:
+    async def _request(self, request: leases.Request, attempt: _LeaseAttempt) -> tuple[int, float]:
         """The token and until when it may be used; or 0, and when the other holder's time ends."""
         now = asyncio.get_running_loop().time
         began = now()
@@ -337,14 +350,17 @@ class _Caller:
         if self._place is not None:
             raise _only_reads()
         sent = self.queue.put(groups.LEASE, msgspec.msgpack.encode(request))
-        outcome, *_ = await self._explained("lease", sent)
+        try:
+            outcome, *_ = await self._explained("lease", sent)
+        finally:
+            attempt.was_sent |= not self.queue.withdraw(sent)
         token, left_ms = msgspec.json.decode(outcome[1:])
         return token, began + request.ms / 1000 * LEASE_USED if token else now() + left_ms / 1000
 
-    async def _acquire(self, request: leases.Request) -> tuple[int, float]:
+    async def _acquire(self, request: leases.Request, attempt: _LeaseAttempt) -> tuple[int, float]:
         node, now, has_warned = self._node, asyncio.get_running_loop().time, False
         while True:
-            token, until = await self._request(request)
+            token, until = await self._request(request, attempt)
             if token and until - now() > request.ms / 2000:
                 return token, until
             if token and not has_warned:
@@ -362,7 +378,7 @@ class _Caller:
         with suppress(P2pmedError):  # then the lease runs out
             while True:
                 await asyncio.sleep(request.ms / 4000)
-                renewed, until = await self._request(request)
+                renewed, until = await self._request(request, _LeaseAttempt())
                 if limit.expired():
                     return
                 limit.reschedule(until if renewed == token else 0)

@@ -7,7 +7,8 @@ timer: a lone call goes at once, and what comes meanwhile is the next group.
 from __future__ import annotations
 
 import asyncio
-from collections import deque
+from collections import OrderedDict, deque
+from collections.abc import Iterable
 from contextlib import suppress
 from contextvars import Context
 from itertools import zip_longest
@@ -108,7 +109,8 @@ class CallQueue:
         """Held while a group is under way; whoever else holds it keeps the calls back."""
         self.under_way = 0
         """Calls, reads and requests for leases whose callers are waiting."""
-        self._waiting: deque[_Call] = deque()
+        self._waiting: OrderedDict[asyncio.Future[Answer], _Call] = OrderedDict()
+        """The calls that have not been sent, in order, by the future of each."""
         self._ran: deque[_Ran] = deque()
         self._sender: asyncio.Task[None] | None = None
         self._changes, self._loop = node.inner.changes, node.inner.shell.stopped.get_loop()
@@ -129,13 +131,24 @@ class CallQueue:
         """Queue a call."""
         self._node.inner.changes.must_be_own_loop()
         call = _Call(name, arguments, key, self._loop.create_future())
-        self._waiting.append(call)
+        self._waiting[call.answer] = call
         if self._sender is None:
             self._sender = asyncio.create_task(self._send_all(), context=Context())
             self._sender.add_done_callback(self._on_sender_ended)
         elif self._is_held:
             self._changes.announce()
         return call.answer
+
+    def withdraw(self, answer: asyncio.Future[Answer]) -> bool:
+        """Free a call whose caller has given up. Returns whether it was still waiting here."""
+        return self._waiting.pop(answer, None) is not None
+
+    def _put_back(self, calls: list[_Call]) -> None:
+        """Make these the first that wait, except those whose callers have given up."""
+        for call in reversed(calls):
+            if not call.answer.done():
+                self._waiting[call.answer] = call
+                self._waiting.move_to_end(call.answer, last=False)
 
     def post(self, name: str, arguments: bytes) -> asyncio.Future[Answer]:
         """Queue a call whose failure nobody has to hear of."""
@@ -183,11 +196,11 @@ class CallQueue:
         except GeneratorExit:
             raise  # the loop may be closed, and the task is being collected as garbage
         except BaseException as cause:
-            _fail([*sent, *self._waiting], error_for_callers(cause))
+            _fail([*sent, *self._waiting.values()], error_for_callers(cause))
             if not isinstance(cause, Exception):
                 raise
         finally:
-            for call in (*sent, *self._waiting):
+            for call in (*sent, *self._waiting.values()):
                 call.answer.cancel()
             self._waiting.clear()
             self._sender = None
@@ -196,13 +209,13 @@ class CallQueue:
         """A sender that was cancelled before it began has not run its own handlers."""
         cause = cause_of_end(sender)
         if cause is not None and self._sender is sender:
-            _fail(self._waiting, error_for_callers(cause))
+            _fail(self._waiting.values(), error_for_callers(cause))
             self._waiting.clear()
             self._sender = None
 
     async def _change(self) -> None:
         """Wait for a change of the node, for another call, or for a cancelled one."""
-        held, self._is_held = [call.answer for call in self._waiting], True
+        held, self._is_held = list(self._waiting), True
         for answer in held:
             answer.add_done_callback(self._on_given_up)
         try:
@@ -252,7 +265,7 @@ class CallQueue:
         space, is_behind, most = self._group_bytes_max(), False, self._most if is_grouped else SLOTS
         needs_trial = not is_agreed or rules.store.values.is_mutable
         while waiting and len(taken) < most:
-            call = waiting.popleft()
+            _, call = waiting.popitem(last=False)
             if call.answer.done():
                 continue
             name = call.name
@@ -279,11 +292,11 @@ class CallQueue:
                 continue
             space -= len(name) + len(arguments) + len(call.key) + CALL_BYTES
             if space < 0 and taken:
-                waiting.appendleft(call)
+                self._put_back([call])
                 break
             taken.append(call)
             calls.append((name, arguments, call.key))
-        waiting.extendleft(reversed(held))
+        self._put_back(held)
         self.held_by = self._needs_update(is_grouped=is_grouped) if held else ""
         return taken, calls
 
@@ -317,7 +330,7 @@ class CallQueue:
         node, rules = self._node, self._rules
         if groups.agreed_schema(node.final_state(), rules.prefix) is None:
             await self._order_group([(groups.ANNOUNCE, rules.schema_json, b"")])
-            self._waiting.extendleft(reversed(sent))  # another class may have come first
+            self._put_back(sent)  # another class may have come first
             sent.clear()
             return
         is_full = bool(self._waiting)
@@ -329,7 +342,7 @@ class CallQueue:
         if len(self._ran) == 1:
             self._answer_some()
         rest, sent[:] = sent[len(outcomes) :], []
-        self._waiting.extendleft(reversed(rest))
+        self._put_back(rest)
         grown = len(outcomes) + 1 if rest else 2 * self._most
         self._most = min(grown, groups.GROUP_CALLS_MAX - 1)
         self._is_stalled = not outcomes
@@ -486,7 +499,7 @@ class CallQueue:
         )
 
 
-def _fail(calls: list[_Call] | deque[_Call], error: Exception) -> None:
+def _fail(calls: Iterable[_Call], error: Exception) -> None:
     for call in calls:
         if not call.answer.done():
             call.answer.set_exception(error)

@@ -24,8 +24,10 @@ from p2pmed.errors import (
     Unavailable,
     traceback_places,
 )
+from p2pmed.functions.checked_values import require_text
 from p2pmed.functions.program_arguments import id_in_hex
 from p2pmed.node.status.neighbours import Neighbour
+from p2pmed.node.topics.peer_errors import SENT_ERRORS, decode_error, encode_error
 from p2pmed.node.topics.typed_data import TypedData
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.events import RunDriveStep
@@ -55,6 +57,7 @@ class PeerQuestion[Asked, Answered]:
     def __init__(self, post: QuestionPost, name: str, requested: Any, answered: Any) -> None:
         if not isinstance(name, str) or not 0 < len(name) <= wire.NAME_CHARS_MAX:
             raise ConfigError(say("a name has 1 to {0} characters", wire.NAME_CHARS_MAX))
+        require_text("name", name)
         self.name = name
         self._post = post
         self._question_type = TypedData(requested, DATA_BYTES_MAX)
@@ -72,8 +75,8 @@ class PeerQuestion[Asked, Answered]:
 
         Raises ``TimeoutError`` after ``timeout`` seconds; ``Unavailable`` if the peer is not
         connected, goes, is busy or has an older p2pmed; ``NotFound`` if its program does not answer
-        this; ``Failed`` if that raised; and ``InvalidTransaction`` for a value of another type, a
-        question over 64 KiB, or an answer over ``max_bytes``.
+        this; ``InvalidTransaction`` for a value of another type, a question over 64 KiB, or an
+        answer over ``max_bytes``; and what ``answering`` passes on.
         """
         _check_limit("timeout", timeout, TIMEOUT_S_MAX)
         _check_limit("max_bytes", max_bytes, DATA_BYTES_MAX)
@@ -85,6 +88,8 @@ class PeerQuestion[Asked, Answered]:
         )
         async with asyncio.timeout(timeout):
             answer = await self._post.ask(key, request)
+        if answer.outcome == wire.REFUSED:
+            raise decode_error(answer.data) or _refusal(wire.FAILED, request)
         if answer.outcome != wire.ANSWERED or len(answer.data) > max_bytes:
             raise _refusal(answer.outcome or wire.TOO_LARGE, request)
         return cast("Answered", self._answered.decode(answer.data))
@@ -96,8 +101,10 @@ class PeerQuestion[Asked, Answered]:
         """Within the block, ``answer(value, asker)`` answers every member that asks.
 
         It may be ``async``, and is cancelled when the asker's time is over. It runs as the device.
-        What it raises is logged here, and its text is not sent. Raises ``Conflict`` if this node
-        answers the name already.
+        If it raises ``Invalid``, ``NotFound``, ``Conflict``, ``Denied``, ``Locked`` or
+        ``Unavailable``, the asker gets that error with its code and text. Any other is logged here,
+        and the asker gets ``Failed`` without its text.
+        Raises ``Conflict`` if this node answers the name already.
         """
         if self.name in self._post.answerers:
             raise Conflict(say("this node answers {0} already", repr(self.name)))
@@ -115,8 +122,11 @@ class PeerQuestion[Asked, Answered]:
         except InvalidTransaction:
             return wire.UNREADABLE, b""
         try:
-            result = answer(value, requester)
-            result = await result if inspect.isawaitable(result) else result
+            try:
+                result = answer(value, requester)
+                result = await result if inspect.isawaitable(result) else result
+            except SENT_ERRORS as refusal:  # not those of encoding, which are mistakes
+                return wire.REFUSED, encode_error(refusal)
             return wire.ANSWERED, self._answered.encode(result)
         except Exception as error:  # an application's fault; its text may be a patient's
             where = traceback_places(error)
@@ -133,7 +143,8 @@ def _check_limit(name: str, value: object, most: int) -> None:
 def _refusal(outcome: int, request: PeerRequest) -> P2pmedError:
     match outcome:
         case wire.UNKNOWN:
-            return NotFound(say("that peer does not answer {0}", repr(request.name)))
+            text = say("that peer does not answer {0}", repr(request.name))
+            return NotFound(text, code="not-answered")
         case wire.BUSY:
             return Unavailable("that peer is answering too many questions", code="busy")
         case wire.TOO_LARGE:
@@ -217,6 +228,6 @@ class QuestionPost:
                     outcome, data = (
                         (wire.BUSY, b"") if is_busy else await answer(request.data, requester)
                     )
-            if len(data) > request.max_bytes:
+            if outcome == wire.ANSWERED and len(data) > request.max_bytes:
                 outcome, data = wire.TOO_LARGE, b""
             await self._send(peer, PeerAnswer(request.number, outcome, data))

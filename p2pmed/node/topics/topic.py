@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from p2pmed.aio.streams import resumable
 from p2pmed.errors import ConfigError
+from p2pmed.functions.checked_values import require_text
 from p2pmed.functions.receipts import Receipt
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.transaction import Entry
@@ -91,6 +92,7 @@ class Topic[T]:
             raise ConfigError(
                 "this medical node has no topics", hint="pass topics=True to join() on every node"
             )
+        require_text("name", name)
         if not 0 < len(name) <= NAME_CHARS_MAX:
             raise ConfigError(say("a topic's name has 1 to {0} characters", NAME_CHARS_MAX))
         self._node = node
@@ -113,6 +115,7 @@ class Topic[T]:
         restart. Without a name it gets those that arrive from this call on. Raises ``Compacted``
         once if messages may have expired before the reader came to them; subscribe again to go on.
         """
+        require_text("reader", reader or "")
         if not reader:
             with self._node.inner.news.reading(None) as unread:
                 return resumable(self._messages(unread.cursor(), b""))

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from p2pmed.errors import ConfigError, InvalidTransaction
-from p2pmed.mesh.machines.values import Json, TooLarge
+from p2pmed.mesh.machines.values import Json, TooLarge, contains_itself
 from p2pmed.sentences import say
 
 
@@ -32,6 +32,8 @@ class TypedData:
             raw: bytes = self._json.encode(value) if self._json else value
         except TooLarge:
             raise self._too_long() from None
+        except RecursionError:
+            raise contains_itself("data") from None
         except TypeError, ValueError, msgspec.MsgspecError:  # its text may quote the value
             hint = say("a {0} was given", type(value).__name__)
             raise InvalidTransaction.of("data", "a value is of the wrong type", hint=hint) from None

@@ -18,9 +18,11 @@ SINCE: Final = 7
 """The channel version from which on these messages may travel."""
 DATA_BYTES_MAX: Final = 64 * 1024
 NAME_CHARS_MAX: Final = 128
-ANSWERED, UNKNOWN, BUSY, FAILED, TOO_LARGE, UNREADABLE = range(6)
+REFUSAL_CHARS_MAX: Final = 1_024
+ANSWERED, UNKNOWN, BUSY, FAILED, TOO_LARGE, UNREADABLE, REFUSED = range(7)
 """The outcomes."""
 
+RefusalText = Annotated[str, msgspec.Meta(max_length=REFUSAL_CHARS_MAX)]
 Data = Annotated[bytes, msgspec.Meta(max_length=DATA_BYTES_MAX)]
 
 
@@ -35,11 +37,21 @@ class PeerRequest(Wire, tag=97):
 
 
 class PeerAnswer(Wire, tag=98):
-    """The outcome of the question of this number; ``data`` is empty unless it was answered."""
+    """The outcome of the question of this number; ``data`` has the answer or a ``Refusal``."""
 
     number: NonNegativeInt
     outcome: NonNegativeInt
     data: Data = b""
+
+
+class Refusal(Wire):
+    """An error that the answering program raised on purpose: the ``data`` of ``REFUSED``."""
+
+    class_name: RefusalText
+    code: RefusalText
+    field: RefusalText
+    text: RefusalText
+    hint: RefusalText
 
 
 class PeerQuestionRelay(Component):
