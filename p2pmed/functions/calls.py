@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import inspect
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import (
     AbstractAsyncContextManager,
     AbstractContextManager,
@@ -28,6 +28,7 @@ from p2pmed.errors import (
     OutOfReach,
     P2pmedError,
 )
+from p2pmed.functions.completeness import Incomplete, PatientsAnswer, with_completeness
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.notes import has_field, with_notes
 from p2pmed.functions.parameters import Says
@@ -82,6 +83,9 @@ class OperationHost(Protocol):
 
     def refuse_unknown(self, patient: bytes) -> None:
         """Raise ``NotFound`` if nobody has this pseudonym, as far as this device can tell."""
+
+    async def awaited(self) -> Collection[Incomplete]:
+        """Find what this device still waits for, which any list of patients may therefore lack."""
 
     def has_role(self, roles: StaffRoles) -> bool:
         """Whether the person for whom this task works has one of these roles, or is not limited."""
@@ -195,7 +199,14 @@ class _CheckedMethod:
         """Await the method; a built-in one waits for its turn first."""
         host, given = requested.host, self._signature.by_name(requested.by_place, requested.named)
         async with host.turn(self._marked, method.__name__, given) if host else nullcontext():
+            if host and self._is_about_many:
+                return await _saying_if_complete(method, requested, host)
             return await method(*requested.by_place, **requested.named)
+
+    @cached_property
+    def _is_about_many(self) -> bool:
+        answer = self._declared.answer if self.is_built_in else None
+        return isinstance(answer, type) and issubclass(answer, PatientsAnswer)
 
     def _showing(self, host: OperationHost | None) -> AbstractContextManager[object]:
         """Limit what an application's operation decrypts; lift that for a built-in one's roles."""
@@ -367,10 +378,24 @@ def checking_as(
     return awaited if inspect.iscoroutinefunction(method) else called
 
 
+async def _saying_if_complete(
+    method: Callable[..., Any], requested: _Admitted, host: OperationHost
+) -> Any:
+    # Asked first: what arrives while the method reads may be too late for its answer.
+    reasons = {*await host.awaited()}
+    answer = await method(*requested.by_place, **requested.named)
+    notes = call.notes if (call := running_call()) else {}
+    if reasons:
+        notes["record_incomplete"] = True
+    if is_partial():
+        reasons.add(Incomplete.RECORDS_AWAITED)
+    return with_completeness(answer, notes, reasons)
+
+
 def _finished(answer: Any, call: OperationCall) -> Any:
     if (request := open_request()) and request.notes is not None:
         request.notes.add(call)
-    return with_notes(answer, call)
+    return with_notes(with_completeness(answer, call.notes), call)
 
 
 def _checks(method: Callable[..., Any]) -> list[tuple[str, Callable[[Any], object]]]:

@@ -8,6 +8,7 @@ from functools import wraps
 from itertools import zip_longest
 from typing import Any, Final
 
+from p2pmed.functions.completeness import Incomplete
 from p2pmed.sentences import (
     LanguageCatalogue,
     Row,
@@ -195,16 +196,21 @@ def answer_lines(answer: Mapping[str, Any], words: Callable[[Any], list[str]]) -
     """What ``words`` say of an answer, after whom part of a name has found, and a caution."""
     found = people_lines(answer.get("found", ()))
     as_of = next((each for each in answer.values() if _is_as_of(each)), None)
-    if answer.get("out_of_reach"):
-        found.append(say_check("CAREFUL: not complete, older records cannot be reached right now"))
-    elif answer.get("record_incomplete") and not _warns(as_of):
-        found.append(INCOMPLETE)
+    found += _incomplete_lines(answer, as_of)
     found += as_of_lines(as_of)
     if answer.get("no_match"):
         found.append(say_check("CAREFUL: {0}", answer["no_match"]))
     found += _restriction_lines(answer)
     notes = ("found", "record_incomplete", "out_of_reach", "no_match", *_RESTRICTION_NOTES)
     return _each_once(found, words({k: each for k, each in answer.items() if k not in notes}))
+
+
+def _incomplete_lines(answer: Mapping[str, Any], as_of: Mapping[str, Any] | None) -> list[str]:
+    if answer.get("out_of_reach"):
+        return [say_check("CAREFUL: not complete, older records cannot be reached right now")]
+    if Incomplete.KEYS_AWAITED in answer.get("incomplete_because", ()):
+        return [say_check("CAREFUL: not complete, the clinic's other patients are still to come")]
+    return [INCOMPLETE] if answer.get("record_incomplete") and not _warns(as_of) else []
 
 
 def _each_once(notices: list[str], lines: Iterable[str]) -> list[str]:

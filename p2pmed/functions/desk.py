@@ -353,8 +353,11 @@ class Desk(Protocol):
     def changes(self) -> ChangeNotifier:
         """The notifier that wakes tasks when the node's state changes, such as on unlocking."""
 
-    def refuse_if_stopped(self) -> None:
-        """Raise the node's failure if it has failed, or ``Closed`` if it is closed."""
+    async def until(self, holds: Callable[[], object], seconds: float = ...) -> bool:
+        """Wait until ``holds()`` is true, or ``seconds`` have passed; return whether it is.
+
+        Raises the node's failure if it fails meanwhile, or ``Closed`` if it is closed.
+        """
 
     def unread(self, cursor: bytes | None) -> AbstractContextManager[UnreadEntries]:
         """Open a reader of the transactions that are stored after ``cursor``, or from now on."""

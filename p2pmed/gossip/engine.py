@@ -200,6 +200,10 @@ class GossipEngine:
         """How many wanted entries peers, or one of them, say that they hold and are not here."""
         return self._repair.wants.missing(peer)
 
+    def missing_logs(self) -> list[LogKey]:
+        """The logs that have entries among those which ``missing`` counts."""
+        return [log_key for log_key, count in self._repair.wants.missing_by_log() if count]
+
     def peer_next_seq(self, peer: bytes, log_key: LogKey) -> int:
         """How far ``peer`` said that it holds ``log_key``; 0 if it is not connected."""
         return self._repair.holds(peer, log_key)

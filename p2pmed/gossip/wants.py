@@ -13,7 +13,7 @@ what is here of an entry that a cut interrupted is not asked for again (``slices
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from heapq import heapify, heappop, heappush
 from itertools import islice
 from typing import Final
@@ -104,13 +104,15 @@ class Wants:
 
     def missing(self, peer: bytes | None = None) -> int:
         """Entries that peers, or one of them, say they hold and that are not here."""
+        return sum(count for _, count in self.missing_by_log(peer))
+
+    def missing_by_log(self, peer: bytes | None = None) -> Iterator[tuple[LogKey, int]]:
+        """Yield each log's share of ``missing``."""
         peers = self._sources if peer is None else (peer,)
-        return sum(
-            max(0, *(min(self._claimed(p, log_key) - here, SHOWN_MAX) for p in peers))
-            for log_key in self._missing_tails
-            if self._arriving(log_key) >= 0
-            for here in (self._table.get(log_key),)
-        )
+        for log_key in self._missing_tails:
+            if self._arriving(log_key) >= 0:
+                claimed = max((self._claimed(each, log_key) for each in peers), default=0)
+                yield log_key, max(0, min(claimed - self._table.get(log_key), SHOWN_MAX))
 
     def fails(self, peer: bytes) -> int:
         """How often in a row it did not give what it claims to hold."""

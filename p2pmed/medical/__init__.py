@@ -13,6 +13,7 @@ from p2pmed.exports import lazy_exports
 
 if TYPE_CHECKING:
     from p2pmed.functions.calendars import Calendar
+    from p2pmed.functions.completeness import Incomplete, PatientsAnswer
     from p2pmed.functions.own_values import replace, reveal
     from p2pmed.identity.persons import Signer
     from p2pmed.identity.revocation import RevocationReason
@@ -263,6 +264,7 @@ __all__ = [
     "HomeMeasure",
     "Identifier",
     "Immunization",
+    "Incomplete",
     "Judgement",
     "Kind",
     "LabTest",
@@ -295,6 +297,7 @@ __all__ = [
     "PatientChanged",
     "PatientName",
     "PatientRegister",
+    "PatientsAnswer",
     "PaymentMethod",
     "Phase",
     "PolicyIssue",

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
     from p2pmed.functions.argument_types import UncheckedCard
+    from p2pmed.functions.completeness import Incomplete
     from p2pmed.functions.hooks import Result
     from p2pmed.functions.receipts import Receipt
     from p2pmed.ledger.transaction import Entry
@@ -44,6 +45,9 @@ class Hooks(Protocol):
 
     async def records_with(self, code: str, drug: str, limit: int, cursor: str) -> RecordsFound:
         """A page of all patients' records that have a code or a drug."""
+
+    async def awaited(self) -> Sequence[Incomplete]:
+        """Find what this device waits for before it has all its clinic's patients."""
 
     async def encode(self) -> int:
         """Write the encodings by which duplicate registrations are found; returns how many."""

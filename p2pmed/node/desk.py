@@ -7,6 +7,7 @@ What concerns patients is refused here; the medical application brings a subclas
 from __future__ import annotations
 
 import asyncio
+import math
 from collections import ChainMap
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext, suppress
@@ -21,6 +22,7 @@ from p2pmed.aio.write_locks import WriteLocks
 from p2pmed.engine import Entropy
 from p2pmed.errors import REQUEST_ERRORS, ConfigError, Conflict, Invalid, NotFound, OutOfReach
 from p2pmed.functions.clinic_days import ClinicDays
+from p2pmed.functions.completeness import Incomplete
 from p2pmed.functions.desk import Adoptee, Desk, Device
 from p2pmed.functions.hooks import load
 from p2pmed.functions.roles import ADMIN_ROLES, CARE, STOCK_ROLES
@@ -147,9 +149,12 @@ class NodeDesk:
         """The notifier that wakes tasks waiting for a node condition, such as being unlocked."""
         return self._node.inner.changes
 
-    def refuse_if_stopped(self) -> None:
-        """Raise the node's failure if it has failed, or ``Closed`` if it is closed."""
-        self._node.inner.refuse_if_stopped()
+    async def until(self, holds: Callable[[], object], seconds: float = math.inf) -> bool:
+        """Wait until ``holds()`` is true, or ``seconds`` have passed; return whether it is.
+
+        Raises the node's failure if it fails meanwhile, or ``Closed`` if it is closed.
+        """
+        return await self._node.inner.until(holds, seconds)
 
     def unread(self, cursor: bytes | None) -> AbstractContextManager[Unread]:
         """Open a reader of the transactions that are stored after ``cursor``, or from now on."""
@@ -447,6 +452,10 @@ class NodeDesk:
         """Whether any device is connected."""
         return bool(self._node.inner.core.links)
 
+    def is_connected(self, device: bytes) -> bool:
+        """Whether this node has a connection to a device."""
+        return device in self._node.inner.core.links
+
     @property
     def decides_alone(self) -> bool:
         """Whether this device's ledger makes entries final without any other device."""
@@ -504,6 +513,10 @@ class NodeDesk:
     def entries_to_come(self) -> int:
         """How many entries peers hold of the logs that this node fetches, beyond what is here."""
         return self._node.inner.core.gossip.missing()
+
+    def authors_to_come(self) -> list[bytes]:
+        """The devices of which a peer holds entries that have not arrived here."""
+        return [log_key.author for log_key in self._node.inner.core.gossip.missing_logs()]
 
     @property
     def wants(self) -> Wants:
@@ -964,6 +977,10 @@ class NodeDesk:
 
     def refuse_unknown(self, patient: bytes) -> None:
         """Raise ``NotFound`` if nobody has this pseudonym, as far as this device can tell."""
+
+    async def awaited(self) -> Sequence[Incomplete]:
+        """Find what this device still waits for, which any list of patients may therefore lack."""
+        return ()
 
     def noting(
         self, operation: DeclaredOperation | None, call: OperationCall

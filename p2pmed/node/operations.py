@@ -19,6 +19,7 @@ from typing import Any, Final, TypeAlias
 from p2pmed.errors import NotFound
 from p2pmed.functions.answers import Written, notes_of, plain
 from p2pmed.functions.arguments import Arguments
+from p2pmed.functions.completeness import with_completeness
 from p2pmed.functions.function import DeclaredOperation, Function
 from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.node.functions import all_functions, no_medicine, operation_named
@@ -116,7 +117,7 @@ async def _carry_out(
     if isinstance(answer, Written) and (seconds := arguments.number("wait_s", 0, high=86_400)):
         with suppress(TimeoutError):  # not final yet, which the answer says
             await answer.receipt.decided(timeout=seconds)
-    reported = await _plain_in_parts(node, answer)
+    reported = await _plain_in_parts(node, with_completeness(answer, notes))
     if "as_of" in reported:  # its own, which may be a date
         notes.pop("as_of", None)
     return reported | notes if notes else reported

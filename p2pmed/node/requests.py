@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Iterator, Mapping
+from collections.abc import AsyncIterator, Collection, Iterator, Mapping
 from contextlib import (
     AbstractAsyncContextManager,
     AsyncExitStack,
@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any
 
 from p2pmed.errors import Locked, P2pmedError
 from p2pmed.functions.calls import HOSTS
+from p2pmed.functions.completeness import Incomplete
 from p2pmed.functions.function import DeclaredOperation, Function, act, mark_of
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.notes import RequestNotes
@@ -204,6 +205,9 @@ class ServiceHost:
 
     def refuse_unknown(self, patient: bytes) -> None:
         self._node.desk.refuse_unknown(patient)
+
+    async def awaited(self) -> Collection[Incomplete]:
+        return await self._node.desk.awaited()
 
     def _require_roles(self, operation: DeclaredOperation | None) -> None:
         """Commands and pages have checked them before; a program's request for a person has not."""

@@ -63,6 +63,7 @@ async def local_clinic() -> AsyncIterator[LocalClinic]:
         )
         await clinic.settle()
         await east.facility.admit(west.key)
+        await west.facility.admitted()
         await until(lambda: devices_at(east.desk, HOSPITAL), "the clinic knows the hospital")
         await until(lambda: devices_at(west.desk, HOSPITAL), "the clinic knows the hospital")
         await clinic.settle()

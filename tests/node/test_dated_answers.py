@@ -42,6 +42,8 @@ def undated_claims(shape, path=""):
         return
     yield from (f"{path}={each}" for each in shape.get("enum", ()) if each in CLAIMS)
     for name, field in fields.items():
+        if name == "is_complete" and "incomplete_because" in fields:
+            continue  # false whenever the answer's notes have an old date
         is_flag = {"type": "boolean"} in (field, *field.get("anyOf", ()))
         if name.removeprefix("is_") in CLAIMS and (is_flag or field.get("type") == "boolean"):
             yield f"{path}.{name}"

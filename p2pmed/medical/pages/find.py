@@ -121,6 +121,7 @@ async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResp
         more=more,
         closed=closed,
         unread=unread,
+        awaits_patients=bool(await node.desk.awaited()),
         fields=fields,
         faults=faults,
         is_own_part=bool(node.desk.scope.held),

@@ -8,6 +8,7 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager, cont
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.errors import Invalid, InvalidArgument, Locked
+from p2pmed.functions.completeness import Incomplete
 from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access import visitor_records
@@ -164,6 +165,9 @@ class MedicalDesk(NodeDesk):
         from p2pmed.medical.record.access.visitor_records import must_be_known
 
         must_be_known(self._node, patient)
+
+    async def awaited(self) -> Sequence[Incomplete]:
+        return await self._node.hooks.awaited()
 
     def noting(
         self, operation: DeclaredOperation | None, call: OperationCall

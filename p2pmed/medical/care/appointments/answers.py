@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import ClassVar
 
 from p2pmed.functions.answers import Written
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.care.appointments.rules import State
 from p2pmed.values import Moment, Redacted, Value
@@ -100,7 +101,7 @@ class Visit(Redacted, kw_only=True):
     """The reason for the visit, for staff who read records."""
 
 
-class Visits(NotedAnswer, Redacted):
+class Visits(PatientsAnswer, Redacted):
     """Appointments in the order of their times."""
 
     visits: tuple[Visit, ...]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.care.messages.texts import Occasion, Tongue
 from p2pmed.values import Moment, Redacted, Value
@@ -59,7 +60,7 @@ class Reminder(Redacted, kw_only=True):
     """The recalled lot of a pack that this facility gave; else empty."""
 
 
-class Reminders(NotedAnswer, Redacted, kw_only=True):
+class Reminders(PatientsAnswer, Redacted, kw_only=True):
     """Everybody who has not been told yet, the most urgent first."""
 
     people: tuple[Reminder, ...]

@@ -13,6 +13,7 @@ from p2pmed.aio.write_locks import WorkLock
 from p2pmed.errors import ConfigError, Denied, InvalidTransaction, Locked, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.calendars import calendar_day
+from p2pmed.functions.completeness import reasons_from
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.local import put_rows
 from p2pmed.functions.lock_modes import TurnMode
@@ -437,7 +438,8 @@ class Messages:
                 (e.patient, REVEALED_CATEGORIES.get(e.occasion, Category.GENERAL)) for e in found
             )
         )
-        return Reminders(people=tuple(found), unread=unread)
+        reasons = reasons_from(closed=self._node.views.closed(DAYS, ours=True))
+        return Reminders(people=tuple(found), unread=unread, incomplete_because=reasons)
 
     async def _product(self, due: Due) -> str:
         lot = due.lot or due.pack_lot

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.care.monitoring.resources import Measure
@@ -104,7 +105,7 @@ class AlarmedPatient(Redacted, kw_only=True):
     """How soon somebody must act."""
 
 
-class AlarmedPatients(NotedAnswer, Redacted, kw_only=True):
+class AlarmedPatients(PatientsAnswer, Redacted, kw_only=True):
     """The monitored patients with unresolved alarms, the most urgent first.
 
     Their readings are not included.
@@ -113,7 +114,7 @@ class AlarmedPatients(NotedAnswer, Redacted, kw_only=True):
     alarms: tuple[AlarmedPatient, ...]
 
 
-class Watchlist(NotedAnswer, Redacted, kw_only=True):
+class Watchlist(PatientsAnswer, Redacted, kw_only=True):
     """All open alarms, the most urgent first, and the readings that are late."""
 
     alarms: tuple[HomeAlarm, ...]

@@ -17,6 +17,7 @@ from p2pmed.aio.write_locks import WorkLock
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Day, Patient, Record
 from p2pmed.functions.columns import minute_text
+from p2pmed.functions.completeness import reasons_from
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.cells import line_named
@@ -480,7 +481,10 @@ class Monitoring:
         await node.reader.reading(lines=((each.patient, Category.GENERAL) for each in late))
         alarms.sort(key=lambda each: (*order(each), each.reading.day))
         late.sort(key=lambda each: -each.late)
-        return Watchlist(alarms=tuple(alarms), late=tuple(late), unread=unread)
+        reasons = reasons_from(closed=node.views.closed(HOME, ours=True))
+        return Watchlist(
+            alarms=tuple(alarms), late=tuple(late), unread=unread, incomplete_because=reasons
+        )
 
     @act(ALL_STAFF, words=formatters.alarmed, reads_to="list")
     async def alarmed(self) -> AlarmedPatients:

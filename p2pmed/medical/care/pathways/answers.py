@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.care.pathways.pathway_comparison import Compared
 from p2pmed.values import Redacted, Value
@@ -149,7 +150,7 @@ class ProgrammeList(Redacted, kw_only=True):
     """The first of those who are in no count until somebody records the diagnosis."""
 
 
-class Programmes(NotedAnswer, Redacted, kw_only=True):
+class Programmes(PatientsAnswer, Redacted, kw_only=True):
     """The programmes of this facility on a day."""
 
     day: str
@@ -184,7 +185,7 @@ class Deviating(Redacted, kw_only=True):
     """Titles of the steps where it did."""
 
 
-class Deviations(NotedAnswer, Redacted, kw_only=True):
+class Deviations(PatientsAnswer, Redacted, kw_only=True):
     """Everybody whose care did, as far as records are open here."""
 
     people: tuple[Deviating, ...]

@@ -6,6 +6,7 @@ from typing import ClassVar
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.care.prescriptions.rows import State
@@ -130,7 +131,7 @@ class Line(Redacted, kw_only=True):
     """It has expired, and a pharmacy still owes ``left``: that needs a new prescription."""
 
 
-class Waiting(NotedAnswer, kw_only=True):
+class Waiting(PatientsAnswer, kw_only=True):
     """Prescriptions of this place that are not finished, the newest first."""
 
     prescriptions: tuple[Line, ...]

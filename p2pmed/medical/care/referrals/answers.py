@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import ClassVar
 
 from p2pmed.functions.answers import Written
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.care.inbox import InboxItem
@@ -79,7 +80,7 @@ class ReferralOverview(Redacted, kw_only=True):
     """The reason of its closing, such as ``cancelled`` or ``declined``, unless that is ``done``."""
 
 
-class AllReferrals(NotedAnswer, Redacted):
+class AllReferrals(PatientsAnswer, Redacted):
     """Referrals known here, open and urgent ones first."""
 
     referrals: tuple[ReferralOverview, ...]

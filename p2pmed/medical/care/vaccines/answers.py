@@ -8,6 +8,7 @@ from typing import ClassVar
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.care.vaccines.engine import Verdict
@@ -188,7 +189,7 @@ class Village(Value, kw_only=True):
     """How many children are followed."""
 
 
-class DueList(NotedAnswer, Redacted, kw_only=True):
+class DueList(PatientsAnswer, Redacted, kw_only=True):
     """Whom to vaccinate, and where they live."""
 
     day: str

@@ -15,6 +15,7 @@ from p2pmed.functions.argument_types import Day, Patient, Record
 from p2pmed.functions.as_of import AS_OF_OWN_VIEW
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.columns import minute_text
+from p2pmed.functions.completeness import Incomplete, reasons_from
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
@@ -304,7 +305,10 @@ class Vaccines:
             elif news.gaps or not late:  # no news will close a gap: somebody must call her
                 possible = tuple(replace(one, stand=Stand.POSSIBLE) for one in each.vaccines)
                 people.append(replace(each, vaccines=possible, missing=0))
-        return replace(found, people=tuple(people), as_of=oldest)
+        reasons = reasons_from(closed=self._node.views.closed(DOSES, ours=True))
+        if not oldest.is_current:
+            reasons += (Incomplete.RECORDS_AWAITED,)
+        return replace(found, people=tuple(people), as_of=oldest, incomplete_because=reasons)
 
     async def _audit(self, patients: Sequence[bytes]) -> None:
         """A list shows these people's names, and what their doses say."""

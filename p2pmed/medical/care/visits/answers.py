@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import ClassVar
 
 from p2pmed.functions.answers import Written
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.care.inbox import Headline
 from p2pmed.medical.care.visits.measurements.danger_signs import Danger
@@ -294,7 +295,7 @@ class DuePatients(PagedAnswer, Redacted, kw_only=True):
     patients: tuple[DuePatient, ...]
 
 
-class ClinicDay(NotedAnswer, Redacted, kw_only=True):
+class ClinicDay(PatientsAnswer, Redacted, kw_only=True):
     """The lists of the clinic's day."""
 
     day: str

@@ -7,6 +7,7 @@ from typing import ClassVar
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.insurance.cashier.formatters import METHODS, PRICED
@@ -232,7 +233,7 @@ class VisitBill(Redacted, kw_only=True):
         return self.is_open or (any(may_cost) and not self.claim_differs)
 
 
-class UnpaidVisits(NotedAnswer, Redacted, kw_only=True):
+class UnpaidVisits(PatientsAnswer, Redacted, kw_only=True):
     """The bills of clinic visits with an outstanding payment or refund."""
 
     since: str

@@ -25,6 +25,7 @@ FUNCTION: Final = Function(
         "p2pmed.medical.oversight.facility.staff",
         "p2pmed.medical.oversight.facility.staff_applicants",
     ),
+    hooks=("p2pmed.medical.oversight.facility.arrivals:awaited",),
     tasks=("keep", "keep_due"),
     hears=("heard",),
 )

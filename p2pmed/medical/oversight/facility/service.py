@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Callable, Iterable
-from contextlib import suppress
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
@@ -27,8 +26,8 @@ from p2pmed.medical.oversight.facility.applicants import (
     refusing_clinic,
     waiting_at,
 )
+from p2pmed.medical.oversight.facility.arrivals import are_colleagues_ahead, count_to_come
 from p2pmed.medical.oversight.facility.changes import (
-    count_erased_here,
     decide,
     described,
     open_changes,
@@ -95,7 +94,6 @@ class Facilities:
         waits, clinic = is_waiting(desk, desk.key), clinic_of(desk)
         arriving = arriving_at(desk, own_place(desk))
         is_put_out = clinic.is_apart and clinic.held_key() and not waits
-        is_pooled = bool(holders) and self._node.consent.facility.is_pooled()
         return ClinicComputers(
             place=own_place(desk),
             short_id=short_id(desk.key),
@@ -104,7 +102,7 @@ class Facilities:
             waits_for=named_clinic(desk, desk.key) if waits else "",
             arriving=tuple(map(desk.describe, arriving)),
             refused_by="" if holders or is_put_out else refusing_clinic(desk),
-            patients_to_come=await self._count_to_come() if is_pooled else 0,
+            patients_to_come=await count_to_come(self._node) if holders else 0,
             kept_back=self._kept_back() if holders[1:] or arriving else (),
             rivals=tuple(map(desk.describe, clinic.rivals)),
             is_put_out=is_put_out,
@@ -113,9 +111,6 @@ class Facilities:
             changes=await described(self._node, open_changes(self._node)),
             has_old_emergency_key=is_emergency_key_old(desk),
         )
-
-    async def _count_to_come(self) -> int:
-        return await self._node.consent.own_place.count_awaited() + count_erased_here(self._node)
 
     @act(ADMIN_ROLES, example="'Mu clinic'", does="Send", words=clinic_lines, reads_to="list")
     async def join(self, clinic: NamedFacility) -> ClinicComputers:
@@ -126,7 +121,7 @@ class Facilities:
         """
         desk = self._desk
         if desk.is_invited(desk.key):  # it may have started a moment ago
-            await self._until(lambda: desk.facility(clinic) in desk.places(), MEETING_S)
+            await desk.until(lambda: desk.facility(clinic) in desk.places(), MEETING_S)
         if (place := desk.facility(clinic)) not in desk.places() - {""}:
             raise NotFound(
                 say("no clinic or computer called {0} is known here", clinic),
@@ -273,32 +268,48 @@ class Facilities:
         return await self.show()
 
     async def admitted(self) -> None:
-        """Wait until this computer is one of the clinic that it named, and has shared its keys."""
-        async for _ in self._desk.changes.rounds(PAUSE_S):
-            self._desk.refuse_if_stopped()
+        """Wait until this computer is one of the clinic that it named, and has its patients.
+
+        It does not wait for a colleague that is off or locked. Until that one has shared its
+        patients, each answer about many patients says that it is incomplete.
+        """
+        while True:
+            seen = self._desk.changes.count
             await self.settle()
             if self._has_colleagues and not is_waiting(self._desk, self._desk.key):
                 break
-        with suppress(TimeoutError):  # the colleague with the search keys may be switched off
-            async with asyncio.timeout(MEETING_S):
-                async for _ in self._desk.changes.rounds(PAUSE_S):
-                    self._desk.refuse_if_stopped()
-                    if not await self._node.search._keys.are_awaited():
-                        return
+            await self._next_change(seen)
+        await self._receive_patients()
+
+    async def _receive_patients(self) -> None:
+        """Wait for what connected colleagues have yet to send, for as long as more arrives."""
+        now, before, end = asyncio.get_running_loop().time, (0, 0, False), math.inf
+        while now() < end:
+            seen = self._desk.changes.count
+            owed = await self._owed_by_neighbours()
+            if not any(owed):
+                return
+            if owed != before:
+                before, end = owed, now() + MEETING_S
+            await self._next_change(seen, end - now())
+
+    async def _owed_by_neighbours(self) -> tuple[int, int, bool]:
+        """The entries and patients still to come from connected colleagues; and the search keys."""
+        node, desk = self._node, self._desk
+        entries = desk.entries_to_come if are_colleagues_ahead(node) else 0
+        await node.catch_up()
+        near = [each for each in self._holders() if desk.is_connected(each)]
+        patients = await node.consent.own_place.count_awaited(near)
+        return entries, patients, bool(near) and await node.search._keys.are_awaited()
+
+    async def _next_change(self, seen: int, seconds: float = math.inf) -> None:
+        await asyncio.sleep(PAUSE_S)
+        await self._desk.until(lambda: self._desk.changes.count != seen, seconds)
 
     async def applicant(self) -> Applicant:
         """Wait until a computer asks to be admitted here, and return it."""
-        await self._until(self._applicants)
+        await self._desk.until(self._applicants)
         return self._applicants()[0]
-
-    async def _until(self, holds: Callable[[], object], seconds: float = math.inf) -> None:
-        """Wait for a condition on behalf of a caller, who gets the error if the node stops."""
-
-        def holds_while_running() -> object:
-            self._desk.refuse_if_stopped()
-            return holds()
-
-        await self._desk.changes.until(holds_while_running, seconds)
 
     async def settle(self) -> None:
         """Do now what the background task does: accept an admission, and share keys."""

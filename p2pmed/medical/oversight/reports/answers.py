@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.as_of import NewsGap
+from p2pmed.functions.completeness import Incomplete, PatientsAnswer, reasons_from
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.catalogue.choices import Meaning
@@ -127,6 +128,11 @@ class NotCounted(Value, kw_only=True):
         """Whether every record of the period was read."""
         return not (self.closed or self.undated or self.unread or self.phones)
 
+    def reasons(self) -> tuple[Incomplete, ...]:
+        """Internal: why an answer with these counts may leave patients out."""
+        awaited = (Incomplete.RECORDS_AWAITED,) if self.phones else ()
+        return (*reasons_from(closed=self.closed, unread=self.unread), *awaited)
+
 
 class UncountedCase(Redacted, kw_only=True):
     """Something that may be a case, and counts as none."""
@@ -156,7 +162,7 @@ class Uncoded(Meaning, kw_only=True):
     """Those of its newest entries."""
 
 
-class ToBeCoded(NotedAnswer, Redacted, kw_only=True):
+class ToBeCoded(PatientsAnswer, Redacted, kw_only=True):
     """A facility's words that wait to be coded."""
 
     entries: int
@@ -196,7 +202,7 @@ class Changed(Redacted, kw_only=True):
     """Its number now."""
 
 
-class Report(NotedAnswer, Redacted, kw_only=True):
+class Report(PatientsAnswer, Redacted, kw_only=True):
     """A facility's week or month, as the records stand now."""
 
     period: str
@@ -222,6 +228,9 @@ class Report(NotedAnswer, Redacted, kw_only=True):
     """The facility's computers whose part of the period may not have come."""
     gaps: tuple[NewsGap, ...] = ()
     """The times in the period for which a lost or restored computer's entries may be missing."""
+
+    def _implied_reasons(self) -> tuple[Incomplete, ...]:
+        return self.not_counted.reasons()
 
 
 class RegisterLine(Redacted, kw_only=True):
@@ -259,7 +268,7 @@ class RegisterLine(Redacted, kw_only=True):
     """Why the patient came, if the visit has no diagnosis and that is not restricted."""
 
 
-class Register(NotedAnswer, Redacted, kw_only=True):
+class Register(PatientsAnswer, Redacted, kw_only=True):
     """The visits of a period, or those behind one number."""
 
     period: str
@@ -267,6 +276,9 @@ class Register(NotedAnswer, Redacted, kw_only=True):
     """The report's cell whose visits these are; empty for all."""
     lines: tuple[RegisterLine, ...]
     not_counted: NotCounted
+
+    def _implied_reasons(self) -> tuple[Incomplete, ...]:
+        return self.not_counted.reasons()
 
 
 class Signed(Written, kw_only=True):

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 from p2pmed.errors import Invalid, InvalidArgument
 from p2pmed.functions.argument_types import Patient
+from p2pmed.functions.completeness import reasons_from
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.wide_parameters import OneOrMore
@@ -91,7 +92,7 @@ class ChartQuestions:
             has_uncoded=index.has(f"{topic} {terms.UNCODED}"),
             more=bool(page.cursor),
             cursor=page.cursor,
-            closed=index.has(CLOSED),
+            incomplete_because=reasons_from(closed=index.has(CLOSED)),
         )
 
     async def _named(self, groups: Sequence[Sequence[RecordFound]]) -> tuple[ChartMatch, ...]:
@@ -125,7 +126,7 @@ class ChartQuestions:
             records=tuple(each for [each] in page.groups),
             more=bool(page.cursor),
             cursor=page.cursor,
-            closed=index.has(CLOSED),
+            incomplete_because=reasons_from(closed=index.has(CLOSED)),
         )
 
     async def appointments(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import StrEnum
 
 from p2pmed.functions.answers import Written
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.patient.closing.formatters import remedy
 from p2pmed.medical.record.keys.keyring import Category
@@ -105,7 +106,7 @@ class ExposedEntry(Redacted, kw_only=True):
     """Why this device cannot close it."""
 
 
-class Exposed(NotedAnswer, Redacted):
+class Exposed(PatientsAnswer, Redacted):
     """Entries that were filed too openly."""
 
     entries: tuple[ExposedEntry, ...]

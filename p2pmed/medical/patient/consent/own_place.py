@@ -61,8 +61,10 @@ class OwnPlace:
         self._node = node
         self._upkeep = JobWaker(node, *_OF_CLINIC, REGISTRATION, GRANT)
         self._running = asyncio.Lock()
-        self._all_here: object = None
-        """The facility's keys and admissions when no patient was awaited."""
+        self._counted_under: object = None
+        """The facility's keys and admissions when all patients were last counted."""
+        self._maybe_awaited: dict[bytes, None] = {}
+        """The patients who were awaited at the last count, or have been heard of since."""
         self._fresh: dict[bytes, None] | None = None
         """Patients to look at; ``None``: all, as after a start."""
 
@@ -72,6 +74,9 @@ class OwnPlace:
         if not found:
             return
         self._upkeep.heard(found)
+        if self._counted_under is not None:
+            subjects = (each.envelope.subject for each in found if each.author != self._node.key)
+            self._maybe_awaited.update(dict.fromkeys(filter(None, subjects)))
         if any(entry.kind in _OF_CLINIC for entry in found):
             self._fresh = None
         elif self._fresh is not None:
@@ -145,22 +150,33 @@ class OwnPlace:
                 raise
         return done
 
-    async def count_awaited(self) -> int:
-        """Count the patients whose keys a colleague has yet to give the facility."""
-        node, state = self._node, self._node.state()
-        stamp = self._keys(), list(JOINED_FACILITY_TABLE.scan(state))
-        if stamp == self._all_here:
+    async def count_awaited(self, colleagues: Iterable[bytes] | None = None) -> int:
+        """Count the patients whose keys a colleague, or one of these, has yet to share."""
+        node, keys = self._node, self._keys()
+        stamp = keys, list(JOINED_FACILITY_TABLE.scan(node.state()))
+        if stamp != self._counted_under:
+            self._counted_under = stamp
+            self._maybe_awaited = dict.fromkeys(lookups.known(node))
+        if not self._maybe_awaited:
             return 0
-        others = (member(state, e) for e in node.consent.facility.holders() if e != node.key)
-        theirs = {
-            public_key_id(e.box_key)
-            for e in others
-            if e and is_pooled(state, e.place, public_key_id(e.box_key))
-        }
-        shared, patients = {public_key_id(row.public) for row in self._keys()}, lookups.known(node)
-        count = sum([self._is_unshared(e, theirs, shared) async for e in node.desk.paced(patients)])
-        self._all_here = None if count else stamp
+        holders = node.consent.facility.holders()
+        theirs = self._pooled_keys(holders)
+        wanted = theirs if colleagues is None else self._pooled_keys(colleagues)
+        shared, count = {public_key_id(row.public) for row in keys}, 0
+        async for patient in node.desk.paced(list(self._maybe_awaited)):
+            if self._is_unshared(patient, theirs, shared):
+                count += self._is_unshared(patient, wanted, shared)
+            # A registration that waits for another entry is not in the state yet.
+            elif stamp == self._counted_under and patient_row(node.state(), patient):
+                self._maybe_awaited.pop(patient, None)
         return count
+
+    def _pooled_keys(self, devices: Iterable[bytes]) -> set[bytes]:
+        """The key ids of those other devices that share their patients with the facility."""
+        state = self._node.state()
+        rows = filter(None, (member(state, each) for each in devices if each != self._node.key))
+        keys = ((row.place, public_key_id(row.box_key)) for row in rows)
+        return {key for place, key in keys if is_pooled(state, place, key)}
 
     def _is_unshared(self, patient: bytes, own: Container[bytes], shared: Container[bytes]) -> bool:
         """Whether a grant to one of the keys ``own`` outlasts all that the facility ever had."""

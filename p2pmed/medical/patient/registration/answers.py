@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.functions.answers import Written
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.patient.closing import StillRead
 from p2pmed.medical.patient.search import PersonFound
@@ -85,14 +86,12 @@ class PatientRow(Redacted, kw_only=True):
     """In a village: whether another place registered the patient, and has not shared her here."""
 
 
-class Patients(NotedAnswer, Redacted):
+class Patients(PatientsAnswer, Redacted):
     """Patients, in the order of their pseudonyms."""
 
     patients: tuple[PatientRow, ...]
     more: bool = False
     """Whether the list goes on after this page."""
-    records_awaited: bool = False
-    """Whether this laptop replaces a lost one, whose patients have not come yet."""
 
 
 class Added(Written, kw_only=True):

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from p2pmed.functions.columns import column_lines, death, sex, verdict_lines
+from p2pmed.functions.completeness import Incomplete
 from p2pmed.medical.patient.closing import still_pregnant
 from p2pmed.medical.patient.search import alike
 from p2pmed.sentences import join_sentences, say, say_check, say_code
@@ -54,7 +55,8 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
         if not row.get("stranger")
     ]
     shown = rows if any(row[-1] for row in rows) else [row[:-1] for row in rows]
-    lines = _patient_lines(shown, is_waiting=answer.get("records_awaited", False))
+    is_waiting = Incomplete.RECORDS_AWAITED in answer["incomplete_because"]
+    lines = _patient_lines(shown, is_waiting=is_waiting)
     if strangers := len(everybody) - len(rows):
         lines.append(
             say(
@@ -69,10 +71,9 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
 
 
 def _patient_lines(rows: Sequence[Sequence[Any]], *, is_waiting: bool) -> list[str]:
-    if not is_waiting:
-        return column_lines(rows, empty=say("no patient is known here"))
-    why = say("this laptop replaces a lost one, whose records have not arrived yet")
-    return [*column_lines(rows, empty=why), *[why] * bool(rows)]
+    if is_waiting:
+        return column_lines(rows, empty=say("the clinic's records have not arrived yet"))
+    return column_lines(rows, empty=say("no patient is known here"))
 
 
 def added(answer: Mapping[str, Any]) -> list[str]:

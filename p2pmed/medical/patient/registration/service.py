@@ -780,8 +780,7 @@ class Registration:
         )
         beside = await self.who(tuple(sorted({*linked} - {row.patient for row in rows})))
         reported = tuple(self._deaths_reported([*rows, *beside.patients]))[: len(rows)]
-        is_waiting = node.desk.asking.awaits_records
-        return Found(reported, more=next(known, None) is not None, records_awaited=is_waiting)
+        return Found(reported, more=next(known, None) is not None)
 
     def _known_after(self, after: bytes) -> Iterator[bytes]:
         """The pseudonyms above one, in order; the state is read a 256th at a time."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.values import Redacted
 
@@ -39,7 +40,7 @@ class RosterRead(NotedAnswer, Redacted, kw_only=True):
     """Of lines, by their state."""
 
 
-class RosterSaved(NotedAnswer, kw_only=True):
+class RosterSaved(PatientsAnswer, kw_only=True):
     """A spreadsheet of patients was written."""
 
     file: str

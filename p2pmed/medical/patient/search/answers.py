@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Annotated, Final, TypeAlias
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.notes import NotedAnswer
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.parameters import Says
 from p2pmed.medical.patient.chart.record_status import Standing
 from p2pmed.values import Redacted, Value
@@ -52,7 +52,7 @@ class PersonFound(Redacted, kw_only=True):
     """All her linked registrations, sorted, as in the feed: ``person[0]`` is a key for her."""
 
 
-class PeopleFound(NotedAnswer, Redacted, kw_only=True):
+class PeopleFound(PatientsAnswer, Redacted, kw_only=True):
     """People who fit, the surest first."""
 
     patients: tuple[PersonFound, ...]
@@ -69,15 +69,13 @@ class PeopleFound(NotedAnswer, Redacted, kw_only=True):
     """People whom this search could not find yet, as after a large import: search again."""
 
 
-class PagedAnswer(NotedAnswer, kw_only=True):
+class PagedAnswer(PatientsAnswer, kw_only=True):
     """One page of an answer about all patients."""
 
     more: bool
     """Whether another page follows."""
     cursor: str
     """Pass it to the same call for the next page; empty on the last one."""
-    closed: bool
-    """Whether this device lacks a key of some patient, whom the answer may therefore leave out."""
 
 
 class RecordFound(Redacted, kw_only=True):

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import column_lines, death, sex
+from p2pmed.functions.completeness import Incomplete
 from p2pmed.sentences import join_sentences, say, say_check, say_code
 
 
@@ -71,7 +72,7 @@ def page_lines(answer: Mapping[str, Any]) -> list[str]:
     """What a ``PagedAnswer`` leaves out."""
     more = [say("there are more: add --cursor {0}", answer["cursor"])] * answer["more"]
     closed = say("this computer has no access to some patients' records, so they were not searched")
-    return more + [closed] * answer["closed"]
+    return [*more, closed] if Incomplete.NO_ACCESS in answer["incomplete_because"] else more
 
 
 def status_mark(row: Mapping[str, Any]) -> str:

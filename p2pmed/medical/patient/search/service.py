@@ -17,6 +17,7 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import DeviceKey
 from p2pmed.functions.calendars import typed_date
+from p2pmed.functions.completeness import reasons_from
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.purposes import reads_to
@@ -398,6 +399,7 @@ class Search:
             more=found.more,
             note=_number_note(identifier),
             unread=found.unread,
+            incomplete_because=reasons_from(closed=node.views.closed(NAMES)),
         )
 
     async def _read_names(self) -> None:

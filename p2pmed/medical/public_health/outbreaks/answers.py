@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
+from p2pmed.functions.completeness import Incomplete, PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.oversight.reports import NotCounted
@@ -94,7 +95,7 @@ class VillageWeeks(Value, kw_only=True):
     weeks: tuple[Tally, ...]
 
 
-class Course(NotedAnswer, kw_only=True):
+class Course(PatientsAnswer, kw_only=True):
     """One illness: its epidemic curve by day of onset, and the villages side by side."""
 
     illness: str
@@ -102,6 +103,9 @@ class Course(NotedAnswer, kw_only=True):
     curve: tuple[Tally, ...]
     villages: tuple[VillageWeeks, ...]
     not_counted: NotCounted
+
+    def _implied_reasons(self) -> tuple[Incomplete, ...]:
+        return self.not_counted.reasons()
 
 
 class CaseLine(Redacted, kw_only=True):
@@ -134,7 +138,7 @@ class CaseLine(Redacted, kw_only=True):
     """How many contacts the case has."""
 
 
-class LineList(NotedAnswer, kw_only=True):
+class LineList(PatientsAnswer, kw_only=True):
     """The cases of one illness that this facility has seen."""
 
     illness: str
@@ -143,6 +147,9 @@ class LineList(NotedAnswer, kw_only=True):
     secret: int
     """Cases in closed parts of records: they are in no list, count or alert."""
     not_counted: NotCounted
+
+    def _implied_reasons(self) -> tuple[Incomplete, ...]:
+        return self.not_counted.reasons()
 
 
 class Contact(Redacted, kw_only=True):

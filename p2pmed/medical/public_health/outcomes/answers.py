@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.notes import NotedAnswer
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.values import Redacted, Value
 
 __all__ = ["OutcomeCourse", "OutcomeCourses", "OutcomeKept", "OutcomeRow", "OutcomeTable"]
@@ -42,11 +42,11 @@ class OutcomeRow(Value, kw_only=True):
     """How many regret it, and how many answered that."""
 
 
-class OutcomeTable(NotedAnswer, kw_only=True):
+class OutcomeTable(PatientsAnswer, kw_only=True):
     """Outcomes of this facility's patients."""
 
     rows: tuple[OutcomeRow, ...]
-    unread: int
+    closed: int
     """Records that do not open here; answers and rehabilitations may be among them."""
 
 
@@ -69,7 +69,7 @@ class OutcomeCourse(Redacted, kw_only=True):
     """What to find out before anybody is called."""
 
 
-class OutcomeCourses(NotedAnswer, Redacted, kw_only=True):
+class OutcomeCourses(PatientsAnswer, Redacted, kw_only=True):
     """Operations and rehabilitations."""
 
     courses: tuple[OutcomeCourse, ...]

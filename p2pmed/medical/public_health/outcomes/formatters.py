@@ -40,8 +40,8 @@ def table(answer: Mapping[str, Any]) -> list[str]:
             join_sentences(", ", (row["place"], say(row["kind"]), say(row["time"]), rate(row)))
         )
         lines += [join_sentences("", ("  ", each)) for each in results(row)]
-    if answer["unread"]:
-        lines.append(say_check("Records that do not open here: {0}", answer["unread"]))
+    if answer["closed"]:
+        lines.append(say_check("Records that do not open here: {0}", answer["closed"]))
     return [*lines, UNCONFIRMED] if lines else [say("nothing")]
 
 

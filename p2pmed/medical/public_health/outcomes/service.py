@@ -73,8 +73,8 @@ class Outcomes:
             if each.day is not None
             if each.day >= first or (since is None and (each.ends or 0) >= first)
         ]
-        unread = self._node.views.closed(OUTCOMES, ours=True)
-        return OutcomeTable(rows=tuple(outcome_totals.rows(begun, today)), unread=unread)
+        closed = self._node.views.closed(OUTCOMES, ours=True)
+        return OutcomeTable(rows=tuple(outcome_totals.rows(begun, today)), closed=closed)
 
     @act(CARE, words=formatters.courses, reads_to="list")
     async def due(self) -> OutcomeCourses:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.values import Redacted
 
@@ -33,7 +34,7 @@ class ReactionCount(Redacted, kw_only=True):
     """The places that reported."""
 
 
-class ReactionCounts(NotedAnswer, Redacted, kw_only=True):
+class ReactionCounts(PatientsAnswer, Redacted, kw_only=True):
     """Suspected side effects since a month, the serious ones first."""
 
     since: str

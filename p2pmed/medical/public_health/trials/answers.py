@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.notes import NotedAnswer
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.values import Redacted, Value
 
 __all__ = [
@@ -226,7 +226,7 @@ class TrialParticipant(Redacted, kw_only=True):
     """A linked registration does not open here: it may have a serious event, or be enrolled too."""
 
 
-class TrialParticipants(NotedAnswer, Redacted, kw_only=True):
+class TrialParticipants(PatientsAnswer, Redacted, kw_only=True):
     """This site's participants, and those of other sites whose safety report it can see is owed."""
 
     participants: tuple[TrialParticipant, ...]

@@ -7,6 +7,7 @@ from typing import ClassVar, TypeAlias
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.supply.drugs.queries import UnitStatus, VerifyReason
@@ -444,7 +445,7 @@ class LotAccount(Value, kw_only=True):
     """What counts did not find; below zero, more went out than was entered."""
 
 
-class LotPatients(NotedAnswer, Redacted, kw_only=True):
+class LotPatients(PatientsAnswer, Redacted, kw_only=True):
     """To whom this place gave packs of a lot."""
 
     gtin: str

@@ -58,7 +58,7 @@ async def pages(ask, field, *by_place, **asked):
     while True:
         page = await ask(*by_place, limit=2, cursor=cursor, **asked)
         assert not page.record_incomplete
-        assert not page.closed
+        assert "no-access" not in page.incomplete_because
         found += getattr(page, field)
         if not page.more:
             return found
@@ -193,7 +193,7 @@ async def test_the_first_question_finds_everybody(node):
     patients = {await person(node, diagnoses=ill("TB", code="A15.0")) for _ in range(60)}
     found = await node.search.find_records(code="A15.0")
     assert {each.patient for each in found.records} == patients
-    assert (found.more, found.closed, found.record_incomplete) == (False,) * 3
+    assert (found.is_complete, found.more, found.record_incomplete) == (True, False, False)
     assert (await node.charts.find(diagnosis="A15", limit=59)).more
     assert not (await node.charts.find(diagnosis="A15", limit=60)).more
 
@@ -351,12 +351,12 @@ async def test_a_restricted_hit_changes_nothing_for_who_may_not_read_it():
 
         before = await answers()
         assert [each.patient for each in before[0][0].patients] == [patient]
-        assert before[0][0].closed
+        assert "no-access" in before[0][0].incomplete_because
         await clinic.visits.save(patient, ClinicVisit(diagnoses=ill("HIV")))
         assert await answers() == before
         own = await clinic.charts.find(diagnosis="HIV")
         assert own.patients[0].records[0].restricted
-        assert not own.closed
+        assert "no-access" not in own.incomplete_because
 
 
 async def test_an_application_for_other_staff_gets_no_restricted_hit(node):
@@ -379,7 +379,7 @@ async def test_what_a_passphrase_opens_is_found_only_while_it_is_open(node):
         assert len(found.records) == 1
     node.opener.forget_passphrases(node.sessions.person)
     found = await node.charts.find(diagnosis="Depression")
-    assert (found.patients, found.closed) == ((), True)
+    assert (found.patients, found.incomplete_because) == ((), ("no-access",))
     assert await having(node, diagnosis="Gout") == {patient}
 
 

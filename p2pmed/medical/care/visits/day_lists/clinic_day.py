@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.errors import InvalidArgument
 from p2pmed.functions.calendars import DAY_ZERO
+from p2pmed.functions.completeness import reasons_from
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ALL_STAFF
@@ -156,6 +157,7 @@ class DayLists:
             counts={PLURAL.get(name, name): len(several) for name, several in lists.items()}
             | {"results": count},
             unread=unread,
+            incomplete_because=reasons_from(closed=self._node.views.closed(DAYS, ours=True)),
         )
 
     @act(
@@ -198,7 +200,10 @@ class DayLists:
             if each.patient in people
         )
         return DuePatients(
-            patients=tuple(found), more=bool(page.cursor), cursor=page.cursor, closed=closed
+            patients=tuple(found),
+            more=bool(page.cursor),
+            cursor=page.cursor,
+            incomplete_because=reasons_from(closed=closed),
         )
 
     async def _by_list(self, today: int) -> dict[str, list[tuple[bytes, DayListRow]]]:

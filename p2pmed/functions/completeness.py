@@ -1,0 +1,70 @@
+"""The one way in which an answer about many patients says whether it is complete, and why not.
+
+A service returns a ``PatientsAnswer`` with what it knows itself, such as that another page follows.
+``calls.py`` adds what is true of the whole device, so no service can forget that.
+"""
+
+from collections.abc import Iterable, Mapping
+from enum import StrEnum
+from typing import Any, Self
+
+from p2pmed.functions.notes import NotedAnswer
+from p2pmed.values import replace
+
+
+class Incomplete(StrEnum):
+    """A reason why an answer about many patients may leave some out."""
+
+    MORE = "more"
+    """More were found than are listed: ask for the next page, or narrow the search."""
+    LOADING = "loading"
+    """Records are here, and are still being read: ask again shortly."""
+    KEYS_AWAITED = "keys-awaited"
+    """This device waits to be admitted, or for a colleague to share its patients' keys."""
+    RECORDS_AWAITED = "records-awaited"
+    """Entries of a colleague, the county or a lost laptop have not arrived, or may be lost."""
+    NO_ACCESS = "no-access"
+    """This device may not read some patients' records, or parts of them."""
+
+
+class PatientsAnswer(NotedAnswer, kw_only=True):
+    """Base class of the answers about many patients."""
+
+    is_complete: bool = False
+    """Whether nobody can be missing from this answer. If not, an empty list proves nothing."""
+    incomplete_because: tuple[Incomplete, ...] = ()
+    """Why it is not complete; empty if it is."""
+
+    def _implied_reasons(self) -> tuple[Incomplete, ...]:
+        """The reasons that the answer's other fields give."""
+        return reasons_from(
+            more=getattr(self, "more", 0),
+            closed=getattr(self, "closed", 0),
+            unread=getattr(self, "unread", 0),
+        )
+
+    def with_reasons(self, reasons: Iterable[Incomplete]) -> Self:
+        """Internal: return a copy that has these reasons too, and says whether it is complete."""
+        found = {*self.incomplete_because, *self._implied_reasons(), *reasons}
+        ordered = tuple(each for each in Incomplete if each in found)
+        return replace(self, is_complete=not ordered, incomplete_because=ordered)
+
+
+def reasons_from(*, more: int = 0, closed: int = 0, unread: int = 0) -> tuple[Incomplete, ...]:
+    """Turn counts of what was left off, could not be decrypted or is unread into reasons."""
+    counts = {Incomplete.MORE: more, Incomplete.NO_ACCESS: closed, Incomplete.LOADING: unread}
+    return tuple(reason for reason, count in counts.items() if count)
+
+
+def with_completeness[T](
+    answer: T, notes: Mapping[str, Any], reasons: Iterable[Incomplete] = ()
+) -> T:
+    """Tell a ``PatientsAnswer`` what its call's notes and ``reasons`` say; others are unchanged."""
+    if not isinstance(answer, PatientsAnswer):
+        return answer
+    found = {*reasons}
+    # Awaited keys set that note too, for the programs that read only the note.
+    is_explained = Incomplete.KEYS_AWAITED in (*found, *answer.incomplete_because)
+    if notes.get("record_incomplete") and not is_explained:
+        found.add(Incomplete.RECORDS_AWAITED)
+    return answer.with_reasons(found)

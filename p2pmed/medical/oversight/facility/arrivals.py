@@ -1,0 +1,42 @@
+"""Work out which of its clinic's patients and keys have yet to reach this device."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from p2pmed.functions.completeness import Incomplete
+from p2pmed.functions.typed_lookups import own_place
+from p2pmed.gossip.progress import NOTICED_ENTRIES
+from p2pmed.medical.oversight.facility.applicants import is_waiting
+from p2pmed.medical.oversight.facility.changes import count_erased_here
+from p2pmed.medical.oversight.facility.newcomer import open_admission
+from p2pmed.medical.record.access.clinic import clinic_of
+
+if TYPE_CHECKING:
+    from p2pmed.medical.oversight.facility.context import FacilitiesContext
+
+
+async def awaited(node: FacilitiesContext) -> list[Incomplete]:
+    """Find what this device waits for before it has all its clinic's patients."""
+    desk, reasons = node.desk, list[Incomplete]()
+    is_catching_up = desk.entries_to_come >= NOTICED_ENTRIES
+    if desk.asking.awaits_records or is_catching_up or are_colleagues_ahead(node):
+        reasons.append(Incomplete.RECORDS_AWAITED)
+    await node.catch_up()
+    is_outside = is_waiting(desk, desk.key) or open_admission(desk) is not None
+    if is_outside or await count_to_come(node):
+        reasons.append(Incomplete.KEYS_AWAITED)
+    return reasons
+
+
+def are_colleagues_ahead(node: FacilitiesContext) -> bool:
+    """Whether a peer holds entries by this clinic's other devices that have not arrived here."""
+    clinic = clinic_of(node.desk)
+    return any(author in clinic for author in node.desk.authors_to_come())
+
+
+async def count_to_come(node: FacilitiesContext) -> int:
+    """Count the colleagues' patients whose keys have not reached this device."""
+    if not (own_place(node.desk) and node.consent.facility.is_pooled()):
+        return 0
+    return await node.consent.own_place.count_awaited() + count_erased_here(node)
