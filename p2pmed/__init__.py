@@ -78,8 +78,10 @@ if TYPE_CHECKING:
     )
     from p2pmed.node.status.sync_status import SyncStatus
     from p2pmed.node.topics.files import Files
+    from p2pmed.node.topics.live_topic import LiveTopic
+    from p2pmed.node.topics.message import Message
     from p2pmed.node.topics.peer_questions import PeerQuestion
-    from p2pmed.node.topics.topic import Message, Topic
+    from p2pmed.node.topics.topic import Topic
     from p2pmed.replica.events import Alarm, Draft
     from p2pmed.replica.membership.mesh_founding import MeshPolicy
     from p2pmed.wire.codec import Wire
@@ -116,6 +118,7 @@ __all__ = [
     "InvalidTransaction",
     "Lease",
     "LeaseLost",
+    "LiveTopic",
     "LocalProtocolError",
     "Locked",
     "Machine",

@@ -408,10 +408,21 @@ class Links:
         self._tasks.add(task)
         task.add_done_callback(self._on_task_done)
 
-    def send(self, peer: bytes, message: bytes, *, control: bool, idle: bool = False) -> bool:
-        """Queue one message; ``False`` without a link or with its queue full. Never waits."""
+    def send(
+        self,
+        peer: bytes,
+        message: bytes,
+        *,
+        control: bool,
+        idle: bool = False,
+        until_flush: bool = False,
+    ) -> bool:
+        """Queue one message; ``False`` without a link or with its queue full. Never waits.
+
+        With ``until_flush`` the caller promises to call ``flush`` before it waits.
+        """
         link = self._links.get(peer)
-        if link is not None and self._is_held():
+        if link is not None and (until_flush or self._is_held()):
             self._held[link[0]] = None
             return link[0].hold(message, control=control, idle=idle)
         way = self.relayed.get(peer) if link is None else link[0]

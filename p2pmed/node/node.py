@@ -23,7 +23,7 @@ from functools import cached_property, partial
 from importlib import import_module
 from pathlib import Path
 from types import EllipsisType
-from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack, cast, overload
 
 from p2pmed.aio.loop_yield import import_with_pauses
 from p2pmed.aio.threads import in_thread
@@ -84,6 +84,7 @@ if TYPE_CHECKING:
     from p2pmed.node.ports import AttachmentStore
     from p2pmed.node.topics.allowance import Allowance
     from p2pmed.node.topics.files import Files
+    from p2pmed.node.topics.live_topic import LiveTopic
     from p2pmed.node.topics.outbox import Outbox
     from p2pmed.node.topics.peer_questions import PeerQuestion, QuestionPost
     from p2pmed.node.topics.topic import Topic
@@ -346,16 +347,27 @@ class Node(Reading, Orders):
     # --- topics and state machines --------------------------------------------------------------
 
     @overload
-    def topic(self, name: str) -> Topic[bytes]: ...
+    def topic(self, name: str, *, live: Literal[False] = False) -> Topic[bytes]: ...
     @overload
-    def topic(self, name: str, of: type[T]) -> Topic[T]: ...
-    def topic(self, name: str, of: Any = bytes) -> Topic[Any]:
-        """A durable stream of bytes, or of values of the type ``of``, such as a dataclass.
+    def topic(self, name: str, of: type[T], *, live: Literal[False] = False) -> Topic[T]: ...
+    @overload
+    def topic(self, name: str, *, live: Literal[True]) -> LiveTopic[bytes]: ...
+    @overload
+    def topic(self, name: str, of: type[T], *, live: Literal[True]) -> LiveTopic[T]: ...
+    def topic(
+        self, name: str, of: Any = bytes, *, live: bool = False
+    ) -> Topic[Any] | LiveTopic[Any]:
+        """A stream of bytes, or of values of the type ``of``, such as a dataclass.
 
-        Raises ``ConfigError`` if this node has no topics, or the type no JSON form.
+        Every member stores its messages. A ``live`` topic's reach only the members in reach now,
+        and are not stored.
+        Raises ``ConfigError`` if this node has no stored topics, or the type no JSON form.
         """
+        from p2pmed.node.topics.live_topic import LiveTopic
         from p2pmed.node.topics.topic import Topic
 
+        if live:
+            return LiveTopic(self, name, of)
         return Topic(self, name, self._allowance, self._outbox, of)
 
     @overload

@@ -60,6 +60,7 @@ from p2pmed.replica.membership.validators import Validators
 from p2pmed.replica.network.attachments import AttachmentDriver
 from p2pmed.replica.network.blocks import BlockExchange
 from p2pmed.replica.network.gossip import GossipDriver
+from p2pmed.replica.network.live_messages import LiveMessages
 from p2pmed.replica.network.peer_questions import PeerQuestionRelay
 from p2pmed.replica.network.reconciliation import Reconciliation
 from p2pmed.replica.ordering.deferred_entries import DeferredEntries
@@ -99,6 +100,7 @@ COMPONENTS: Final[ComponentTable] = {
     ValidatorReach: lambda node: ValidatorReach(
         node.basics, gossip=node.gossip, local_log=node.local_log
     ),
+    LiveMessages: lambda node: LiveMessages(),
     PeerQuestionRelay: lambda node: PeerQuestionRelay(),
     RuleUpgrades: lambda node: node.ledgers.rule_upgrades,
     EvidencePool: lambda node: node.ledgers.evidence_pool,

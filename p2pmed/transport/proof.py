@@ -24,7 +24,7 @@ from p2pmed.values import Redacted, replace
 from p2pmed.wire import codec, cose
 
 PROOF_PREFIX: Final = b"p2pmed-noise-v1:"
-VERSIONS: Final = (1, 2, 3, 4, 5, 6, 7)
+VERSIONS: Final = (1, 2, 3, 4, 5, 6, 7, 8)
 """Channel versions that a proof offers, ascending. Never shorten it: a released peer that finds no
 common version tells its user that the credential was revoked."""
 OLDEST_SERVED: Final = 6

@@ -41,12 +41,14 @@ from p2pmed.gossip.overlay import ENOUGH
 from p2pmed.limits import FRAME_BYTES_MAX
 from p2pmed.node.home.addresses import Addresses
 from p2pmed.node.home.config import DEFAULT_PORT, Config
+from p2pmed.node.lifecycle.live_carrier import LiveCarrier
 from p2pmed.node.lifecycle.program_ages import ProgramAges
 from p2pmed.node.lifecycle.restarts import Ended, RestartableCore, is_answer, requests
 from p2pmed.replica import events
 from p2pmed.replica.attachments.events import Done, Files, Work
 from p2pmed.replica.county_sync.urgent_entries import UrgentEntries
 from p2pmed.replica.events import NodeEffect, NodeEvent
+from p2pmed.replica.network.live_messages import BATCH_START
 from p2pmed.replica.replica import Replica
 from p2pmed.storage.sqlite import SqliteDisk
 from p2pmed.transport.proof import TOO_OLD, make_identity
@@ -122,6 +124,7 @@ class Shell:
         """The peers from which a test network has cut this node."""
         self.program_ages = ProgramAges(world.clock)
         self.links = self._make_links()
+        self.live = LiveCarrier(self.links, world, lambda: self.replica, self.stopped)
         self.finder = Finder(
             links=self.links,
             own_key=replica.me,
@@ -330,8 +333,7 @@ class Shell:
 
     def _on_link(self, event: wire.LinkEvent) -> None:
         if type(event) is wire.Frame:
-            frame = events.Frame(event.peer, event.message)
-            self._driver.put(frame, frame.peer, len(frame.message))
+            self._on_message(event.peer, event.message)
             return
         match event:
             case wire.LinkUp():
@@ -348,6 +350,12 @@ class Shell:
                 whose = "this node's" if peer == self.replica.me else "a peer's"
                 self._alarm("twin", (peer,), f"another machine at {address} has {whose} identity")
 
+    def _on_message(self, peer: bytes, message: bytes) -> None:
+        if message.startswith(BATCH_START):
+            self.live.receive(peer, message)
+        else:
+            self._driver.put(events.Frame(peer, message), peer, len(message))
+
     def _on_link_up(self, up: wire.LinkUp) -> None:
         peer, address = up.peer, up.address
         if not self.online or peer in self.cut_off:
@@ -362,9 +370,11 @@ class Shell:
         self._driver.put(events.LinkUp(peer, up.chain, where, near, up.version, up.is_far), peer)
         self.finder.connected(peer, None if up.inbound else address, up.start, up.is_far)
         self.program_ages.forget(peer)
+        self.live.router.peer_up(peer, up.chain, up.version)
 
     def _on_link_down(self, peer: bytes, reason: str) -> None:
         self._driver.put(events.LinkDown(peer), peer)
+        self.live.peer_down(peer)
         self.finder.disconnected(peer, reason)
         if reason == f"peer: {TOO_OLD}":
             self.program_ages.note_too_new(peer)

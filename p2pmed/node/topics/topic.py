@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Iterator
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.streams import resumable
 from p2pmed.errors import ConfigError
@@ -19,7 +19,6 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.machines.history import Compacted
 from p2pmed.mesh.posts import (
     MESSAGE_BYTES_MAX,
-    NAME_CHARS_MAX,
     POST,
     POSTS,
     Post,
@@ -28,11 +27,10 @@ from p2pmed.mesh.posts import (
 )
 from p2pmed.node.lifecycle.news import BEGINNING, Unread, read_cursor
 from p2pmed.node.topics.allowance import Allowance
+from p2pmed.node.topics.message import Message, topic_name, with_type
 from p2pmed.node.topics.outbox import Outbox
 from p2pmed.node.topics.typed_data import TypedData
 from p2pmed.replica.maintenance.snapshots import Snapshots
-from p2pmed.sentences import say
-from p2pmed.values import Redacted
 from p2pmed.wire import cbor
 from p2pmed.wire.hashing import labelled_digest
 from p2pmed.world import Space
@@ -52,31 +50,6 @@ ONE_GAP_MS: Final = 3_600_000
 """A node that was away finds one gap in steps: by its own expiry, and then by a snapshot."""
 
 
-class Message[T](Redacted, kw_only=True, dict=True):
-    """One message of a topic."""
-
-    id: bytes
-    """The same each time that it is delivered (32 bytes)."""
-    device: bytes
-    """The sender's key (32 bytes)."""
-    sender: str
-    """The name in the sender's credential; two devices may have the same."""
-    data: bytes
-    """The bytes that were published."""
-
-    @property
-    def value(self) -> T:
-        """What was published, in the topic's type.
-
-        Raises ``InvalidTransaction`` if its sender used another type; the subscription goes on.
-        """
-        typed: TypedData | None = vars(self).get("_typed")
-        return cast("T", typed.decode(self.data) if typed else self.data)
-
-    def __repr__(self) -> str:
-        return f"<Message {self.id.hex()[:12]} from {self.sender!r}, {len(self.data)} bytes>"
-
-
 class Topic[T]:
     """A named stream of messages, which every member stores; made by ``Node.topic``."""
 
@@ -92,13 +65,10 @@ class Topic[T]:
             raise ConfigError(
                 "this medical node has no topics", hint="pass topics=True to join() on every node"
             )
-        require_text("name", name)
-        if not 0 < len(name) <= NAME_CHARS_MAX:
-            raise ConfigError(say("a topic's name has 1 to {0} characters", NAME_CHARS_MAX))
         self._node = node
         self._outbox = outbox or Outbox(node, allowance)
         self._typed = TypedData(of, MESSAGE_BYTES_MAX)
-        self.name = name
+        self.name = topic_name(name)
 
     async def publish(self, data: T) -> Receipt:
         """Send a message; it is on this disk on return, also without any peer.
@@ -208,10 +178,13 @@ class Topic[T]:
         for place in range(read[0] if read else 0, len(data)):
             id_ = message_id(entry.id, place)
             message: Message[T] = Message(
-                id=id_, device=entry.author, sender=name, data=data[place]
+                id=id_,
+                device=entry.author,
+                sender=name,
+                data=data[place],
+                time_ms=entry.envelope.wall,
             )
-            vars(message)["_typed"] = self._typed
-            yield message
+            yield with_type(message, self._typed)
             if within:
                 disk.stage(
                     Space.LOCAL, within, bytes([place + 1]) if place + 1 < len(data) else None
