@@ -22,7 +22,6 @@ import msgspec
 import p2pmed
 from p2pmed.aio.threads import in_thread
 from p2pmed.bench.clicks import packages_of
-from p2pmed.bench.consensus import PEER
 from p2pmed.bench.parts import PARTS, BenchSide, Figures, Part
 from p2pmed.bench.results import Conditions, conditions
 from p2pmed.bench.size import SuiteSize
@@ -41,7 +40,7 @@ class Pair(Value):
 
     ours: Figures
     other: Figures
-    """Of PySyncObj or the other version; empty if nothing was compared."""
+    """Of the other library or the other version; empty if nothing was compared."""
     busy: float
     """Cores that other programs used meanwhile, on average."""
 
@@ -85,8 +84,9 @@ def check_parts(names: Iterable[str]) -> None:
     for name in names:
         if name not in PARTS:
             raise ConfigError(f"no part {name!r}", hint=f"there are: {', '.join(PARTS)}")
-        if PARTS[name].beside != "version" and not find_spec(PEER):
-            raise ConfigError(f"the part {name} needs PySyncObj: pip install 'p2pmed[bench]'")
+        peer = PARTS[name].peer
+        if PARTS[name].beside != "version" and not find_spec(peer.lower()):
+            raise ConfigError(f"the part {name} needs {peer}: pip install 'p2pmed[bench]'")
 
 
 async def measure(

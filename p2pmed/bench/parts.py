@@ -1,6 +1,6 @@
 """Define the benchmarks that ``p2pmed bench tables`` runs, in running order.
 
-A part is measured in pairs with PySyncObj or with another version's package, or once by itself.
+A part is measured in pairs with another library or version, or once by itself.
 One round gives all figures of its part.
 """
 
@@ -52,6 +52,8 @@ class Part(Value, kw_only=True):
     measure: Callable[[BenchSide], Awaitable[Figures]]
     prepare: Callable[[BenchSide], Awaitable[object]] | None = None
     beside: Literal["peer", "version", ""] = "version"
+    peer: str = "PySyncObj"
+    """The library that it needs unless it is measured beside a version; in lower case, a module."""
 
 
 async def _machine(side: BenchSide) -> Figures:
@@ -80,6 +82,14 @@ async def _once(side: BenchSide) -> Figures:
         | _picked(await catch_up_bench(machine, size), catch_up="catch-up")
         | _picked(await county_bench(machine, size), intake="intake", intake_written="written")
     )
+
+
+async def _live(side: BenchSide) -> Figures:
+    library = "zenoh" if side.is_other else "p2pmed"
+    with tempfile.TemporaryDirectory(dir=side.folder) as folder:
+        arguments = library, folder, str(side.size.load_s)
+        found: Figures = await printed_by("-m", "p2pmed.bench.live", *arguments)
+    return found
 
 
 async def _program(side: BenchSide) -> Figures:
@@ -120,6 +130,7 @@ async def _clicks(side: BenchSide) -> Figures:
 
 PARTS: Final[Mapping[str, Part]] = {
     "machine": Part(measure=_machine, beside="peer"),
+    "live": Part(measure=_live, beside="peer", peer="zenoh"),
     "single": Part(measure=_once, beside=""),
     "start": Part(measure=_start, prepare=_prepare_start),
     "member": Part(measure=lambda side: side.run("member_work.py")),

@@ -85,6 +85,10 @@ TABLES: Final[Mapping[str, tuple[Row, ...]]] = {
         ),
         Row("processor time of all nodes for each", "machine", "saturated store time", "µs"),
     ),
+    "live": (
+        Row("processor time of all nodes, one message at a time", "live", "single", "µs", times=4),
+        Row("the same for each of 1,000 in a row", "live", "burst", "µs", times=4),
+    ),
     "transactions": (
         Row("`submit()` until stored", "single", "submit", "ms"),
         Row("`submit()`, 64 in flight", "single", "submit_rate", "/s"),
@@ -222,7 +226,7 @@ def printed(run: Run) -> Iterator[str]:
 def _block(name: str, run: Run) -> Iterable[str]:
     if name == "run":
         return _about(run)
-    if name == "machine":
+    if _peer_of(name):
         return _compared(TABLES[name], run, name)
     rows = TABLES[name]
     if name == "headline":
@@ -233,8 +237,13 @@ def _block(name: str, run: Run) -> Iterable[str]:
     return _table(("figure", "measured", "goal")[: 2 + any(goal for *_, goal in cells)], cells)
 
 
+def _peer_of(table: str) -> str:
+    """The other library of a table that is named after a part that has one; else empty."""
+    return PARTS[table].peer if table in PARTS and PARTS[table].beside == "peer" else ""
+
+
 def _compared(rows: Iterable[Row], run: Run, name: str) -> list[str]:
-    other = "PySyncObj" if name == "machine" else "other version"
+    other = _peer_of(name) or "other version"
     cells = []
     for row in rows:
         pairs = [each for each in run.parts.get(row.part, ()) if each.other.get(row.key)]

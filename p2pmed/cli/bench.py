@@ -39,8 +39,8 @@ def add(commands: Any) -> None:
         "sync, written, sd-card, clicks, clinic, machine-life, catalogue; machine, beside "
         "PySyncObj and etcd with as many calls in flight; or `goals` alone, for the table of "
         "goals; or "
-        "`tables`, for the manual's, followed by any of its parts: machine, single, start, member, "
-        "follow, program, transactions, clicks",
+        "`tables`, for the manual's, followed by any of its parts: machine, live, single, start, "
+        "member, follow, program, transactions, clicks",
     )
     parser.add_argument("--suite", choices=("quick", "full"), default="quick")
     parser.add_argument("--engine", choices=("bft", "raft"), help="of `consensus` and `machine`")

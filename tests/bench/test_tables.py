@@ -94,6 +94,7 @@ def test_a_run_alternates_outlasts_a_failure_and_is_resumed(tmp_path, monkeypatc
 @pytest.mark.slow
 def test_one_run_fills_every_row(capsys):
     pytest.importorskip("pysyncobj", reason="PySyncObj is not installed")
+    pytest.importorskip("zenoh", reason="zenoh is not installed")
     small = ["--pairs", "1", "--calls", "900", "--seconds", "0.5", "--patients", "30"]
     assert main(["bench", "tables", *small, "--entries", "200", "--each", "20"]) == 0
     assert tables.MISSING not in capsys.readouterr().out

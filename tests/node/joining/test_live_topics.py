@@ -105,7 +105,7 @@ async def test_a_revoked_device_is_not_heard_through_a_neighbour() -> None:
         await network.in_sight()
         authority, lost, relay, reader = network.nodes
         stream = numbers(reader).subscribe()
-        await authority.service("itself").revoke(lost.key.hex(), reason="stolen")
+        await authority.service("itself").revoke(lost.key.hex(), reason="key_compromised")
         await until(lambda: reader.inner.core.trust.is_revoked(lost.key), "the revocation")
         batch = lost.inner.shell.live.router.new_batch("numbers", [b"1"], 5)
         relay.inner.shell.links.send(reader.key, codec.encode(batch), control=False, idle=True)
