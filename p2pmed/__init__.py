@@ -62,6 +62,8 @@ if TYPE_CHECKING:
     from p2pmed.node.home.setup import answer_request, create_network, enrol, init_home
     from p2pmed.node.joining.invitations import invite
     from p2pmed.node.joining.issuing_keys import create_issuing_key
+    from p2pmed.node.maps.results import MapChange, MapConflict, MapPage
+    from p2pmed.node.maps.shared_map import SharedMap
     from p2pmed.node.node import Happening
     from p2pmed.node.status.neighbours import Neighbour, PeerBehind, PeerDown, PeerEqual, PeerUp
     from p2pmed.node.status.node_status import Status
@@ -122,6 +124,9 @@ __all__ = [
     "LocalProtocolError",
     "Locked",
     "Machine",
+    "MapChange",
+    "MapConflict",
+    "MapPage",
     "MeshDevice",
     "MeshEngine",
     "MeshLearner",
@@ -155,6 +160,7 @@ __all__ = [
     "RowConflict",
     "RowVersion",
     "Rows",
+    "SharedMap",
     "StaffRole",
     "Status",
     "StorageError",

@@ -78,6 +78,7 @@ NOT_WIRE = {
     "p2pmed.mesh.machines.history": "a machine's rows are MessagePack, which is quicker to read",
     "p2pmed.mesh.machines.leases": "so are its leases",
     "p2pmed.mesh.machines.schema": "its types are JSON, as its values are",
+    "p2pmed.mesh.maps.key_state": "a map's rows are MessagePack too",
     "p2pmed.node.home.config": "settings are a TOML table, read by name",
     "p2pmed.transport.messages": "a chunk's few bytes of head are laid out by hand",
 }

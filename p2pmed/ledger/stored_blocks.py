@@ -260,9 +260,11 @@ class DurableState:
         return rows
 
     def step(self, prefix: bytes, start: bytes, count: int) -> Step:
-        """Read the next few rows of ``scan_from``; only an application's are read in steps."""
-        if prefix[:2] != PACKED:
+        """Read the next few rows of ``scan_from``."""
+        if prefix[:2] != PACKED and PACKED.startswith(prefix):  # rows of both forms
             return [row for row in self.scan(prefix) if row[0] >= start], None
+        if prefix[:2] != PACKED:
+            return self.stored.rows(start, count, prefix)
         return ([], None) if self.is_replaced else self.packed.step(prefix, start, count)
 
     def advance(self, written: dict[bytes, bytes | None], log: WriteLog | None) -> None:

@@ -38,6 +38,7 @@ _KINDS_IN: Final = (
     "p2pmed.mesh.county_requests",
     "p2pmed.mesh.copies",
     "p2pmed.mesh.lost_work",
+    "p2pmed.mesh.maps.rules",
 )
 
 

@@ -81,6 +81,8 @@ if TYPE_CHECKING:
     from p2pmed.node.admin.meshes import Meshes
     from p2pmed.node.lifecycle.shell import Shell
     from p2pmed.node.machines.calls import CallQueue
+    from p2pmed.node.maps.shared_map import SharedMap
+    from p2pmed.node.maps.write_queue import WriteQueue
     from p2pmed.node.ports import AttachmentStore
     from p2pmed.node.topics.allowance import Allowance
     from p2pmed.node.topics.files import Files
@@ -344,7 +346,7 @@ class Node(Reading, Orders):
             closed(home, revocation)
         return receipt
 
-    # --- topics and state machines --------------------------------------------------------------
+    # --- topics, maps and state machines --------------------------------------------------------
 
     @overload
     def topic(self, name: str, *, live: Literal[False] = False) -> Topic[bytes]: ...
@@ -369,6 +371,27 @@ class Node(Reading, Orders):
         if live:
             return LiveTopic(self, name, of)
         return Topic(self, name, self._allowance, self._outbox, of)
+
+    @overload
+    def map(self, name: str, *, place: str | None = None) -> SharedMap[Any]: ...
+    @overload
+    def map(self, name: str, of: type[T], *, place: str | None = None) -> SharedMap[T]: ...
+    def map(self, name: str, of: Any = Any, *, place: str | None = None) -> SharedMap[Any]:
+        """A map from text keys to values that all members share, and can change while apart.
+
+        ``of`` is the type of the values, such as a dataclass; without it they are plain JSON.
+        At a county, ``place`` gives that village's map, to read and watch.
+        Raises ``ConfigError`` if the type has no JSON form.
+        """
+        from p2pmed.node.maps.shared_map import SharedMap
+
+        return SharedMap(self, self._map_writes, name, of, place)
+
+    @cached_property
+    def _map_writes(self) -> WriteQueue:
+        from p2pmed.node.maps.write_queue import WriteQueue
+
+        return WriteQueue(self, self._allowance)
 
     @overload
     def question(self, name: str) -> PeerQuestion[bytes, bytes]: ...

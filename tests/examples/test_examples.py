@@ -65,6 +65,12 @@ SHOWN = {
     ],
     "function/ward.py": ["Bed(bed=3)\nCounted(people=1, closed=0)\nPatient Encounter\n"],
     "web/beds.py": ["Wang asks for B3, and Wang has it", "Li asks for B3, and Wang has it"],
+    "dispatch_board.py": [
+        "north, cut off: Ambulance(status='in repair', driver='Li', fuel_litres=20)",
+        "together again: Ambulance(status='on a call', driver='Li', fuel_litres=20)",
+        "another station says: in repair",
+        "conflicts left: 0",
+    ],
     "add_a_laptop.py": ["the laptop's place: shan/Mu"],
     "embed_in_aiohttp.py": ["201 {", "'level': 'stored'", "the neighbour has it: "],
     "custom_transaction.py": [

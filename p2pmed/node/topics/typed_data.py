@@ -17,11 +17,7 @@ class TypedData:
     def __init__(self, of: Any, bytes_max: int) -> None:
         self._of, self._bytes_max = of, bytes_max
         self._json = None if of is bytes else Json(of, bytes_max)
-        if self._json and not _has_json_form(of):
-            raise ConfigError(
-                say("{0} has no JSON form", getattr(of, "__name__", type(of).__name__)),
-                hint="use a dataclass, a msgspec Struct, a TypedDict or a built-in type",
-            )
+        require_json_form(of)
 
     def encode(self, value: Any) -> bytes:
         """Raises ``InvalidTransaction`` for a value of another type, or one that is too long."""
@@ -53,6 +49,15 @@ class TypedData:
             raise InvalidTransaction.of(
                 "data", "a value is of the wrong type", code="wrong-type"
             ) from None
+
+
+def require_json_form(of: Any) -> None:
+    """Raise ``ConfigError`` if values of the type ``of`` cannot be written as JSON."""
+    if not _has_json_form(of):
+        raise ConfigError(
+            say("{0} has no JSON form", getattr(of, "__name__", type(of).__name__)),
+            hint="use a dataclass, a msgspec Struct, a TypedDict or a built-in type",
+        )
 
 
 def _has_json_form(of: Any) -> bool:

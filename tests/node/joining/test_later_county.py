@@ -15,6 +15,7 @@ from p2pmed.errors import LocalProtocolError
 from p2pmed.kinds import Table, Wire, transaction
 from p2pmed.node.joining import anchor_writer
 from p2pmed.node.machines import purge
+from p2pmed.replica.events import Prune
 from p2pmed.testing import PASSPHRASE, until
 
 CONFIG = p2pmed.Config(
@@ -226,3 +227,19 @@ def test_a_mesh_has_medicine_on_all_of_its_devices_or_on_none() -> None:
         p2pmed.invite("shan", passphrase=PASSPHRASE)
     assert "invites a county" in refused.value.hint
     assert p2pmed.invite("depot", role="county") == p2pmed.invite("depot", role="county")
+
+
+async def test_a_following_county_reads_a_map_that_came_by_drive_after_its_expiry() -> None:
+    (drive := Path("drive")).mkdir()
+    async with depot() as first, county() as shan:
+        office, vans = await adopted(shan), first.map("vans", str)
+        expired = await vans.set("V1", "booked")
+        await (await vans.set("V2", "free")).final()
+        await first.inner.ask(lambda request: Prune(request, {"map.write": 0}, 0, False))
+        assert first.find(expired.id) is None
+        await exchange.exchange(first, drive)
+        await exchange.exchange(shan, drive)
+        assert await office.map("vans", str).read() == {"V1": "booked", "V2": "free"}
+        assert await shan.map("vans", str).read() == {}
+        with pytest.raises(p2pmed.Denied):
+            await office.map("vans", str).delete("V1")

@@ -28,6 +28,7 @@ from p2pmed.medical.oversight.reports import definitions
 from p2pmed.medical.public_health.outbreaks import thresholds
 from p2pmed.medical.supply.drugs import shipped_again
 from p2pmed.medical.supply.stockbook import MovementEnd, MovementEndKind, balance, own_place
+from p2pmed.mesh.maps.rules import KeyWrite, MapWrites, Owner, Scope
 from p2pmed.node.admin import meshes
 from p2pmed.node.application import Application
 from p2pmed.node.home import setup
@@ -563,3 +564,38 @@ async def test_commands_reach_an_adopted_home_whoever_serves_the_countys() -> No
         await county.mesh.adopt(invite("mu", "county"))
         assert not await is_served(Path("shan"))
         assert await is_served(Path(MU))
+
+
+@pytest.mark.promise("maps.md", "A county reads")
+async def test_a_villages_map_outlasts_a_merge_and_reaches_only_the_county() -> None:
+    invite("shan", "county", "shan")
+    mu, tam = invite("shan", "clinic", "shan/mu"), invite("shan", "clinic", "shan/tam")
+    async with (
+        joined("a", mu) as a,
+        joined("b", mu) as b,
+        joined("t", tam) as t,
+        joined("shan") as county,
+    ):
+        written = [await node.map("beds").set("B1", {n: n}) for node, n in zip((a, b, t), "abt")]
+        await county.map("beds").set("B1", "the county's own")
+        forged = KeyWrite("B2", b"1", Scope.VALUE, (), ())
+        others = Owner("shan/mu", False), Owner("shan", True)
+        written += [await t.submit(MapWrites(owner, "beds", (forged,))) for owner in others]
+        meet(b, a)
+        await until(lambda: a.ledger == b.ledger, "one mesh", seconds=90)
+        meet(county, a, t)
+        await until(lambda: all(county.find(each.id) for each in written), "all", seconds=90)
+        assert (
+            await a.map("beds").get("B1") == await b.map("beds").get("B1") == {"a": "a", "b": "b"}
+        )
+        assert await county.map("beds", place="shan/mu").read() == {"B1": {"a": "a", "b": "b"}}
+        assert await county.map("beds", place="shan/tam").read() == {"B1": {"t": "t"}}
+        assert await county.map("beds").read() == {"B1": "the county's own"}
+        assert county.map("beds").places() == ["shan/mu", "shan/tam"]
+        with pytest.raises(p2pmed.NotFound):
+            await county.map("beds", place="shan/lu").get("B1")
+        with pytest.raises(p2pmed.Denied):
+            await county.map("beds", place="shan/mu").delete("B1")
+        meet(t, a)
+        await written[0].anchored(timeout=90)
+        assert (await t.map("beds").get("B1"), t.map("beds").places()) == ({"t": "t"}, [])

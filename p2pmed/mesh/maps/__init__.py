@@ -1,0 +1,1 @@
+"""Shared maps: values that devices write apart, and that merge when the devices meet."""

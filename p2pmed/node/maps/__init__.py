@@ -1,0 +1,1 @@
+"""``node.map``: read, write and watch a shared map through a running node."""

@@ -1,0 +1,100 @@
+"""Convert a shared map's keys and values, and refuse those that cannot be stored."""
+
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
+
+import msgspec
+from msgspec import inspect
+
+from p2pmed.errors import InvalidTransaction
+from p2pmed.mesh.machines.values import Json, TooLarge, contains_itself
+from p2pmed.mesh.maps.fields import join_fields, split_fields
+from p2pmed.mesh.maps.rules import KEY_BYTES_MAX, SEEN_MAX, VALUE_BYTES_MAX
+from p2pmed.node.topics.typed_data import require_json_form
+from p2pmed.sentences import say
+
+MERGED_BYTES_MAX: Final = SEEN_MAX * VALUE_BYTES_MAX
+"""Fields that were written apart can exceed the limit of one write together."""
+
+
+class MapValues:
+    """The values of one type. Raises ``ConfigError`` for a type that has no JSON form."""
+
+    def __init__(self, of: Any) -> None:
+        require_json_form(of)
+        self._written = Json(of, VALUE_BYTES_MAX)
+        self._read = Json(of, MERGED_BYTES_MAX)
+        described = inspect.type_info(of)
+        self._fields = {each.name: each for each in getattr(described, "fields", ())}
+
+    def encode(self, value: Any) -> bytes:
+        """A value as JSON. Raises ``InvalidTransaction`` if it has another type or is too long."""
+        try:
+            return self._written.encode(value)
+        except TooLarge as error:
+            raise too_large(error) from None
+        except RecursionError:
+            raise contains_itself("value") from None
+        except TypeError, ValueError, msgspec.MsgspecError:  # its text may quote the value
+            hint = say("a {0} was given", type(value).__name__)
+            raise InvalidTransaction.of(
+                "value", "a value is of the wrong type", hint=hint
+            ) from None
+
+    def decode(self, raw: bytes) -> Any:
+        """A stored value. Raises ``InvalidTransaction`` if it does not fit this type."""
+        try:
+            return self._read.decode(raw)
+        except ValueError, msgspec.MsgspecError:
+            raise InvalidTransaction.of(
+                "value",
+                "a stored value does not fit the type of this map",
+                code="wrong-type",
+                hint="give new fields a default; a map that is opened without a type reads it",
+            ) from None
+
+    def field_names(self, stored_names: Iterable[str]) -> tuple[str, ...]:
+        """The names that fields have in the program's class, which may store them under others."""
+        own_names = {each.encode_name: name for name, each in self._fields.items()}
+        return tuple(own_names.get(name, name) for name in stored_names)
+
+    def changed_fields(self, shown: bytes, given: Mapping[str, Any]) -> dict[str, bytes]:
+        """The JSON of fields that replace those of the value ``shown``, by their stored names.
+
+        Raises ``InvalidTransaction`` for an unknown field, or if the result does not fit the type.
+        """
+        for name in given:
+            if self._fields and name not in self._fields:
+                raise InvalidTransaction.of(name, "the type of this map has no such field")
+        stored_names = {name: each.encode_name for name, each in self._fields.items()}
+        plain = {stored_names.get(name, name): value for name, value in given.items()}
+        changes = split_fields(_ANY.encode(plain)) or {}
+        whole = join_fields((split_fields(shown) or {}) | changes)
+        try:
+            # Through the type, so that 1 and 1.0 are spelt as ``set`` would spell them.
+            typed = split_fields(self.encode(self._read.decode(whole))) or {}
+        except ValueError, msgspec.MsgspecError:
+            hint = say("fields: {0}", ", ".join(given))
+            raise InvalidTransaction.of(
+                "value", "a value is of the wrong type", hint=hint
+            ) from None
+        return {name: typed.get(name, raw) for name, raw in changes.items()}
+
+
+_ANY: Final = MapValues(Any)
+
+
+def too_large(cause: TooLarge) -> InvalidTransaction:
+    """The refusal of a value beyond a limit."""
+    return InvalidTransaction.of("value", str(cause), code="too-long")
+
+
+def check_key(argument: str, key: object) -> None:
+    """Raise ``InvalidTransaction`` unless ``key`` is a text that a map can store."""
+    try:
+        is_valid = isinstance(key, str) and len(key.encode()) <= KEY_BYTES_MAX
+    except UnicodeEncodeError:
+        is_valid = False
+    if not is_valid:
+        text = say("a key is a text of up to {0} bytes", KEY_BYTES_MAX)
+        raise InvalidTransaction.of(argument, text)
