@@ -72,6 +72,32 @@ async def conversions(node: p2pmed.Node, patient: str) -> None:
     node.service("beds").anything
     p2pmed.from_json(ClinicVisit, {}).ordres  # wrong
 
+from dataclasses import dataclass
+from p2pmed.medical import missing_fields, record_type
+
+@record_type("anc.risk", category="general")
+@dataclass(frozen=True)
+class Risk:
+    weeks: int
+
+async def own_records(node: p2pmed.Node, patient: str) -> None:
+    Risk(weeks="ten")  # wrong
+    added = await node.patients.add(Risk(10), patient=patient)
+    await node.patients.add({"weeks": 10}, patient=patient)  # wrong
+    await node.patients.amend(added.id, replace(Risk(10), weeks=11), reason="typing-error")
+    await node.visits.save(patient, ClinicVisit(), records=[Risk(10)])
+    await node.visits.save(patient, ClinicVisit(), records=["ten"])  # wrong
+    newest = await node.charts.newest(patient, Risk)
+    print(newest.typed.weeks)  # wrong
+    for match in (await node.charts.find_newest(Risk, {"weeks": 10})).patients:
+        print(match.typed.weeks + 1, missing_fields(match.typed))
+        print(match.typed.weesk)  # wrong
+    async for seen in node.patients.follow(Risk):
+        print(seen.typed.weesk)  # wrong
+    for item in await node.patients.timeline(patient):
+        if isinstance(typed := item.typed, Risk):
+            print(typed.weeks + 1)
+
 from p2pmed.functions import Patient
 
 def own_operation(patient: Patient) -> str:

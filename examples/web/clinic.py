@@ -15,7 +15,8 @@ import secrets
 import sqlite3
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
-from typing import Annotated, Any
+from dataclasses import dataclass
+from typing import Annotated, Any, Literal
 
 import uvicorn
 from fastapi import Body, Depends, FastAPI, Header, HTTPException, Request
@@ -23,7 +24,7 @@ from fastapi.responses import JSONResponse
 
 import p2pmed
 from p2pmed import to_json
-from p2pmed.medical import ClinicVisit, PatientChanged, StartOver
+from p2pmed.medical import Category, ClinicVisit, PatientChanged, StartOver, record_type
 
 SCHEMA = """
 PRAGMA secure_delete = ON;
@@ -31,6 +32,15 @@ CREATE TABLE IF NOT EXISTS patient (id TEXT PRIMARY KEY, name TEXT, born TEXT, v
 CREATE TABLE IF NOT EXISTS feed (id INT PRIMARY KEY, cursor BLOB);
 """
 STATUS = {"invalid": 422, "not-found": 404, "conflict": 409, "denied": 403, "locked": 423}
+
+
+@record_type("clinic.risk", title="Antenatal risk", category=Category.GENERAL)
+@dataclass(frozen=True)
+class Risk:
+    """This application's own record: it is encrypted to the patient's readers, as a visit is."""
+
+    level: Literal["low", "high"]
+    factors: tuple[str, ...] = ()
 
 
 async def keep_table(node: p2pmed.Node, db: sqlite3.Connection) -> None:
@@ -143,6 +153,18 @@ async def read_visit(node: Node, record: str) -> Any:
 async def correct_visit(node: Node, record: str, visit: Annotated[ClinicVisit, Body()]) -> Any:
     """Correct a visit."""
     return to_json(await node.visits.amend(record, visit))
+
+
+@app.post("/patients/{patient}/risk")
+async def rate_risk(node: Node, patient: str, risk: Risk) -> Any:
+    """Save a new rating of her risk."""
+    return to_json(await node.patients.add(risk, patient=patient))
+
+
+@app.get("/high-risk")
+async def high_risk(node: Node) -> Any:
+    """List the women whose newest rating is high."""
+    return to_json(await node.charts.find_newest(Risk, where={"level": "high"}))
 
 
 if __name__ == "__main__":

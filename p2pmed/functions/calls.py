@@ -9,14 +9,14 @@ from __future__ import annotations
 
 import inspect
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import (
     AbstractAsyncContextManager,
     AbstractContextManager,
     contextmanager,
     nullcontext,
 )
-from functools import cached_property, wraps
+from functools import cached_property, partial, wraps
 from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakValueDictionary
 
@@ -63,9 +63,12 @@ class OperationHost(Protocol):
         """Return a context manager that runs the node's hooks around a synchronous operation."""
 
     def around_awaited(
-        self, marked: act, call: OperationCall
+        self, marked: act, call: OperationCall, roles: StaffRoles | None = None
     ) -> AbstractAsyncContextManager[object]:
-        """Return a context manager that runs the node's hooks around an awaited operation."""
+        """Return a context manager that runs the node's hooks around an awaited operation.
+
+        ``roles`` may call it in place of the operation's own.
+        """
 
     def turn(
         self, marked: act, method: str, given: Mapping[str, Any], instead: TurnMode | None = None
@@ -200,7 +203,9 @@ class _CheckedMethod:
         host, given = requested.host, self._signature.by_name(requested.by_place, requested.named)
         async with host.turn(self._marked, method.__name__, given) if host else nullcontext():
             if host and self._is_about_many:
-                return await _saying_if_complete(method, requested, host)
+                return await _saying_if_complete(
+                    partial(method, *requested.by_place, **requested.named), host
+                )
             return await method(*requested.by_place, **requested.named)
 
     @cached_property
@@ -341,8 +346,15 @@ def checking(
     return wrapper
 
 
+type RolesOfCall = Callable[[Mapping[str, Any]], StaffRoles | None]
+"""From a call's arguments by name, the roles that may make it; ``None`` for its operation's."""
+
+
 def checking_as(
-    method: Callable[..., Any], mark: Callable[[object], act], own_lock_mode: TurnMode | None = None
+    method: Callable[..., Any],
+    mark: Callable[[object], act],
+    own_lock_mode: TurnMode | None = None,
+    roles: RolesOfCall | None = None,
 ) -> Callable[..., Any]:
     """Wrap a method so that plugins treat each call of it as a given API operation.
 
@@ -350,6 +362,7 @@ def checking_as(
     Its result also gets that operation's warnings.
     """
     signature = CheckedSignature(method)
+    is_about_many = _returns_many_patients(method)
 
     @wraps(method)
     def called(service: object, /, *by_place: Any, **named: Any) -> Any:
@@ -367,23 +380,32 @@ def checking_as(
             return await method(service, *by_place, **named)
         given = signature.by_name((service, *by_place), named)
         write_lock = host.turn(mark(service), method.__name__, given, own_lock_mode)
+        ask = partial(method, service, *by_place, **named)
+        if is_about_many:
+            ask = partial(_saying_if_complete, ask, host)
         if running_call():
             async with write_lock:
-                return await method(service, *by_place, **named)
+                return await ask()
+        needed = roles(given) if roles else None
         with calling(is_built_in=True) as call:
-            async with host.around_awaited(mark(service), call), write_lock:
-                answer = await method(service, *by_place, **named)
+            async with host.around_awaited(mark(service), call, needed), write_lock:
+                answer = await ask()
         return _finished(answer, call)
 
     return awaited if inspect.iscoroutinefunction(method) else called
 
 
-async def _saying_if_complete(
-    method: Callable[..., Any], requested: _Admitted, host: OperationHost
-) -> Any:
+def _returns_many_patients(method: Callable[..., Any]) -> bool:
+    """Only the name is looked up: evaluating all annotations would slow each import."""
+    name = str(inspect.get_annotations(method).get("return")).partition("[")[0]
+    answer = getattr(method, "__globals__", {}).get(name)
+    return isinstance(answer, type) and issubclass(answer, PatientsAnswer)
+
+
+async def _saying_if_complete(ask: Callable[[], Awaitable[Any]], host: OperationHost) -> Any:
     # Asked first: what arrives while the method reads may be too late for its answer.
     reasons = {*await host.awaited()}
-    answer = await method(*requested.by_place, **requested.named)
+    answer = await ask()
     notes = call.notes if (call := running_call()) else {}
     if reasons:
         notes["record_incomplete"] = True

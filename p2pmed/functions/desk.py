@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol, TypeVar
 
 from p2pmed.values import Value
 
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from p2pmed.wire.codec import Wire
     from p2pmed.world import Disk
 
-__all__ = ["Clinical", "Days", "Desk", "Device", "Library", "Rows"]
+__all__ = ["Clinical", "Days", "Desk", "Device", "Library", "OwnRecord", "Rows"]
 
 T = TypeVar("T")
 RowT = TypeVar("RowT", bound="Wire")
@@ -44,6 +44,12 @@ class Clinical(Protocol):
 
     def to_fhir(self) -> bytes:
         """One FHIR R4 resource as JSON."""
+
+
+class OwnRecord(Protocol):
+    """A value of a dataclass that ``@record_type`` has declared."""
+
+    __dataclass_fields__: ClassVar[dict[str, Any]]
 
 
 class Device(Value):

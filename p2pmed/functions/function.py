@@ -40,7 +40,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypeVar, cast
 from p2pmed.errors import REQUEST_ERRORS, DecodeError, NotFound, P2pmedError
 from p2pmed.functions.answers import Json, Written, Wrote, schema
 from p2pmed.functions.arguments import Arguments
-from p2pmed.functions.calls import checking, checking_as
+from p2pmed.functions.calls import RolesOfCall, checking, checking_as
 from p2pmed.functions.columns import answer_lines, field_lines, verdict_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.hooks import Link, Switch, load
@@ -170,19 +170,20 @@ def mark_of(method: object) -> act | None:
 
 
 def counts_as_operation(
-    sibling: str, *, turn: TurnMode | None = None
+    sibling: str, *, turn: TurnMode | None = None, roles: RolesOfCall | None = None
 ) -> Callable[[MethodT], MethodT]:
     """Decorate a method so that plugins treat each call of it as the operation ``sibling``.
 
     Applications' hooks see its calls as that operation, and its answer gets the notes.
     ``sibling`` is that operation's name. It takes its turn as that does, unless ``turn`` is given.
+    ``roles`` can let other staff make an awaited call, depending on its arguments.
     """
 
     def mark(service: object) -> act:
         return cast("act", mark_of(getattr(type(service), sibling)))
 
     def decorate(method: MethodT) -> MethodT:
-        return cast("MethodT", checking_as(method, mark, turn))
+        return cast("MethodT", checking_as(method, mark, turn, roles))
 
     return decorate
 

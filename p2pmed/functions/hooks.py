@@ -44,6 +44,7 @@ class Withdrawal(Redacted, kw_only=True):
     id: bytes
     """The id of the transaction that says so."""
     reason: str
+    """Why the record was withdrawn."""
 
 
 class Result(Redacted, kw_only=True):

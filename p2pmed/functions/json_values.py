@@ -98,17 +98,26 @@ def from_json[T](kind: type[T], data: object, *, stored: bool = False) -> T:
         IS_STORED.reset(token)
 
 
+def bare_annotation(hint: Any) -> Any:
+    """An annotation without ``type`` aliases, ``NewType`` and ``Annotated``."""
+    if isinstance(hint, typing.TypeAliasType):
+        return bare_annotation(hint.__value__)
+    if isinstance(hint, typing.NewType):
+        return bare_annotation(hint.__supertype__)
+    is_annotated = typing.get_origin(hint) is typing.Annotated
+    return bare_annotation(typing.get_args(hint)[0]) if is_annotated else hint
+
+
 def _value(name: str, hint: Any, given: Any) -> Any:
+    hint = bare_annotation(hint)
     origin, inside = typing.get_origin(hint), typing.get_args(hint)
-    if origin is typing.Annotated:
-        return _value(name, inside[0], given)
     if origin in (typing.Union, UnionType):
         return _one_of(name, inside, given)
     if origin in (tuple, list, frozenset, Sequence):
         return _several(name, origin, inside, given)
     if origin in (dict, Mapping) and isinstance(given, Mapping):
         return {key: _value(name, inside[1], each) for key, each in given.items()}
-    if isinstance(hint, type) and issubclass(hint, Struct):
+    if isinstance(hint, type) and (issubclass(hint, Struct) or dataclasses.is_dataclass(hint)):
         return _struct(name, hint, given)
     if hint is Any or given in inside:  # the latter is a ``Literal``
         return given
@@ -148,7 +157,7 @@ def _several(name: str, origin: Any, inside: Sequence[Any], given: Any) -> Any:
     return tuple(items) if origin is Sequence else origin(items)
 
 
-def _struct(name: str, kind: type[Struct], given: Any) -> Any:
+def _struct(name: str, kind: type, given: Any) -> Any:
     for key in given if isinstance(given, Mapping) else ():
         _refuse_misspelt(key, kind)
     if issubclass(kind, CheckedValue):
@@ -190,9 +199,9 @@ def _part(path: str, kind: type[CheckedValue], given: Any) -> Any:
         raise
 
 
-def _refuse_misspelt(key: object, kind: type[Struct]) -> None:
+def _refuse_misspelt(key: object, kind: type) -> None:
     """Another unknown key is not repeated in the error, since it might be a patient's name."""
-    names, typed = kind.__struct_encode_fields__, str(key)[:64]
+    names, typed = list(_fields(kind)), str(key)[:64]
     if key in names:
         return
     abbreviated = [each for each in names if len(typed) > 2 and each.startswith(typed)]
@@ -201,7 +210,16 @@ def _refuse_misspelt(key: object, kind: type[Struct]) -> None:
         raise InvalidArgument(say("{0}: {1}", key, say("no such field")), hint=hint, field=str(key))
 
 
+def has_default(field: dataclasses.Field[Any]) -> bool:
+    """Whether a dataclass's field may be left out."""
+    return any(each is not dataclasses.MISSING for each in (field.default, field.default_factory))
+
+
 @cache
-def _fields(kind: type[Struct]) -> dict[str, tuple[str, Any, bool]]:
+def _fields(kind: type) -> dict[str, tuple[str, Any, bool]]:
     """By name in JSON: each field's own name, its type, and whether it is required."""
+    if dataclasses.is_dataclass(kind):
+        hints = typing.get_type_hints(kind)
+        given = (each for each in dataclasses.fields(kind) if each.init)
+        return {each.name: (each.name, hints[each.name], not has_default(each)) for each in given}
     return {each.encode_name: (each.name, each.type, each.required) for each in fields(kind)}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from enum import Enum
 from typing import TYPE_CHECKING
 
@@ -13,6 +14,8 @@ else:
 
     def replace(value, /, **changes):
         """Copy a value with some fields changed. They are checked as its constructor does."""
+        if dataclasses.is_dataclass(value):
+            return dataclasses.replace(value, **changes)
         return structs.replace(value, **changes)
 
 
@@ -24,6 +27,10 @@ def reveal(value: object) -> str:
     if isinstance(value, Struct):
         given = ((each, getattr(value, each.name)) for each in structs.fields(value))
         said = (f"{field.name}={reveal(each)}" for field, each in given if each != field.default)
+        return f"{type(value).__name__}({', '.join(said)})"
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        names = (each.name for each in dataclasses.fields(value) if each.repr)
+        said = (f"{name}={reveal(getattr(value, name))}" for name in names)
         return f"{type(value).__name__}({', '.join(said)})"
     if isinstance(value, tuple):
         return f"({', '.join(map(reveal, value))}{',' * (len(value) == 1)})"

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from p2pmed.functions.desk import Clinical, Desk
+    from p2pmed.functions.desk import Clinical, Desk, OwnRecord
     from p2pmed.functions.receipts import FinalPlace, Receipt
     from p2pmed.identity.keys import DeviceKeys
     from p2pmed.ledger.drafts import Draft, LocalRows
@@ -70,7 +70,7 @@ class Writing(Ledger, Protocol):
 
     async def submit(
         self,
-        body: Wire | Clinical,
+        body: Wire | Clinical | OwnRecord,
         *,
         patient: bytes = b"",
         refs: Sequence[bytes] = (),

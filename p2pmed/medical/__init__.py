@@ -14,6 +14,7 @@ from p2pmed.exports import lazy_exports
 if TYPE_CHECKING:
     from p2pmed.functions.calendars import Calendar
     from p2pmed.functions.completeness import Incomplete, PatientsAnswer
+    from p2pmed.functions.desk import OwnRecord
     from p2pmed.functions.own_values import replace, reveal
     from p2pmed.identity.persons import Signer
     from p2pmed.identity.revocation import RevocationReason
@@ -126,6 +127,7 @@ if TYPE_CHECKING:
         Task,
     )
     from p2pmed.medical.record.typed.fields import Dosage
+    from p2pmed.medical.record.typed.record_types import missing_fields, record_type
     from p2pmed.medical.record.typed.resources import (
         Coding,
         Component,
@@ -290,6 +292,7 @@ __all__ = [
     "NamelessClaim",
     "NotVaccinated",
     "Observation",
+    "OwnRecord",
     "Pack",
     "PackCode",
     "PartOver",
@@ -368,9 +371,11 @@ __all__ = [
     "holders_of_lot",
     "kinds",
     "member",
+    "missing_fields",
     "pedigree",
     "read_pack_code",
     "read_typed",
+    "record_type",
     "replace",
     "reveal",
     "stock",

@@ -93,7 +93,7 @@ from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.aio.changes import Changes
-    from p2pmed.functions.desk import Clinical, Library
+    from p2pmed.functions.desk import Clinical, Library, OwnRecord
     from p2pmed.functions.function import DeclaredOperation
     from p2pmed.functions.receipts import Receipt
     from p2pmed.functions.views import Views
@@ -935,8 +935,8 @@ class NodeDesk:
     def views(self) -> Views:
         raise no_medicine()
 
-    async def submit_fact(self, fact: Clinical) -> Receipt:
-        """Seal a clinical fact for its patient, and write it."""
+    async def submit_fact(self, fact: Clinical | OwnRecord, patient: bytes) -> Receipt:
+        """Seal a clinical fact and write it. ``patient`` counts for an application's own type."""
         raise no_medicine()
 
     def check_subject(self, subject: bytes) -> None:

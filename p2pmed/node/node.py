@@ -19,6 +19,7 @@ from collections.abc import (
     Sequence,
 )
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
+from dataclasses import is_dataclass
 from functools import cached_property, partial
 from importlib import import_module
 from pathlib import Path
@@ -76,7 +77,7 @@ from p2pmed.storage.home import Home, open_home
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.functions.desk import Clinical
+    from p2pmed.functions.desk import Clinical, OwnRecord
     from p2pmed.mesh.own_machine import Machine
     from p2pmed.node.admin.meshes import Meshes
     from p2pmed.node.lifecycle.shell import Shell
@@ -277,7 +278,7 @@ class Node(Reading, Orders):
     @checks_arguments
     async def submit(
         self,
-        body: Wire | Clinical,
+        body: Wire | Clinical | OwnRecord,
         *,
         patient: bytes = b"",
         refs: Sequence[bytes] = (),
@@ -295,7 +296,7 @@ class Node(Reading, Orders):
         unknown.
         """
         if not isinstance(body, Wire):
-            if not hasattr(body, "to_fhir"):
+            if not hasattr(body, "to_fhir") and not is_dataclass(body):
                 raise InvalidTransaction(
                     say(
                         "expected a transaction or a clinical fact, not a {0}", type(body).__name__
@@ -303,7 +304,7 @@ class Node(Reading, Orders):
                     hint="such as Encounter(patient=..., period_start=...); FHIR as bytes goes to "
                     "node.patients.add",
                 )
-            return await self.desk.submit_fact(body)
+            return await self.desk.submit_fact(body, patient)
         if patient:
             self.desk.check_subject(patient)
         await self.desk.held_back.make_way(body, patient)

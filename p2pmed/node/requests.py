@@ -209,17 +209,21 @@ class ServiceHost:
     async def awaited(self) -> Collection[Incomplete]:
         return await self._node.desk.awaited()
 
-    def _require_roles(self, operation: DeclaredOperation | None) -> None:
+    def _require_roles(
+        self, operation: DeclaredOperation | None, roles: StaffRoles | None = None
+    ) -> None:
         """Commands and pages have checked them before; a program's request for a person has not."""
         if operation and _is_personal():
-            require_role(self._node.sessions, operation.roles)
+            require_role(self._node.sessions, roles or operation.roles)
 
     @asynccontextmanager
-    async def around_awaited(self, marked: act, call: OperationCall) -> AsyncIterator[None]:
+    async def around_awaited(
+        self, marked: act, call: OperationCall, roles: StaffRoles | None = None
+    ) -> AsyncIterator[None]:
         self._node.inner.changes.must_be_own_loop()
         operation, call.must_flush = self._operations.get(id(marked)), self.must_flush(marked)
         with python_hints():
-            self._require_roles(operation)
+            self._require_roles(operation, roles)
             async with (
                 around_operation(self._node, operation, call) if operation else nullcontext()
             ):

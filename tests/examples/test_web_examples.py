@@ -95,7 +95,13 @@ def test_the_clinic_takes_visits_and_keeps_its_table(example, tmp_path, monkeypa
         refused = client.post(f"/patients/{patient}/visits", json={"next_visit": "soon"})
         assert refused.status_code == 422
         assert refused.json()["detail"][0]["ctx"]["field"] == "next_visit"
+        risk = {"level": "high", "factors": ["Twins"]}
+        assert client.post(f"/patients/{patient}/risk", json=risk).status_code == 200
+        assert [each["typed"] for each in client.get("/high-risk").json()["patients"]] == [risk]
+        assert client.post(f"/patients/{patient}/risk", json={"level": "low"}).status_code == 200
+        assert client.get("/high-risk").json()["patients"] == []
         nobody = f"/patients/{'00' * 16}"
+        assert client.post(f"{nobody}/risk", json=risk).status_code == 404
         assert client.get(f"{nobody}/chart").status_code == 404
         assert client.post(f"{nobody}/visits", json=visit).status_code == 404
         lists(

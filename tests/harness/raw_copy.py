@@ -52,11 +52,11 @@ _OTHER_PLACES = ("shan/tam", "shan/loi")
 PASSPHRASE = "for these tests only"
 
 
-def box_of(node: Node) -> bytes:
+def box_of(node: Node, passphrase: str = PASSPHRASE) -> bytes:
     """A device's own X25519 secret, as its first staff member's file holds it."""
     home = node.sessions.folder
     raw = next(raw for file, raw in every_staff(home) if file.anonymous)
-    return open_staff(raw, PASSPHRASE, device=node.key, pepper=pepper_of(home)).boxes[0]
+    return open_staff(raw, passphrase, device=node.key, pepper=pepper_of(home)).boxes[0]
 
 
 @dataclass

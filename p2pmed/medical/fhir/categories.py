@@ -14,6 +14,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.medical.fhir.application_records import declared_category
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import as_objects, as_text
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
@@ -64,6 +65,7 @@ def category_of(name: str, members: Mapping[str, Any], dot: str, *, words: bool 
     if labelled := labelled_category(labels_in(members), named=usual is Category.DEMOGRAPHICS):
         return labelled
     found = _stated_category(members, dot) or _judged(members) if name in FINDINGS else None
+    found = found or declared_category(members)
     return (restricted_category_in(members) if words else None) or found or usual
 
 

@@ -19,6 +19,7 @@ from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.past_dates import SKEW_MS, dates_in
 from p2pmed.medical.record.public_reasons import IMPORTED, reason_in, refuse_restricted
 from p2pmed.medical.record.typed.fields import check_patient
+from p2pmed.medical.record.typed.record_types import is_own_value
 from p2pmed.medical.record.visitors import VISITOR, visitor_body
 from p2pmed.medical.runtime.lock_rules import turn_of
 from p2pmed.medical.runtime.request_notes import noting
@@ -29,7 +30,6 @@ from p2pmed.request import changed_request, current_request
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.functions.desk import Clinical
     from p2pmed.functions.function import DeclaredOperation
     from p2pmed.functions.receipts import Receipt
     from p2pmed.identity.sealing import BoxSecret
@@ -84,7 +84,9 @@ class MedicalDesk(NodeDesk):
     def views(self) -> Views:
         return self._node.views
 
-    async def submit_fact(self, fact: Clinical) -> Receipt:
+    async def submit_fact(self, fact: Any, patient: bytes) -> Receipt:
+        if is_own_value(fact):
+            return await self._node.patients.add(fact, patient=patient or None)
         # Its caller cannot say that this machine's clock is the wrong one, so nothing is refused.
         receipt = await self._node.patients.add(fact, clock_behind=True)
         try:

@@ -42,6 +42,7 @@ from p2pmed.medical.care.forms.expressions import (
 from p2pmed.medical.care.forms.measurements import Known
 from p2pmed.medical.care.forms.operations import amount_of, is_time, rounded
 from p2pmed.medical.care.forms.questionnaire import Expression, Item, Questionnaire
+from p2pmed.medical.fhir.application_records import TITLE_URL
 from p2pmed.medical.fhir.display.findings import ANSWER_UNIT
 from p2pmed.medical.fhir.json import encode_json
 from p2pmed.sentences import error_sentence, say
@@ -50,8 +51,6 @@ from p2pmed.values import MutableStruct, Value, field, replace
 Path = tuple[str | int, ...]
 """Which item: its linkId; within a group that repeats, the group's and the number before it."""
 
-TITLE: Final = "http://hl7.org/fhir/StructureDefinition/display"
-"""Of an answered form: what it was called, for those who do not have it."""
 ROUNDS_MAX: Final = 12
 REPEATS_MAX: Final = 100
 REQUESTED_MAX: Final = 5_000
@@ -222,7 +221,7 @@ class Filled(MutableStruct):
         return {
             "resourceType": "QuestionnaireResponse",
             "questionnaire": self.form.canonical,
-            "_questionnaire": {"extension": [{"url": TITLE, "valueString": self.form.called}]},
+            "_questionnaire": {"extension": [{"url": TITLE_URL, "valueString": self.form.called}]},
             "status": "completed",
             "item": [found for each in self.top if (found := _kept(each))],
         }

@@ -105,6 +105,7 @@ from p2pmed.medical.record.access.case_texts import (
 )
 from p2pmed.medical.record.access.lent_records import person_keys
 from p2pmed.medical.record.access.lookups import category_of, ending_refs, facility_refs, log_ref
+from p2pmed.medical.record.access.own_types import own_record_fhir
 from p2pmed.medical.record.access.parties import is_own_place, refuse_leaver
 from p2pmed.medical.record.access.people import entries_of_histories
 from p2pmed.medical.record.access.pieces import must_be_whole
@@ -143,6 +144,7 @@ from p2pmed.medical.record.referrals import (
     as_it_stands,
 )
 from p2pmed.medical.record.sealed_body import body_key
+from p2pmed.medical.record.typed.record_types import is_own_value
 from p2pmed.mesh.expulsions import is_expelled
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
@@ -836,6 +838,8 @@ class Referrals:
         self._island.must_treat()
         entry, body = self._sent(referral)
         must_be_whole(entry)
+        if is_own_value(result):
+            result = own_record_fhir(self._node.desk, result, entry.envelope.subject)
         raw = result if isinstance(result, bytes) else result.to_fhir()
         resource = await in_thread_if_large(len(raw), read_resource, raw)
         if resource.type == "MedicationRequest":

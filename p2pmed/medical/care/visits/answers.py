@@ -17,6 +17,7 @@ from p2pmed.medical.catalogue.choices import Meaning
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.patient.closing import StillRead
 from p2pmed.medical.patient.search import PagedAnswer
+from p2pmed.medical.patient.timelines import TimelineItem
 from p2pmed.medical.supply.medicines import CheckedMedicine
 from p2pmed.values import Moment, Redacted
 
@@ -178,6 +179,8 @@ class StoredVisit(NotedAnswer, Redacted, kw_only=True):
     other_versions: tuple[VisitEntry, ...] = ()
     """Of ``others``, the second versions of a measurement or note that two devices corrected
     apart. A correction withdraws them."""
+    records: tuple[TimelineItem, ...] = ()
+    """Of ``others``, the records of an application's own types; ``patients.amend`` corrects one."""
 
 
 class OrderVerdict(Redacted, kw_only=True):

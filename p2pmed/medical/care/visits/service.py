@@ -16,6 +16,7 @@ import msgspec
 from p2pmed.errors import Conflict, Denied, Invalid, InvalidArgument, NotFound
 from p2pmed.functions.argument_types import Day, Patient, PatientRecord, Record, When
 from p2pmed.functions.calendars import DAY_ZERO
+from p2pmed.functions.desk import OwnRecord
 from p2pmed.functions.function import Says, act, counts_as_operation
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.purposes import reads_to
@@ -600,6 +601,7 @@ class Visits:
         patient: Patient,
         visit: VisitValue,
         *,
+        records: Annotated[OneOrMore[OwnRecord], Says(hidden=True)] = (),
         sure: Sure = False,
         because: OverrideReason = "",
         second: SecondSigners = (),
@@ -617,6 +619,8 @@ class Visits:
         order with a safety warning; all else is saved. Raises ``Invalid`` if the visit is
         empty, or the next visit is not on a later day.
 
+        ``records`` are values of an application's own record types, which are saved with it.
+
         ``seen`` lists the notices about impossible checks that the user has already seen; if it is
         given, any other such notice holds the order back too. ``more`` makes further FHIR
         resources of this visit.
@@ -630,7 +634,7 @@ class Visits:
         must_fit(visit)
         overrides = Overrides(because, second, happened, seen)
         return await self._save(
-            patient, visit, overrides, more, sure=sure, follows=follows, shown=shown
+            patient, visit, overrides, more, records, sure=sure, follows=follows, shown=shown
         )
 
     async def _origin(self, patient: bytes, follows: bytes | None) -> EntryOrigin:
@@ -648,6 +652,7 @@ class Visits:
         visit: ClinicVisit,
         overrides: Overrides,
         more: More,
+        records: Sequence[OwnRecord] = (),
         *,
         sure: bool,
         named: Sequence[str] = (),
@@ -673,9 +678,9 @@ class Visits:
                 key=lambda each: named.index(each.name) if each.name in named else len(named)
             )
             draft = await draft_of(node, now, visit, readings, opened)
-            return await visit_writer.save(
-                node, draft, overrides, [*more(now.about)] if more else []
-            )
+            further = [*more(now.about)] if more else []
+            further += visit_writer.own_resources(node, now, records)
+            return await visit_writer.save(node, draft, overrides, further)
 
     @act(CARE, example="77c0", words=formatters.stored, reads_to="show")
     async def read(self, record: Record) -> StoredVisit:

@@ -73,6 +73,7 @@ from p2pmed.values import Redacted, replace
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
     from p2pmed.medical.patient.chart import OpenedChart
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 Members: TypeAlias = Mapping[str, Any]
 OTHER: Final = "other"
@@ -155,6 +156,7 @@ def read_visit(node: VisitsContext, opened: OpenedChart, whole: Whole) -> VisitP
         visit=replace(visit, danger_signs=signs),
         others=_entries(opened, dict(parts[OTHER])),
         other_versions=_entries(opened, rivals),
+        records=_own_records(whole),
         closed=opened.has_unread,
         is_changed_apart=whole.is_changed_apart,
     )
@@ -168,6 +170,10 @@ def read_visit(node: VisitsContext, opened: OpenedChart, whole: Whole) -> VisitP
         orders=orders,
         **times,
     )
+
+
+def _own_records(whole: Whole) -> tuple[TimelineItem, ...]:
+    return tuple(each for each in whole.parts if each.record_type)
 
 
 def _entries(opened: OpenedChart, records: Iterable[bytes]) -> tuple[VisitEntry, ...]:

@@ -62,6 +62,7 @@ from p2pmed.medical.patient.chart import (
     is_medicine_stop,
     medicines_named,
 )
+from p2pmed.medical.record.access.own_types import own_record_fhir
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.attendance import with_attendance
 from p2pmed.medical.record.origins import EntryOrigin, with_origin
@@ -78,6 +79,7 @@ from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
+    from p2pmed.functions.desk import OwnRecord
     from p2pmed.medical.care.visits.context import VisitsContext
     from p2pmed.medical.patient.chart import OpenedChart
 
@@ -90,6 +92,7 @@ ORDER_LIMITS: Final = {
     "minutes": 1_440,
 }
 REPEATS_MAX: Final = 12
+OWN_RECORDS_MAX: Final = 32
 NOTE_CHARS_MAX: Final = 10_000
 DIRECTIONS_CHARS_MAX: Final = 200
 
@@ -185,6 +188,19 @@ async def save(
     answer = await answer_of(node, draft, written, await written.write(), measured, dispensed)
     needs = overrides.missing_for(dispensed.giving.stopped)
     return replace(answer, to_do=(*to_do, *answer.to_do), held_needs=needs)
+
+
+def own_resources(
+    node: VisitsContext, now: PatientContext, values: Sequence[OwnRecord]
+) -> list[bytes]:
+    """The FHIR of a visit's records of an application's own types."""
+    if len(values) > OWN_RECORDS_MAX:
+        raise InvalidArgument.of("records", say("at most {0}", OWN_RECORDS_MAX))
+    about = now.about
+    return [
+        own_record_fhir(node.desk, each, about.patient, at=about.at, visit=about.visit)
+        for each in values
+    ]
 
 
 def keep_negative_tests(

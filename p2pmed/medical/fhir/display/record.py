@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from p2pmed.functions.function import is_on_page
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
+from p2pmed.medical.fhir.application_records import record_title
 from p2pmed.medical.fhir.display.absence import is_absence, names_nothing
 from p2pmed.medical.fhir.display.codes import codings_of, concept_sentence, concept_text
 from p2pmed.medical.fhir.display.elements import element_texts
@@ -298,6 +299,7 @@ def _focus(members: Mapping[str, Any], led: Led) -> str:
 
 def _tellings(members: Mapping[str, Any], led: Led) -> Iterator[str]:
     """What says what a resource is about, the surest first."""
+    yield record_title(members)
     yield from (_member_label(_first(members.get(name)), name, members) for name in REPORTED_FIRST)
     yield from (_pointed(members.get(name), members, led) for name in POINTERS)
     yield _device_name(members)

@@ -18,6 +18,9 @@ __all__ = [
     "ChartMatch",
     "ChartMatches",
     "LatestValue",
+    "NewestMatch",
+    "NewestMatches",
+    "NewestRecord",
     "PatientChart",
 ]
 
@@ -143,6 +146,52 @@ class ChartMatches(PagedAnswer, Redacted, kw_only=True):
     """What the question was taken to mean; empty if only the same words or code could match."""
     has_uncoded: bool
     """Whether some patient has one in words that nobody has coded yet: only they find it."""
+
+
+class NewestMatch[T](Redacted, kw_only=True):
+    """A person whose newest record of an application's type has the values that were asked for."""
+
+    patient: bytes
+    person: tuple[bytes, ...]
+    """All her linked registrations, sorted, as in the feed: ``person[0]`` is a key for her."""
+    name: str
+    """The patient's name."""
+    birth_date: str
+    gender: str
+    died: str
+    """A FHIR date, ``yes``, or empty."""
+    record: bytes
+    """The record's id, which ``patients.amend`` takes."""
+    day: str
+    """The record's FHIR date."""
+    typed: T
+    """The record, as a value of the class that was asked for."""
+    is_sure: bool
+    """False if two laptops corrected the record apart, or a later entry of hers is closed here."""
+    restricted: bool
+    """Whether the record is restricted, so that letters and other facilities lack it."""
+
+
+class NewestMatches[T](PagedAnswer, Redacted, kw_only=True):
+    """The people whose newest record of an application's type has some values, each once."""
+
+    patients: tuple[NewestMatch[T], ...]
+
+
+class NewestRecord[T](NotedAnswer, Redacted, kw_only=True):
+    """One patient's newest record of an application's type."""
+
+    state: FactState
+    """``known``; ``maybe`` if two laptops corrected it apart, or a later one may be closed here or
+    not have come; without one ``unknown`` or ``closed``."""
+    typed: T | None = None
+    """The record, as a value of the class that was asked for."""
+    record: bytes = b""
+    """The record's id, which ``patients.amend`` takes."""
+    day: str = ""
+    """The record's FHIR date."""
+    restricted: bool = False
+    """Whether the record is restricted, so that letters and other facilities lack it."""
 
 
 class LatestValue(NotedAnswer, Redacted, kw_only=True):

@@ -7,7 +7,7 @@ at each question.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from heapq import merge
 from itertools import groupby, islice
 from operator import attrgetter
@@ -24,6 +24,7 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.patient.chart import terms
 from p2pmed.medical.patient.chart.appointments import APPOINTMENT, OPEN
+from p2pmed.medical.patient.chart.newest_records import newest_records, record_terms
 from p2pmed.medical.patient.chart.record_status import Standing
 from p2pmed.medical.patient.chart.sources import item_of
 from p2pmed.medical.patient.chart.terms import Topic
@@ -33,6 +34,7 @@ from p2pmed.medical.record.access.role_limit import role_shows
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.request import running_call
 from p2pmed.sentences import say
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart import Chart
@@ -95,8 +97,24 @@ async def _filed(node: ChartsContext, patient: bytes, *, is_announced: bool) -> 
         if hit := _hit_of(item, opened, statuses[item.id], person):
             hits += ((term, hit) for term in sorted(found[item.id] - UNCODED_TERMS))
             marks |= set() if item.is_restricted else found[item.id] & UNCODED_TERMS
+    hits += _newest_hits(patient, opened, statuses, person)
     until = await charts._next_change(opened, statuses, chart)
     return _Filed(hits, marks, (until - DAY_ZERO).days if until else None)
+
+
+def _newest_hits(
+    patient: bytes, opened: OpenedChart, statuses: Mapping[bytes, Standing], person: bytes
+) -> Iterator[tuple[str, Hit]]:
+    """The person's newest records of application types, as far as they are this registration's.
+
+    Their ``text`` is their FHIR, so that an answer has their values without opening each chart.
+    """
+    for items, is_sure in newest_records(opened).values():
+        for item in (each for each in items if each.patient == patient):
+            standing = replace(statuses[item.id], is_sure=is_sure)
+            if hit := _hit_of(item, opened, standing, person):
+                hit = hit._replace(found=replace(hit.found, text=(item.resource or b"").decode()))
+                yield from ((term, hit) for term in record_terms(opened.said.members[item.id]))
 
 
 def _hit_of(item: TimelineItem, opened: OpenedChart, status: Standing, person: bytes) -> Hit | None:
@@ -221,6 +239,7 @@ class ChartIndex:
         *,
         by_person: bool = False,
         between: tuple[bytes, bytes] = (b"", _LAST),
+        only: Callable[[RecordFound], bool] | None = None,
     ) -> Page:
         """The next records that have one of the ``wanted`` terms; their reading is audited."""
         if not 1 <= limit <= PAGE_MAX:
@@ -228,6 +247,8 @@ class ChartIndex:
                 say("the limit is {0}, but must be from 1 to {1}", limit, PAGE_MAX), field="limit"
             )
         hits = self._merged(wanted, max(between[0], _rank_in(cursor)), between[1], limit + 1)
+        if only is not None:
+            hits = (each for each in hits if only(each.found))
         length = PSEUDONYM_BYTES if by_person else None
         grouped = groupby(hits, lambda each: each.rank[:length])
         groups = [(key, {e.rank: e for e in some}) for key, some in islice(grouped, limit + 1)]

@@ -16,6 +16,7 @@ from p2pmed.medical.catalogue import parse_lab_result, shipped_catalogue
 from p2pmed.medical.catalogue.diagnoses import VISIT_REASON_CODE
 from p2pmed.medical.catalogue.medicines import MedicineCodes
 from p2pmed.medical.catalogue.proposals import allergies_named
+from p2pmed.medical.fhir.application_records import record_type_name
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.common_elements import resource_codes
 from p2pmed.medical.fhir.derived_findings import is_common
@@ -122,7 +123,7 @@ def follows_visit(members: Members) -> bool:
     kinds = (code for each in json_objects(members.get("category")) for code in concept_codes(each))
     is_test = "laboratory" in kinds or bool(passed_in(members))
     is_detail = kind in DETAILS and (kind != "Observation" or is_test)
-    return is_detail and not stays_open(members)
+    return bool(record_type_name(members)) or (is_detail and not stays_open(members))
 
 
 def names_illness(members: Members) -> bool:

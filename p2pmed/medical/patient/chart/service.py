@@ -12,11 +12,12 @@ from p2pmed.errors import Conflict
 from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.calendars import DAY_ZERO
-from p2pmed.functions.function import act
+from p2pmed.functions.function import act, counts_as_operation
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE, DISPENSING_ROLES
 from p2pmed.functions.typed_lookups import day_text
+from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.catalogue import ConceptCatalogue
 from p2pmed.medical.catalogue.medicines import MedicineCodes
@@ -39,9 +40,17 @@ from p2pmed.medical.patient.chart import (
     SourceRecord,
     chart_of,
     formatters,
+    newest_questions,
     spoken_age,
 )
-from p2pmed.medical.patient.chart.answers import ChartFact, ChartLine, ChartList, PatientChart
+from p2pmed.medical.patient.chart.answers import (
+    ChartFact,
+    ChartLine,
+    ChartList,
+    NewestMatches,
+    NewestRecord,
+    PatientChart,
+)
 from p2pmed.medical.patient.chart.appointments import APPOINTMENT, ENDS_PREGNANCY, Writing
 from p2pmed.medical.patient.chart.medicines import bars, dose_text, product_of, with_other_parts
 from p2pmed.medical.patient.chart.questions import ChartQuestions
@@ -55,7 +64,7 @@ from p2pmed.medical.patient.chart.sources import (
 from p2pmed.medical.patient.chart.statuses import CHARTED, DATED, statuses_of, unlisted_standing
 from p2pmed.medical.patient.chart.treatments import supply_days
 from p2pmed.medical.patient.chart.writing_order import positions_of
-from p2pmed.medical.patient.search import earlier_namesakes
+from p2pmed.medical.patient.search import PAGE, earlier_namesakes
 from p2pmed.medical.patient.timelines import Said, TimelineItem, said_of
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, is_taken_over
@@ -71,6 +80,7 @@ from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.gap_interview import GapQuestion
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.timeline import TimelineMark
+from p2pmed.medical.record.typed.record_types import require_declaration
 from p2pmed.mesh.files import are_dropped
 from p2pmed.request import changed_request
 from p2pmed.sentences import say, say_as
@@ -185,6 +195,28 @@ class Charts:
     latest = delegate("_questions", ChartQuestions.latest)
     _records_with = delegate("_questions", ChartQuestions.records_with)
     _appointments = delegate("_questions", ChartQuestions.appointments)
+
+    @counts_as_operation("find")
+    async def find_newest[T](
+        self,
+        record_type: type[T],
+        where: Mapping[str, object] | None = None,
+        *,
+        limit: int = PAGE,
+        cursor: str = "",
+    ) -> NewestMatches[T]:
+        """List the patients whose newest record of your own type has all the values in ``where``.
+
+        ``where`` maps field names to values; a list matches if it holds the value. A record that
+        lacks a field matches no value of it. Without ``where``, all who have such a record match.
+        """
+        return await newest_questions.find(self._node, record_type, where, limit, cursor)
+
+    @counts_as_operation("latest")
+    async def newest[T](self, patient: IdOrHex, record_type: type[T]) -> NewestRecord[T]:
+        """Read a patient's newest record of your own type. A withdrawn one does not count."""
+        declared = require_declaration(record_type)
+        return newest_questions.of_patient(await self._open(patient), declared)
 
     @act(CARE, example="3f2a", words=formatters.chart, reads=True, partly=True, reads_to="show")
     async def show(self, patient: Patient) -> PatientChart:

@@ -48,6 +48,8 @@ class Topic(StrEnum):
     """Their medicines and vaccines."""
     DUE = "due"
     """This facility's open appointments."""
+    NEWEST = "newest"
+    """The values in each person's newest record of each application type."""
     GAP = "gap"
     """Why the rows of a patient may not be all."""
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.aio.threads import in_thread_if_large
-from p2pmed.errors import InvalidTransaction, NotFound
+from p2pmed.errors import Denied, InvalidTransaction, NotFound
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.roles import CARE, StaffRoles
 from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.fhir.statuses import as_written, may_end, with_status
@@ -18,6 +19,7 @@ from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
 from p2pmed.medical.record.operations import PLANNED
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.typed.corrections import corrected, is_correctable
+from p2pmed.medical.record.typed.record_types import is_own_value, require_declaration
 from p2pmed.medical.record.typed.resources import Demographics
 from p2pmed.sentences import say
 
@@ -41,6 +43,11 @@ async def new_person(node: Records, demographics: Demographics | bytes, sure: Su
     return resource
 
 
+def roles_for_record(arguments: Mapping[str, Any]) -> StaffRoles | None:
+    """A nurse may write an application's record, as she may a form: neither can be an order."""
+    return CARE if is_own_value(arguments.get("record")) else None
+
+
 async def read_record(record: Any) -> Resource:
     return await in_thread_if_large(
         len(record) if isinstance(record, bytes) else 0, _resource, record
@@ -62,7 +69,9 @@ def subject_of(node: Records, record: bytes) -> bytes:
 
 async def read_correction(node: RegistrationContext, target: bytes, record: Any) -> Resource:
     """The new version of ``target``: a typed value's changes in the stored FHIR, or all of FHIR."""
-    if is_correctable(record):
+    if is_own_value(record):
+        record = await _own_correction(node, target, record)
+    elif is_correctable(record):
         with reads_to("select"):
             stored = await node.patients._opened(node.find(target))
         if stored:
@@ -72,6 +81,17 @@ async def read_correction(node: RegistrationContext, target: bytes, record: Any)
             if given is not raw:  # the chart's status is not written down
                 record = as_written(record, given, raw)
     return await read_record(record)
+
+
+async def _own_correction(node: RegistrationContext, target: bytes, value: Any) -> bytes:
+    """The stored record with the fields that a value of an application's type changes."""
+    declared = require_declaration(type(value))
+    patient = subject_of(node, target)
+    with reads_to("select"):
+        stored = await node.patients._opened(node.find(target))
+    if stored is None:  # the value alone would drop the fields that its class lacks
+        raise Denied("this computer has no access to that part of the patient's record")
+    return declared.corrected(stored[1], value, patient)
 
 
 async def _status_given(node: RegistrationContext, target: bytes, raw: bytes) -> str:

@@ -23,6 +23,7 @@ from p2pmed.medical.patient.registration.feed.stream import (
     own_keys,
     resource_type,
     shared_key,
+    typed_as,
 )
 from p2pmed.medical.patient.timelines import RECORDS, TimelineItem
 from p2pmed.medical.record.access import lookups, visitor_records
@@ -312,8 +313,7 @@ class Follower(RecordStream[Followed[T]]):
 
     def _typed(self, item: TimelineItem) -> T | None:
         """A record as the wanted class. Most are of another type, and are not parsed."""
-        typed = item.typed if item.kind == self._resource else None
-        return typed if isinstance(typed, self._wanted) else None
+        return typed_as(item, self._wanted) if item.kind == self._resource else None
 
     def _count(self, entry: Entry, item: TimelineItem | None, work: _Work) -> bool:
         """Count a record as closed, or as no longer so; whether the reader gets it now."""

@@ -22,7 +22,7 @@ from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.program_arguments import check_names
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ALL_STAFF, CARE, FRONT_DESK_ROLES, PRESCRIBER_ROLES
-from p2pmed.functions.wide_parameters import OneOrMore
+from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.argument_types import Card, CategoryName, Patient, PatientRecord, ReaderKey
@@ -62,6 +62,7 @@ from p2pmed.medical.patient.registration.given_records import (
     naming_arguments,
     read_correction,
     read_record,
+    roles_for_record,
     subject_of,
 )
 from p2pmed.medical.patient.registration.given_records import new_person as new_person
@@ -88,6 +89,7 @@ from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.colleague_notes import submit_if_noted, submit_noted
 from p2pmed.medical.record.access.gap_cautions import note_answers
 from p2pmed.medical.record.access.open_details import open_secrets
+from p2pmed.medical.record.access.own_types import own_record_fhir
 from p2pmed.medical.record.access.patient_keys import Custody, opened_by_card
 from p2pmed.medical.record.access.record_category import (
     by_words,
@@ -122,12 +124,14 @@ from p2pmed.medical.record.scopes import seal_reader_note
 from p2pmed.medical.record.timeline import rival_amendments
 from p2pmed.medical.record.typed.corrections import corrected, is_correctable
 from p2pmed.medical.record.typed.fields import PatientName, check_patient
+from p2pmed.medical.record.typed.record_types import is_own_value
 from p2pmed.medical.record.typed.resources import Demographics
 from p2pmed.request import running_call
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
+    from p2pmed.functions.desk import OwnRecord
     from p2pmed.medical.patient.registration.context import RegistrationContext
     from p2pmed.medical.record.typed.resources import Clinical
 
@@ -267,18 +271,19 @@ class Registration:
         # Only a finished body has its fields checked if other drafts follow it.
         return [*drafts, Draft(body=body if drafts else body(()), subject=pseudonym)]
 
-    @counts_as_operation("write", turn=TurnMode.NONE)
+    @counts_as_operation("write", turn=TurnMode.NONE, roles=roles_for_record)
     async def add(
         self,
-        record: Clinical | bytes,
+        record: Clinical | OwnRecord | bytes,
         *,
-        patient: bytes | None = None,
+        patient: IdOrHex | None = None,
         category: Category | None = None,
         rows: Sequence[tuple[bytes, bytes]] = (),
         **sure: Unpack[Sure],
     ) -> Receipt:
         """Add a record: a typed one (which names its patient), or FHIR bytes with ``patient``.
 
+        A value of your own ``record_type`` takes ``patient`` too, and is dated now.
         ``category`` decides which keys encrypt it, and so who may read it; by default it is derived
         from the content. A FHIR Patient corrects the patient's details, as ``correct`` does. A
         resource that names another patient is refused, unless ``same_person`` confirms that
@@ -290,6 +295,8 @@ class Registration:
         """
         subject: bytes = getattr(record, "patient", b"") if patient is None else patient
         check_patient(subject, "patient")
+        if is_own_value(record):
+            record = own_record_fhir(self._node.desk, record, subject)
         resource = await read_record(record)
         if resource.type == "Bundle":
             added = await self._add_bundle(resource.raw, patient=subject, category=category, **sure)
@@ -405,11 +412,11 @@ class Registration:
         sealed = record_sealer(self._node, patient)(with_chosen_category(resource, category))
         return record_drafts(sealed, patient, self._refs(patient))
 
-    @counts_as_operation("replace")
+    @counts_as_operation("replace", roles=roles_for_record)
     async def amend(
         self,
-        target: bytes,
-        record: Clinical | bytes,
+        target: IdOrHex,
+        record: Clinical | OwnRecord | bytes,
         *,
         reason: str,
         answers: bytes = b"",
@@ -426,7 +433,7 @@ class Registration:
     async def _amend(
         self,
         target: bytes,
-        record: Clinical | bytes,
+        record: Clinical | OwnRecord | bytes,
         reason: str,
         answers: bytes,
         sure: Sure,
@@ -453,7 +460,7 @@ class Registration:
         return receipt
 
     @counts_as_operation("take_back")
-    async def retract(self, target: bytes, *, reason: str, answers: bytes = b"") -> Receipt:
+    async def retract(self, target: IdOrHex, *, reason: str, answers: bytes = b"") -> Receipt:
         """Mark the record ``target`` as entered in error; it stays in the timeline.
 
         ``answers`` is the dispute that it settles.
@@ -526,7 +533,9 @@ class Registration:
         """A patient's transactions as in ``entries``, without the parts of long records."""
         return lookups.about(self._node, patient)
 
-    async def timeline(self, patient: bytes, *, as_of_ms: int | None = None) -> list[TimelineItem]:
+    async def timeline(
+        self, patient: IdOrHex, *, as_of_ms: int | None = None
+    ) -> list[TimelineItem]:
         """A patient's records in causal order, decrypted where permitted, corrections marked.
 
         An import's own notes (types with a slash) and the records of linked registrations are left

@@ -5,15 +5,18 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
-from p2pmed.functions.desk import Device
+from p2pmed.functions.desk import Device, OwnRecord
 from p2pmed.functions.hooks import Withdrawal
 from p2pmed.functions.notes import NotedAnswer
+from p2pmed.medical.fhir.application_records import RESOURCE_TYPE, record_type_name
 from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.fhir.statuses import with_status
 from p2pmed.medical.patient.chart.record_status import Standing
 from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.medical.record.typed.decoder import read_typed
+from p2pmed.medical.record.typed.record_fields import FieldValue, stored_fields
 from p2pmed.values import Moment, Redacted, asdict
 
 if TYPE_CHECKING:
@@ -34,11 +37,17 @@ class TimelineItem(Redacted, kw_only=True):
     resource: bytes | None
     """The FHIR JSON as it came in; ``None`` if this device may not read it."""
     occurred_ms: int | None
+    """When it happened, in milliseconds since 1970; ``None`` if it does not say."""
     recorded_ms: int
+    """When it was written, likewise."""
     author: bytes
+    """The key of the device that wrote it."""
     final: bool
+    """Whether the ledger has ordered it for good."""
     retracted: bool
+    """Whether it was withdrawn."""
     superseded: bool
+    """Whether a newer version replaces it."""
     supersedes: bytes = b""
     """The record whose place it takes, or empty."""
     marks: tuple[TimelineMark, ...] = ()
@@ -70,7 +79,7 @@ class TimelineItem(Redacted, kw_only=True):
         return self.restriction is not None
 
     @property
-    def typed(self) -> Clinical | Fact | None:
+    def typed(self) -> Clinical | Fact | OwnRecord | None:
         """The ``Encounter``, ``Observation`` or other typed value of ``resource``, which may say
         more; ``None`` if it is closed, or of a type that has no class. It has the status of its
         ``standing``.
@@ -80,11 +89,23 @@ class TimelineItem(Redacted, kw_only=True):
         status = self.standing.status if self.standing else ""
         return read_typed(with_status(self.resource, self.kind, status), self.patient)
 
+    @property
+    def record_type(self) -> str:
+        """The name that an application declared for its type; empty for any other record."""
+        is_form = self.kind == RESOURCE_TYPE and self.resource
+        return record_type_name(json_members_of(self.resource or b"")) if is_form else ""
+
+    @property
+    def fields(self) -> dict[str, FieldValue]:
+        """The fields that a record of an application's type has, by name; this needs no class."""
+        return stored_fields(json_members_of(self.resource or b"")) if self.record_type else {}
+
     def _json_members(self) -> dict[str, Any]:
         """For ``to_json``: FHIR is given as text, and not in hex as other bytes are."""
         resource = self.resource and self.resource.decode("utf-8", "replace")
         texts = {"resource": resource or None, "open_part": self.open_part.decode()}
-        return asdict(self) | texts | {"typed": self.typed}
+        own = {"record_type": name, "fields": self.fields} if (name := self.record_type) else {}
+        return asdict(self) | texts | {"typed": self.typed} | own
 
 
 class RecordRow(Redacted, kw_only=True):

@@ -15,6 +15,7 @@ from msgspec import Struct
 from msgspec.structs import asdict
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.medical.fhir.application_records import record_type_name
 from p2pmed.medical.fhir.json import JsonNumber, canonical_json, decimal_of, parse_json
 from p2pmed.medical.fhir.observations import IMPOSSIBLE
 from p2pmed.medical.record.typed import documents, facts, resources
@@ -36,20 +37,33 @@ from p2pmed.medical.record.typed.fields import (
     stored,
 )
 from p2pmed.medical.record.typed.modifiers import with_modifiers
+from p2pmed.medical.record.typed.record_types import read_own
 
 if TYPE_CHECKING:
+    from p2pmed.functions.desk import OwnRecord
     from p2pmed.medical.record.typed.resources import Clinical
 
 Members: TypeAlias = Mapping[str, Any]
 Read: TypeAlias = Callable[[Members], Any]
 
 
-def read_typed(raw: bytes, patient: bytes = b"") -> Clinical | facts.Fact | None:
-    """The typed value of a FHIR resource about ``patient``; ``None`` if no class has its type."""
+def read_typed(raw: bytes, patient: bytes = b"") -> Clinical | facts.Fact | OwnRecord | None:
+    """The typed value of a FHIR resource about ``patient``; ``None`` if no class has its type.
+
+    A record of an application's type is a ``QuestionnaireResponse`` unless this process has
+    declared its class.
+    """
     try:
         members = parse_json(raw, "record")
     except InvalidTransaction:
         return None
+    is_own = isinstance(members, dict) and record_type_name(members)
+    own: OwnRecord | None = read_own(members, patient or _patient(members)) if is_own else None
+    return read_built_in(members, patient) if own is None else own
+
+
+def read_built_in(members: Members, patient: bytes) -> Clinical | facts.Fact | None:
+    """A parsed resource as the class that p2pmed has for its FHIR type, if it has one."""
     wanted = CLASSES.get(_text("resourceType")(members))
     if wanted is None:
         return None

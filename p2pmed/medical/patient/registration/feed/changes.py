@@ -17,7 +17,7 @@ reads a patient at most once:
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from datetime import date
 from functools import partial
 from hashlib import blake2b
@@ -30,6 +30,7 @@ from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.revisions import revision, revision_count
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.clinic_time import clinic_today
+from p2pmed.medical.fhir.application_records import RESOURCE_TYPE
 from p2pmed.medical.patient.chart import CLINICAL_TABLES, fhir_date_start
 from p2pmed.medical.patient.registration.feed.current_records import CurrentRecords
 from p2pmed.medical.patient.registration.feed.events import (
@@ -50,6 +51,7 @@ from p2pmed.medical.patient.registration.feed.stream import (
 from p2pmed.medical.patient.registration.record_follower import CURSOR_FORMS
 from p2pmed.medical.record.keys.lost_keys import lost_keys
 from p2pmed.medical.record.typed.decoder import CLASSES
+from p2pmed.medical.record.typed.record_types import declaration_of
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import NonNegativeInt, Wire
@@ -110,13 +112,17 @@ class ChangeFeed(RecordStream[FeedEvent]):
     def __init__(
         self,
         node: RegistrationContext,
-        kinds: Iterable[type],
+        kinds: Sequence[type],
         cursor: bytes | str | None,
         *,
         with_chart: bool = False,
     ) -> None:
         super().__init__(node, {*map(resource_type, kinds)} or CLASSES)
-        self._records = CurrentRecords(node, self._types, with_chart=with_chart)
+        forms = [each for each in kinds if resource_type(each) == RESOURCE_TYPE]
+        forms.sort(key=lambda each: declaration_of(each) is None)  # the narrower classes first
+        self._records = CurrentRecords(node, self._types, forms, with_chart=with_chart)
+        self._wanted = [*self._types, *_own_shapes(forms)]
+        """What a cursor must have been made for."""
         self._has_rows = bool(cursor)
         start = decode_cursor(cursor, _Cursor, *CURSOR_FORMS) if cursor else None
         self._resume(start if isinstance(start, _Cursor) else self._beginning(b""))
@@ -185,7 +191,7 @@ class ChangeFeed(RecordStream[FeedEvent]):
     def _starts_over(self) -> bool:
         """Begin again if the cursor does not fit; whether the application has rows to delete."""
         desk, keys = self._node.desk, own_keys(self._node)
-        reader = _hash(desk.own_log.to_bytes(), own_place(desk), self._types)
+        reader = _hash(desk.own_log.to_bytes(), own_place(desk), self._wanted)
         fits = reader == self._reader and set(self._keys) <= set(keys)
         if not fits:
             self._resume(self._beginning(reader))
@@ -347,6 +353,14 @@ def _cause_of(entry: Entry, *, must_report: bool = False) -> _Cause:
 def _days_in(trust: bytes) -> tuple[date | None, date | None]:
     day, _, since = trust[HASH_BYTES:].decode(errors="replace").partition(" ")
     return fhir_date_start(day), fhir_date_start(since)
+
+
+def _own_shapes(forms: Sequence[type[object]]) -> list[str]:
+    """Each application type with its fields: with another field, a table needs all rows again."""
+    declared = [found for each in forms if (found := declaration_of(each))]
+    shapes = sorted(" ".join((each.name, *sorted(each.fields))) for each in declared)
+    has_both = 0 < len(declared) < len(forms)
+    return [*shapes, RESOURCE_TYPE] if has_both else shapes
 
 
 def _hash(*values: object) -> bytes:

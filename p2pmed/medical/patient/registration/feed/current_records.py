@@ -10,13 +10,18 @@ from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.clinic_time import clinic_today
+from p2pmed.medical.fhir.application_records import RESOURCE_TYPE
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.patient import chart
 from p2pmed.medical.patient.chart import OF_FILES, status_today
 from p2pmed.medical.patient.registration.feed import cases
-from p2pmed.medical.patient.registration.feed.events import CurrentRecord, PatientChanged
+from p2pmed.medical.patient.registration.feed.events import (
+    CurrentRecord,
+    PatientChanged,
+    with_typed,
+)
 from p2pmed.medical.patient.registration.feed.owners import Owners, undone_by
-from p2pmed.medical.patient.registration.feed.stream import own_places
+from p2pmed.medical.patient.registration.feed.stream import own_places, typed_as
 from p2pmed.medical.patient.timelines import TimelineItem
 from p2pmed.medical.record.access.grant_times import grant_times
 from p2pmed.medical.record.access.medicine_list import is_list_awaited, is_list_closed
@@ -39,8 +44,15 @@ class CurrentRecords:
     """Patients' records of some FHIR ``types``, as they stand now."""
 
     def __init__(
-        self, node: RegistrationContext, types: Collection[str], *, with_chart: bool = False
+        self,
+        node: RegistrationContext,
+        types: Collection[str],
+        forms: Sequence[type] = (),
+        *,
+        with_chart: bool = False,
     ) -> None:
+        self._forms = forms
+        """The classes that were asked for among those stored as a QuestionnaireResponse."""
         self._node, self._types, self._with_chart = node, types, with_chart
         self._needs_chart = with_chart or not chart.CHARTED.isdisjoint(types)
         self.is_dated = with_chart or not chart.DATED.isdisjoint(types)
@@ -64,13 +76,23 @@ class CurrentRecords:
         opened = await self._open(patient, items, records)
         return PatientChanged(
             patient=patient,
-            records=await self._with_statuses(records, opened),
+            records=tuple(self._as_asked(await self._with_statuses(records, opened))),
             person=linked_pseudonyms(state := node.state(), patient),
             is_erased=is_erased(state, patient),
             is_partial=is_partial,
             cursor=b"",
             chart=await self._chart(patient, opened),
         )
+
+    def _as_asked(self, records: Iterable[CurrentRecord]) -> Iterator[CurrentRecord]:
+        """Leave out the forms and application records of other types than were asked for."""
+        for record in records:
+            if record.kind != RESOURCE_TYPE or not self._forms:
+                yield record
+                continue
+            values = (typed_as(record, each) for each in self._forms)
+            if (typed := next((each for each in values if each is not None), None)) is not None:
+                yield with_typed(record, typed)
 
     async def has_aged(self, patient: bytes, since: date) -> bool:
         """Whether time alone has changed a patient's event since a day."""

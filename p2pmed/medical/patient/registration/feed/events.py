@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
+from p2pmed.functions.desk import Clinical, OwnRecord
 from p2pmed.medical.patient.chart import PatientChart, Standing
 from p2pmed.medical.patient.timelines import TimelineItem
+from p2pmed.medical.record.typed.facts import Fact
 from p2pmed.values import Redacted
 
 
-class CurrentRecord(TimelineItem, kw_only=True):
+class CurrentRecord(TimelineItem, kw_only=True, dict=True):
     """A record of the feed: a timeline's item, and what the other records say of it."""
 
     standing: Standing
@@ -18,6 +20,18 @@ class CurrentRecord(TimelineItem, kw_only=True):
     """The id that saving its visit gave, also after corrections; empty if it belongs to none."""
     written_by: str
     """The name of its ``actor``; empty unless that is one of this clinic's staff."""
+
+    @property
+    def typed(self) -> Clinical | Fact | OwnRecord | None:
+        """As a timeline's item has it; of an application's type, a value of the class asked for."""
+        asked: OwnRecord | None = vars(self).get("_typed")
+        return super().typed if asked is None else asked
+
+
+def with_typed(record: CurrentRecord, typed: object) -> CurrentRecord:
+    """Give a record the value that its ``typed`` returns. That is no field, so JSON has it once."""
+    vars(record)["_typed"] = typed
+    return record
 
 
 class PatientChanged(Redacted, kw_only=True):

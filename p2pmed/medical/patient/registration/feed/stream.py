@@ -6,14 +6,18 @@ import asyncio
 from abc import abstractmethod
 from collections.abc import Iterable
 from contextlib import ExitStack, suppress
+from dataclasses import is_dataclass
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from p2pmed.aio.streams import Stream
 from p2pmed.errors import Closed, DecodeError, Invalid, Locked
 from p2pmed.functions.typed_lookups import own_place
+from p2pmed.medical.fhir.application_records import RESOURCE_TYPE
+from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.record.facilities import shared_wrap_entries
-from p2pmed.medical.record.typed.decoder import CLASSES
+from p2pmed.medical.record.typed.decoder import CLASSES, read_built_in
+from p2pmed.medical.record.typed.record_types import declaration_of, read_own, require_declaration
 from p2pmed.mesh.colleagues import facility_places
 from p2pmed.request import changed_request, open_request
 from p2pmed.sentences import say
@@ -22,6 +26,7 @@ from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.registration.context import RegistrationContext
+    from p2pmed.medical.patient.timelines import TimelineItem
 
 T = TypeVar("T")
 
@@ -81,11 +86,26 @@ class RecordStream(Stream[T]):
 
 def resource_type(wanted: object) -> str:
     """The FHIR type of a class such as ``Encounter``. Raises ``Invalid`` for any other."""
+    if isinstance(wanted, type) and is_dataclass(wanted):
+        require_declaration(wanted)
+        return RESOURCE_TYPE
     for name, each in CLASSES.items():
         if each is wanted:
             return name
     name = getattr(wanted, "__name__", type(wanted).__name__)
     raise Invalid(say("{0} is no clinical fact, such as Encounter", name), hint=_OTHERS)
+
+
+def typed_as[T](item: TimelineItem, wanted: type[T]) -> T | None:
+    """An open record as a value of ``wanted``; ``None`` if it is of another type."""
+    typed: object
+    if item.kind != RESOURCE_TYPE:
+        typed = item.typed
+    elif declaration_of(wanted):  # this version of the class, whichever was declared last
+        typed = read_own(json_members_of(item.resource or b""), item.patient, wanted)
+    else:
+        typed = read_built_in(json_members_of(item.resource or b""), item.patient)
+    return typed if isinstance(typed, wanted) else None
 
 
 def decode_cursor(cursor: bytes | str, *forms: type[Wire]) -> Wire:
