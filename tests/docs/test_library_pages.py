@@ -73,6 +73,8 @@ def test_no_page_has_fragments_that_do_not_run():
         "visits",
         "orders",
         "start",
+        "laptops",
+        "questions",
         "topics",
         "testing",
     }
@@ -92,7 +94,7 @@ async def test_the_front_door_joins_and_works_for_a_person(tmp_path, monkeypatch
         event = await anext(node.patients.changes())
         writers.update(each.written_by for each in event.records if each.visit)
 
-    joining, personal = FRAGMENTS["start"]
+    joining, _, personal = FRAGMENTS["start"]
     page = (Path(__file__).parents[2] / "docs/library/start.md").read_text(encoding="utf-8")
     visit = p2pmed.from_json(ClinicVisit, page.partition("```json")[2].partition("```")[0])
     words, writers = "six random words are best", set()
@@ -102,6 +104,31 @@ async def test_the_front_door_joins_and_works_for_a_person(tmp_path, monkeypatch
     monkeypatch.setattr(p2pmed, "join", functools.partial(p2pmed.join, config=quiet))
     await run(joining.replace("...", "await work(node)"), p2pmed=p2pmed, WORDS=words, work=work)
     assert writers == {"Li"}
+
+
+async def test_further_laptops(tmp_path, monkeypatch):
+    """One laptop comes by an admission, and one by asking; both then have the patient."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(p2pmed, "join", functools.partial(p2pmed.join, loopback=True))
+    p2pmed.invite("shan", role="county", place="shan", passphrase=PASSPHRASE)
+    invitation = p2pmed.invite("shan", role="clinic", place="shan/mu", passphrase=PASSPHRASE)
+    by_admission, [by_asking], [search] = (
+        FRAGMENTS["start"][1],
+        FRAGMENTS["laptops"],
+        FRAGMENTS["questions"],
+    )
+
+    async def check(node):
+        found = (await run(search, node=node))["found"]
+        assert (len(found.patients), found.is_complete) == (1, True)
+
+    async with p2pmed.join("east", invitation, passphrase=PASSPHRASE) as east:
+        await east.patients.register(family="Devi")
+        names = {"invitation": invitation, "WORDS": PASSPHRASE, "check": check}
+        await run(by_admission.replace("...", "await check(west)"), node=east, **names)
+        async with p2pmed.join("north", invitation, passphrase=PASSPHRASE) as north:
+            await run(by_asking, east=east, west=north)
+            await check(north)
 
 
 async def test_visits_and_orders():

@@ -23,7 +23,10 @@ from p2pmed.errors import INPUT_ERRORS, ConfigError, CredentialError, InUse
 from p2pmed.identity import key_stretching
 from p2pmed.identity.credentials import Credential, Role
 from p2pmed.kinds.roles import SUPERVISOR_ROLES
+from p2pmed.mesh.admission_texts import LABEL as ADMISSION_LABEL
+from p2pmed.mesh.admission_texts import read_admission
 from p2pmed.mesh.membership import member
+from p2pmed.node.functions import no_medicine
 from p2pmed.node.home.config import DEFAULT_PORT, Config, read_config
 from p2pmed.node.home.options import KEEP_DAYS, MAX_MB, HostingOptions, Options
 from p2pmed.node.home.recovery_words import take_over
@@ -50,6 +53,7 @@ log = logging.getLogger("p2pmed.node")
 QUORUM_S: Final = 3.0
 """A newcomer that is level with its peers waits so long for the ledger to know it."""
 OUTLINE_S: Final = 2.0
+ADMISSION_WAIT_S_MAX: Final = 86_400
 REFUSED_S: Final = 3.0
 """A refusal has no words, and a peer that stops looks alike: only one that lasts is believed."""
 
@@ -63,6 +67,7 @@ async def join(
     seats: int = 1,
     passphrase: str | None = None,
     name: str = "",
+    admission: str = "",
     recovery_words: str = "",
     topics: bool = False,
     keep_days: int = KEEP_DAYS,
@@ -85,6 +90,10 @@ async def join(
     folder's last number. Messages and commands are deleted after ``keep_days``, and new ones are
     refused while the database has ``max_mb`` megabytes.
 
+    A medical folder is a clinic of its own. To make it a further laptop of another clinic, pass
+    the text of that clinic's ``facility.new_admission()`` as ``admission``. The block then begins
+    once it is admitted, and has the patients of the colleagues that are running.
+
     A medical folder's first join yields ``node.recovery_words``. With those of a lost device as
     ``recovery_words``, a new folder reads what that one could.
 
@@ -93,11 +102,12 @@ async def join(
     ``config`` overrides ``p2pmed.toml``, and ``hosting`` has the other options of ``open_node``.
 
     Raises ``ConfigError`` (a damaged invitation, one of another network, nobody in reach),
-    ``CredentialError`` (a closed invitation) and what ``open_node`` raises. A first join that
-    fails leaves no folder.
+    ``CredentialError`` (a closed invitation, a spent or late admission) and what ``open_node``
+    raises. A first join that fails leaves no folder, unless only its admission has failed.
     """
     home = Path(folder)
     invited = _invited(home, invitation)
+    _check_admission(admission, invited)
     options = Options(machines, engine, seats, topics, keep_days, max_mb, port, peers, loopback)
     with key_stretching.once(recent_keys.take(home)) as forget_stretched:
         village = await in_thread(_prepare, home, invited, name, passphrase, seats)
@@ -112,6 +122,7 @@ async def join(
                 forget_stretched()
                 await _settled(node, village, patience_s)
                 await _accept(node, engine, patience_s)
+                await _enter_clinic(node, admission, patience_s)
                 yield node
         except Exception as error:
             if not isinstance(error, InUse):
@@ -149,8 +160,39 @@ def _is_port_taken(config: Config, loopback: bool) -> bool:
 
 
 def _invited(home: Path, text: str | None) -> Invitation | None:
-    is_known = text is None and (home / HomeFile.KEYSTORE).exists()
-    return None if is_known else invitations.read_invitation(text or "")
+    if text is None and (home / HomeFile.KEYSTORE).exists():
+        return None
+    if text is None:
+        raise ConfigError(
+            say("{0} has not joined a network yet, so it needs an invitation", home),
+            hint="`p2pmed invite` makes one",
+            field="invitation",
+        )
+    if isinstance(text, str) and text.lstrip().startswith(ADMISSION_LABEL):
+        raise ConfigError(
+            "this is a clinic's admission, and not an invitation",
+            hint="give both: the invitation, and this text as `admission`",
+            field="invitation",
+        )
+    return invitations.read_invitation(text)
+
+
+def _check_admission(text: str, invited: Invitation | None) -> None:
+    """Refuse a damaged or foreign admission before a folder is made."""
+    if text == "":
+        return
+    admission = read_admission(text)
+    if invited is not None:
+        admission.must_be_for(invited.issuer.network_id)
+
+
+async def _enter_clinic(node: Node, admission: str, patience_s: float) -> None:
+    if not admission:
+        return
+    if not node.has_medicine:
+        raise no_medicine()
+    seconds = math.ceil(min(patience_s, ADMISSION_WAIT_S_MAX))
+    await node.service("facility").use_admission(admission, wait_s=seconds)
 
 
 async def _accept(node: Node, engine: str | None, patience_s: float) -> None:

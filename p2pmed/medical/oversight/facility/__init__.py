@@ -2,7 +2,7 @@
 
 ``rules.py`` has the transactions, ``applicants.py`` says who waits and for what, ``newcomer.py`` is
 the newcomer's half, ``shared_secrets.py`` gives colleagues what only one laptop could read, and
-``service.py`` is ``node.facility``.
+``service.py`` is ``node.facility``. ``one_time_admissions.py`` lets a clinic agree beforehand.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ FUNCTION: Final = Function(
     needs=("codes", "medicines", "mesh", "scheme", "search", "timelines"),
     kinds=("p2pmed.medical.oversight.facility.rules",),
     local=(
+        "p2pmed.medical.oversight.facility.one_time_admissions",
         "p2pmed.medical.oversight.facility.points",
         "p2pmed.medical.oversight.facility.shared_secrets",
         "p2pmed.medical.oversight.facility.staff",

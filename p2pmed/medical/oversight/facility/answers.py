@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from p2pmed.functions.columns import local_iso_time
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.roles import roles_text
 from p2pmed.identity.keys import short_id
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.sentences import join_sentences, say, say_code
-from p2pmed.values import Redacted, Value
+from p2pmed.values import Moment, Redacted, Value
 
 
 class Applicant(Value, kw_only=True):
@@ -28,6 +29,32 @@ class Applicant(Value, kw_only=True):
     """Who signs in there, if it has told: ``name``, the ``roles`` there, those that she ``gets``
     here, ``default``, ``is_removed``, whether her roles are a question (``is_open``), and its
     ``choices``."""
+
+
+class NewAdmission(Redacted, kw_only=True):
+    """A one-time admission to this clinic."""
+
+    text: str
+    """Give it to ``join`` on the new laptop, and to nobody else. It is shown only once."""
+    expires: Moment
+    """From then on the clinic refuses it."""
+
+
+class AdmissionUse(Value, kw_only=True):
+    """What became of a one-time admission that this computer made."""
+
+    made_by: str
+    """The administrator's name; empty if a program made it in nobody's name."""
+    expires: Moment
+    """When it ends, or would have ended."""
+    is_open: bool
+    """Whether a computer can still use it."""
+    used_by: Device | None
+    """The computer that it admitted."""
+    used_at: Moment | None
+    """When that was."""
+    refused: tuple[Device, ...]
+    """The computers that came with it in vain, as when it was spent or late."""
 
 
 class WaitingChange(Redacted, kw_only=True):
@@ -87,6 +114,8 @@ class ClinicComputers(NotedAnswer, kw_only=True):
     """The changes by computers that have left, as long as nobody has decided about them."""
     has_old_emergency_key: bool = False
     """Whether a laptop has left since the emergency key was made: its holders can use it there."""
+    admissions: tuple[AdmissionUse, ...] = ()
+    """The one-time admissions that this computer made, until a week after their end."""
 
 
 def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
@@ -131,7 +160,31 @@ def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
         lines.append(say("{0} has not admitted this computer.", clinic))
     if count := answer["patients_to_come"]:
         lines.append(say("Patients still to be received from the other computers: {0}", count))
-    return [*lines, *map(_change_line, answer.get("changes", ())), *_limits(answer)]
+    return [
+        *lines,
+        *_used_admission_lines(answer.get("admissions", ())),
+        *map(_change_line, answer.get("changes", ())),
+        *_limits(answer),
+    ]
+
+
+def admission_lines(answer: Mapping[str, Any]) -> list[str]:
+    """Give a new admission's text, and say how long it lasts."""
+    ends = local_iso_time(answer["expires"])
+    return [answer["text"], say("This admits one computer to all the records, until {0}.", ends)]
+
+
+def _used_admission_lines(admissions: Sequence[Mapping[str, Any]]) -> Iterator[str]:
+    for each in admissions:
+        if device := each["used_by"]:
+            when = local_iso_time(each["used_at"])
+            yield say("{0} joined with a one-time admission at {1}.", _numbered(device), when)
+        for device in each["refused"]:
+            yield say("{0} came with a one-time admission, and was refused.", _numbered(device))
+
+
+def _numbered(device: Mapping[str, Any]) -> str:
+    return f"{device['name']} ({short_id(bytes.fromhex(device['device']))})"
 
 
 def _change_line(change: Mapping[str, Any]) -> str:
@@ -208,4 +261,4 @@ def _distinguished(devices: Sequence[Mapping[str, Any]]) -> list[str]:
     names = [each["name"] for each in devices]
     if len({*names}) == len(names):
         return names
-    return [f"{each['name']} ({short_id(bytes.fromhex(each['device']))})" for each in devices]
+    return [*map(_numbered, devices)]

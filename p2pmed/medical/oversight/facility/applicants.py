@@ -44,6 +44,14 @@ def is_waiting(desk: NodeDesk, device: bytes) -> bool:
     return clinic_of(desk, device).needs_admission
 
 
+def is_unanswered(desk: NodeDesk, device: bytes) -> bool:
+    """Whether a device's newest request has had neither an admission nor a refusal."""
+    if (request := REQUESTS.get(desk.state(), device)) is None:
+        return False
+    answer = last_answer(desk.state(), device, request.place)
+    return answer is None or answer.hlc < request.hlc
+
+
 def is_last_dropped(desk: NodeDesk) -> bool:
     """Whether this device lost its admission with a theft, and its clinic has no other."""
     if not (has_lost_admission(desk.state(), desk.key) and is_waiting(desk, desk.key)):

@@ -7,20 +7,37 @@ import math
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
+from p2pmed.errors import (
+    ConfigError,
+    Conflict,
+    CredentialError,
+    Denied,
+    Invalid,
+    InvalidArgument,
+    NotFound,
+    P2pmedError,
+)
 from p2pmed.functions.argument_types import DeviceKey, NamedFacility
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.functions.typed_lookups import find_by_digits, own_place
 from p2pmed.functions.upkeep import JobWaker
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.identity.keys import short_id
-from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.oversight.facility.answers import Applicant, ClinicComputers, clinic_lines
+from p2pmed.ledger.drafts import Draft, LocalRows
+from p2pmed.medical.oversight.facility.answers import (
+    Applicant,
+    ClinicComputers,
+    NewAdmission,
+    admission_lines,
+    clinic_lines,
+)
 from p2pmed.medical.oversight.facility.applicants import (
     arriving_at,
     is_last_dropped,
+    is_unanswered,
     is_waiting,
     named_clinic,
     refusing_clinic,
@@ -35,6 +52,10 @@ from p2pmed.medical.oversight.facility.changes import (
 from p2pmed.medical.oversight.facility.ledgers import share_ledger
 from p2pmed.medical.oversight.facility.new_facts import MAY_BE_FACTS, NewFacts
 from p2pmed.medical.oversight.facility.newcomer import accept_admission, open_admission
+from p2pmed.medical.oversight.facility.one_time_admissions import (
+    IssuedAdmissions,
+    PresentedAdmission,
+)
 from p2pmed.medical.oversight.facility.points import due_points, note_arrivals, point_now
 from p2pmed.medical.oversight.facility.rules import FacilityAdmit, FacilityExpel, may_move
 from p2pmed.medical.oversight.facility.shared_secrets import WITHHELD, WrapSharing
@@ -49,6 +70,7 @@ from p2pmed.medical.record.keys.fresh_secrets import FRESH
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.keys.lost_keys import granted_to
 from p2pmed.medical.record.traits import SealedFor
+from p2pmed.mesh.admission_texts import TEXT_CHARS_MAX, read_admission
 from p2pmed.mesh.colleagues import REQUESTS, FacilityAsk, has_lost_admission
 from p2pmed.mesh.departures import CHANGES, points
 from p2pmed.mesh.expulsions import EXPEL
@@ -64,6 +86,7 @@ if TYPE_CHECKING:
 MEETING_S: Final = 10
 """How long a new laptop waits to hear of the clinic that it names."""
 RETRY_S: Final = 5.0
+ADMISSION_MINUTES_MAX: Final = 120
 _FOR_COLLEAGUES: Final = (SealedFor.FACILITY, SealedFor.ADMITTED)
 PAUSE_S: Final = 0.3
 """Shorter than other upkeep's pause, since somebody waits at the new laptop."""
@@ -82,6 +105,7 @@ class Facilities:
         self._settling = asyncio.Lock()
         self._has_colleagues = False
         self._staff = ClinicStaff(node)
+        self._admissions = IssuedAdmissions(node)
         self._new_facts = NewFacts(node)
         self._due = asyncio.Event()
         self._retry: asyncio.TimerHandle | None = None
@@ -110,6 +134,7 @@ class Facilities:
             is_last=is_last_dropped(desk),
             changes=await described(self._node, open_changes(self._node)),
             has_old_emergency_key=is_emergency_key_old(desk),
+            admissions=self._admissions.listed(),
         )
 
     @act(ADMIN_ROLES, example="'Mu clinic'", does="Send", words=clinic_lines, reads_to="list")
@@ -137,6 +162,98 @@ class Facilities:
             await self._staff.applicants.send_own()
         return await self.show()
 
+    @act(ADMIN_ROLES, name="new-admission", does="Make", words=admission_lines)
+    async def new_admission(
+        self,
+        *,
+        minutes: Annotated[
+            int, Says(help="how long it can be used", limit=ADMISSION_MINUTES_MAX)
+        ] = 15,
+    ) -> NewAdmission:
+        """Make a one-time admission, with which one further computer joins this clinic.
+
+        Whoever uses it first reads all the clinic's records. This computer must be running and
+        unlocked then. ``facility show`` names who used it.
+        """
+        if minutes < 1:
+            raise InvalidArgument(
+                say("the limit is {0}, but must be from 1 to {1}", minutes, ADMISSION_MINUTES_MAX),
+                field="minutes",
+            )
+        self._node.sessions.must_be_open()
+        await self._node.catch_up()
+        self._desk.must_know([FacilityAdmit(self._desk.key, b"")])
+        if is_waiting(self._desk, self._desk.key) or not self._node.consent.facility.may_manage():
+            raise Denied(
+                "this computer is not one of the clinic's computers",
+                hint="do this on one of the clinic's computers",
+            )
+        return await self._admissions.issue(minutes)
+
+    @act(
+        ADMIN_ROLES,
+        name="use-admission",
+        example="P2PMED-ADMIT-1:...",
+        does="Send",
+        words=clinic_lines,
+        reads_to="list",
+        turn=TurnMode.NONE,
+    )
+    async def use_admission(
+        self,
+        admission: Annotated[
+            str, Says(help="the text that the clinic's computer gave", limit=TEXT_CHARS_MAX)
+        ],
+        *,
+        wait_s: Annotated[
+            int,
+            Says(help="the most seconds to wait for its answer", option="wait", limit=86_400),
+        ] = 120,
+    ) -> ClinicComputers:
+        """Join a clinic by its one-time admission, bringing this computer's patients and stock.
+
+        It returns once the patients of the connected colleagues have come. Repeating it changes
+        nothing. Raises ``CredentialError`` if the admission is spent or late, and ``ConfigError``
+        if it is damaged, or the computer that made it does not answer.
+        """
+        read = read_admission(admission)
+        read.must_be_for(self._desk.network)
+        presented = PresentedAdmission(self._node, read)
+        if not presented.was_accepted:
+            await self._enter(presented, read.issuer, wait_s)
+            await presented.note_accepted()
+            await self._receive_patients()
+        return await self.show()
+
+    async def _enter(self, presented: PresentedAdmission, issuer: bytes, seconds: int) -> None:
+        """Present an admission, and wait until this computer is its issuer's colleague."""
+        desk, now = self._desk, asyncio.get_running_loop().time
+        end = now() + seconds
+        if not await desk.until(presented.clinic, seconds):
+            raise _unanswered(seconds)
+        place = presented.clinic()
+        while True:
+            seen = desk.changes.count
+            await self.settle()
+            if self._is_admitted() and issuer in clinic_of(desk):
+                return
+            self._must_be_free_for(place)
+            await presented.send(place)
+            if refusing_clinic(desk):
+                raise CredentialError(
+                    "the clinic has refused this admission: it was used already, or is too old",
+                    hint="ask the clinic for a new one",
+                    code="admission-refused",
+                    field="admission",
+                )
+            if now() >= end:
+                raise _unanswered(seconds)
+            await self._next_change(seen, end - now())
+
+    def _is_admitted(self) -> bool:
+        """Whether this computer has colleagues, and waits for no admission."""
+        return self._has_colleagues and not is_waiting(self._desk, self._desk.key)
+
     @act(ADMIN_ROLES, does="Withdraw", words=clinic_lines, reads_to="list")
     async def withdraw(self) -> ClinicComputers:
         """Withdraw this computer's request to join a clinic."""
@@ -149,35 +266,40 @@ class Facilities:
 
         Compare the short id that the other computer shows. Keys are shared in the background.
         """
-        node, facility = self._node, self._node.consent.facility
         self._must_be_admissible(device)
         if device in self._holders() and not is_waiting(self._desk, device):
             return await self.show()
-        request = REQUESTS.get(node.state(), device)
-        admission = Draft(
-            body=lambda ids: FacilityAdmit(device, ids[0]), refs=(request.id,) if request else ()
-        )
-        await node.submit_drafts([facility.key_with(device), admission])
-        await node.catch_up()
+        await self._admit(device)
         shown, admitted = await self.show(), self._desk.describe(device)
         if admitted in (*shown.devices, *shown.arriving):
             return shown
         return replace(shown, arriving=(*shown.arriving, admitted))  # it is at this place already
 
+    async def _admit(self, device: bytes, local: LocalRows | None = None) -> None:
+        node, request = self._node, REQUESTS.get(self._node.state(), device)
+        admission = Draft(
+            body=lambda ids: FacilityAdmit(device, ids[0]), refs=(request.id,) if request else ()
+        )
+        await node.submit_drafts([node.consent.facility.key_with(device), admission], local=local)
+        await node.catch_up()
+
     @act(ADMIN_ROLES, example="'Mu clinic, desk'", does="Save", words=clinic_lines, reads_to="list")
     async def refuse(self, device: DeviceKey) -> ClinicComputers:
         """Refuse a computer's request to join; it remains a separate clinic."""
-        node = self._node
         if device in self._holders():
             raise Conflict(
                 "that computer belongs to this clinic already",
                 hint="to remove it from the clinic: `p2pmed facility put-out`",
             )
+        await self._refuse(device)
+        return await self.show()
+
+    async def _refuse(self, device: bytes) -> None:
+        node = self._node
         self._desk.must_know([body := FacilityAdmit(device, b"")])
         renewal = node.consent.facility.key_without(device)  # if it was admitted, and never came
         await node.submit_drafts([Draft(body=body, refs=lookups.facility_refs(node)), *renewal])
         await node.catch_up()
-        return await self.show()
 
     @act(
         ADMIN_ROLES,
@@ -276,7 +398,7 @@ class Facilities:
         while True:
             seen = self._desk.changes.count
             await self.settle()
-            if self._has_colleagues and not is_waiting(self._desk, self._desk.key):
+            if self._is_admitted():
                 break
             await self._next_change(seen)
         await self._receive_patients()
@@ -322,6 +444,7 @@ class Facilities:
             await self._new_facts.accept()
             self._staff.notice_joining()  # or it would take itself for an old member
             await self._confirm_admissions()
+            await self._answer_presented_admissions()
             await accept_admission(node)
             await self._staff.exchange()
             self._has_colleagues = len(self._holders()) > 1
@@ -339,6 +462,26 @@ class Facilities:
             if not await share_ledger(node):
                 self._upkeep.stir()
                 self._retry_soon()
+
+    async def _answer_presented_admissions(self) -> None:
+        """Admit each waiting laptop that has sent an open admission, and refuse any other's."""
+        for device in self._waiting_here():
+            secret = self._admissions.presented_by(device)
+            # One that has lost its admission with a theft waits again, under its old request.
+            if secret is not None and is_unanswered(self._desk, device):
+                await self._answer_admission(device, secret)
+
+    async def _answer_admission(self, device: bytes, secret: bytes) -> None:
+        spent = self._admissions.spending(secret, device)
+        try:
+            self._must_be_admissible(device)
+        except Invalid, Conflict:  # such as a pharmacy: the admission stays for a clinic's laptop
+            spent = None
+        if spent is not None:
+            await self._admit(device, local=lambda _: [spent])
+        elif device not in self._holders():
+            self._admissions.note_refusal(secret, device)
+            await self._refuse(device)
 
     async def _confirm_admissions(self) -> None:
         """Answer the laptops that asked, and then got the key by ``patient facility`` here.
@@ -413,11 +556,14 @@ class Facilities:
         shared = self._node.consent.facility.policies.shared_unasked()
         return tuple(each for each in Category if each not in shared)
 
+    def _waiting_here(self) -> list[bytes]:
+        """The devices that wait for this clinic's answer, if this one may give it."""
+        place = own_place(self._desk)
+        waiting = waiting_at(self._desk, place) if place else []
+        return waiting if waiting and self._node.consent.facility.may_manage() else []
+
     def _applicants(self) -> tuple[Applicant, ...]:
-        desk, state = self._desk, self._node.state()
-        me = member(state, desk.key)
-        if me is None or not me.place or not self._node.consent.facility.may_manage():
-            return ()
+        state = self._node.state()
         return tuple(
             Applicant(
                 device=each,
@@ -426,7 +572,7 @@ class Facilities:
                 was_dropped=has_lost_admission(state, each),
                 accounts=self._staff.applicants.accounts_of(each),
             )
-            for each in waiting_at(desk, me.place)
+            for each in self._waiting_here()
         )
 
     async def _write(self, body: FacilityAsk) -> None:
@@ -457,3 +603,11 @@ class Facilities:
             raise Invalid(
                 "a county's, an authority's or a pharmacy's computer cannot join a clinic"
             )
+
+
+def _unanswered(seconds: int) -> ConfigError:
+    return ConfigError(
+        say("the computer that made the admission did not answer within {0} s", seconds),
+        hint="it must be running, unlocked and on this network",
+        code="admission-unanswered",
+    )
