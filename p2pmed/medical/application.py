@@ -70,7 +70,7 @@ FILES: Final = (
         service="p2pmed.medical.exchange.fhir_files.exchange:Exports",
         attribute="exports",
         context="records",
-        needs=("timelines",),
+        needs=("charts", "timelines"),
     ),
     Function(
         name="proofs",

@@ -12,6 +12,7 @@ from p2pmed.app.drives.exchange import exchange
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.prescriptions import formatters
 from p2pmed.medical.record.access.wanted_names import WantedNames
+from p2pmed.medical.record.named_things import NAMES_AT_ONCE
 from p2pmed.medical.supply.medicines.checks.findings import CLOSED_MEDICINES
 from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.node.county_questions import SHOWING_MS
@@ -100,6 +101,27 @@ def test_a_village_on_the_line_asks_for_names_that_it_has_not_wanted(monkeypatch
             monkeypatch.setattr(WantedNames, "_write", lambda *_, **__: asyncio.sleep(0))
             await ask(town, "patient.treat", patient=patient.hex(), card=card)
             await prescribe(town, patient)
+            await carry()
+            assert await interactions(mu, patient) == "found"
+            assert not (await mu.charts.show(patient)).awaited
+
+    skipping_time.run(story, 1)
+
+
+def test_a_place_that_only_prescribes_can_use_more_names_than_were_wanted():
+    async def story(move_wall):
+        async with county(has_line=False) as (town, mu, _, patient, _card, carry):
+            await ask(mu, "patient.grant", patient=patient.hex(), reader="place:shan/town")
+            assert await interactions(mu, patient) == "clear"
+            await carry()
+            assert await interactions(mu, patient) == "clear"
+            for number in range(NAMES_AT_ONCE):
+                await prescribe(town, patient, f"Herb{number} 5 mg")
+            await prescribe(town, patient)
+            await carry()
+            chart = await mu.charts.show(patient)
+            assert chart.awaited
+            assert chart.as_of.time
             await carry()
             assert await interactions(mu, patient) == "found"
             assert not (await mu.charts.show(patient)).awaited

@@ -190,6 +190,9 @@ def exported(answer: Mapping[str, Any]) -> list[str]:
                 say_count(closed["records"], "record"),
             )
         )
+    if without := answer.get("without"):
+        names = join_sentences(", ", map(say_code, without))
+        lines.append(say("restricted categories are left out: {0}", names))
     if answer["changed_since"]:
         lines.append(
             say(

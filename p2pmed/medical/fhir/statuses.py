@@ -12,12 +12,15 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.medical.fhir.display.codes import concept_codes
+from p2pmed.medical.fhir.json import encode_json, json_objects, parse_json
 
 UNKNOWN: Final = "unknown"
 """Nobody knows whether it goes on. R4 has no such code for an illness, which then has none."""
 ASSUMED: Final = (UNKNOWN, "unconfirmed")
 """The statuses of what is only assumed to be over."""
 ELEMENTS: Final = ("status", "clinicalStatus", "verificationStatus")
+STORED_STATUS: Final = "urn:p2pmed:stored-status"
+"""The extension in which an exported resource has those elements as they are stored, as JSON."""
 _OPEN: Final[Mapping[str, tuple[str, ...]]] = {
     "AllergyIntolerance": ("", "active"),
     "Appointment": ("booked", "pending", "arrived"),
@@ -59,6 +62,33 @@ def members_with(members: Mapping[str, Any], kind: str, status: str) -> dict[str
 def with_status(raw: bytes, kind: str, status: str) -> bytes:
     """As ``members_with``; all other elements keep their bytes."""
     return msgspec.json.encode(members_with(_members(raw), kind, status)) if status else raw
+
+
+def restated(raw: bytes, status: str) -> bytes:
+    """As ``with_status``, for a file: it keeps the stored statuses, so an import knows it again."""
+    members = parse_json(raw, "resource")
+    changed = members_with(members, str(members.get("resourceType")), status)
+    extensions = json_objects(members.get("extension"))
+    if all(each.get("url") != STORED_STATUS for each in extensions):
+        stored = encode_json({name: members[name] for name in ELEMENTS if name in members})
+        changed["extension"] = [*extensions, {"url": STORED_STATUS, "valueString": stored.decode()}]
+    return encode_json(changed)
+
+
+def before_restating(members: dict[str, Any]) -> dict[str, Any]:
+    """A resource as it was before ``restated``; any other as it is."""
+    extensions = json_objects(members.get("extension"))
+    note = next((each for each in extensions if each.get("url") == STORED_STATUS), None)
+    if note is None:
+        return members
+    try:
+        stored = msgspec.json.decode(str(note.get("valueString")), type=dict[str, Any])
+    except msgspec.DecodeError, RecursionError:
+        return members
+    rest = {name: each for name, each in members.items() if name not in (*ELEMENTS, "extension")}
+    others = [each for each in extensions if each is not note]
+    rest |= {"extension": others} if others else {}
+    return rest | {name: stored[name] for name in ELEMENTS if name in stored}
 
 
 def as_written(changed: bytes, given: bytes, stored: bytes) -> bytes:

@@ -168,8 +168,9 @@ async def _followed(site: Site, person: OpenedPatient) -> dict[str, Any]:
     node = site.node
     if person.died or "visits" not in site.frame.shown():
         return {"trends": (), "next_day": ""}
-    day = await node.visits._agenda.awaited(node.linking.person(person.patient))
-    return {"trends": trends_of(node, person), "next_day": day_text(day) if day else ""}
+    day, is_overdue = await node.visits._agenda.awaited(node.linking.person(person.patient))
+    next_day = day_text(day) if day else ""
+    return {"trends": trends_of(node, person), "next_day": next_day, "is_overdue": is_overdue}
 
 
 async def _next_doses(site: Site, person: OpenedPatient) -> NextDoses | None:

@@ -201,10 +201,17 @@ def _by_field(records: Sequence[SourceRecord]) -> dict[str, list[SourceRecord]]:
         {e: _field_of(it) for e, it in records},
     )
     earlier = _measured_again(each for each in records if fields[each[0]] == "measurements")
+    earlier |= _later_dates(each for each in records if fields[each[0]] == "next_visit")
     for record, members in records:
         name = OTHER if record in earlier else fields[record]
         found[OTHER if name in _SINGLE and found[name] else name].append((record, members))
     return found
+
+
+def _later_dates(plans: Iterable[SourceRecord]) -> set[bytes]:
+    """Of next visits that were corrected apart, all but the earliest, which the chart keeps."""
+    days = {record: text_or_empty(members.get("start"))[:10] for record, members in plans}
+    return {record for record, day in days.items() if day > min(days.values())}
 
 
 def _measured_again(readings: Iterable[SourceRecord]) -> set[bytes]:

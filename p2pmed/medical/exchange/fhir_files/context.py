@@ -9,6 +9,7 @@ from p2pmed.medical.context import Records
 if TYPE_CHECKING:
     from p2pmed.medical.exchange.fhir_files.exchange import Exports, Imports
     from p2pmed.medical.exchange.intake.service import Intake
+    from p2pmed.medical.patient.chart.service import Charts
     from p2pmed.medical.patient.closing.service import Closing
     from p2pmed.medical.patient.timelines.service import Timelines
     from p2pmed.medical.supply.medicines.service import Medicines
@@ -27,5 +28,6 @@ class ImportsContext(Records, Protocol):
 class ExportsContext(Records, Protocol):
     """``Records``, with the service ``exports`` and what its ``needs`` name."""
 
+    charts: Charts
     exports: Exports
     timelines: Timelines

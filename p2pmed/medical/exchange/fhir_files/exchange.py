@@ -5,14 +5,14 @@ Paths are of the machine on which the node runs.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.admin import formatters
-from p2pmed.errors import Invalid
+from p2pmed.errors import Invalid, InvalidArgument
 from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
@@ -23,7 +23,9 @@ from p2pmed.medical.exchange.fhir_files.file_export import Exporter
 from p2pmed.medical.exchange.fhir_files.file_import import Importer, Refused
 from p2pmed.medical.exchange.fhir_files.sources import find_files
 from p2pmed.medical.exchange.health_cards import TakenCard, check_card, keep_card
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.patient.importing import ImportAnswers
+from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.node.status.progress import Report, report_figures, silent
 from p2pmed.storage.named_files import local_path
 from p2pmed.values import asdict
@@ -34,6 +36,10 @@ if TYPE_CHECKING:
 PATHS_MAX: Final = 10_000
 PASSED_OVER_MAX: Final = 20
 """Files that are named of those that no import reads."""
+RestrictedCategory: TypeAlias = Annotated[
+    Category,
+    Says(metavar="CATEGORY", choices={e.value: e for e in sorted(RESTRICTED_CATEGORIES)}),
+]
 
 
 class Imported(NotedAnswer, kw_only=True):
@@ -111,6 +117,8 @@ class Exported(NotedAnswer, kw_only=True):
     left_out: tuple[Refused, ...]
     seconds: float
     """How long it took."""
+    without: tuple[Category, ...] = ()
+    """The restricted categories that were left out, whether or not she has entries in them."""
 
 
 def _server(desk: Desk, text: str) -> str:
@@ -240,11 +248,28 @@ class Exports:
         patient: Annotated[
             Patient | None, Says(metavar="WHO", help="only this patient's record, as it stands")
         ] = None,
+        categories: Annotated[
+            Iterable[RestrictedCategory],
+            Says(
+                option="category",
+                help="with one patient: a restricted category to include",
+                items=32,
+            ),
+        ] = (),
         report: Report = silent,
     ) -> Exported:
-        """Export all that this device can read to a new folder, unencrypted and unchanged."""
+        """Export all that this device can read to a new folder, unencrypted.
+
+        One patient's export has a restricted category only if it is named.
+        """
+        named = set(categories)
+        if not named <= RESTRICTED_CATEGORIES:
+            raise InvalidArgument("name only restricted categories", field="categories")
+        if named and patient is None:
+            raise InvalidArgument("the whole export has every category", field="categories")
+        without = sorted(RESTRICTED_CATEGORIES - named) if patient else []
         exporter = Exporter(
-            self._node, folder, lambda reported: report_figures(report, reported), patient
+            self._node, folder, lambda reported: report_figures(report, reported), patient, without
         )
         await exporter.run()
         return Exported(
@@ -257,4 +282,5 @@ class Exports:
             unreadable=exporter.unreadable,
             left_out=tuple(Refused(**each) for each in exporter.left_out),
             seconds=round(exporter.seconds, 3),
+            without=tuple(without),
         )

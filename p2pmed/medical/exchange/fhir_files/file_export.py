@@ -8,6 +8,7 @@ bundle per patient, named by the pseudonym.
 
 A retracted record, and one that a later version took the place of, stays in the document it came
 with (the file is a copy, not an opinion), is counted, and is in no collection.
+A collection's resources have the statuses that the chart gives them.
 A collection's references lead to entries; it also holds the drugs, staff and places that they name.
 """
 
@@ -20,7 +21,15 @@ import os
 import time
 import unicodedata
 from collections import Counter
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Callable,
+    Collection,
+    Container,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from hashlib import sha256
@@ -54,6 +63,8 @@ from p2pmed.medical.fhir.references import is_everywhere, made_up_url
 from p2pmed.medical.fhir.resources import SKELETON_TYPE, join_bundle, read_skeleton
 from p2pmed.medical.fhir.rest import served_resources
 from p2pmed.medical.fhir.rest.reference_names import Named, by_identifier
+from p2pmed.medical.fhir.statuses import restated
+from p2pmed.medical.patient.chart import DATED
 from p2pmed.medical.patient.importing import FILE_TYPE, FileName, directory, read_file_record
 from p2pmed.medical.patient.summaries import skeleton_urls
 from p2pmed.medical.record.access.bodies import open_all
@@ -63,6 +74,7 @@ from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.records import all_record_versions, first_record_version, record_row
 from p2pmed.medical.record.subject import led_to
+from p2pmed.medical.record.typed.fields import HL7_CODE_SYSTEMS
 from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.sentences import say
 from p2pmed.storage.files import disk_error, raising_disk_errors
@@ -72,6 +84,7 @@ from p2pmed.system.paths import forbidden_in
 if TYPE_CHECKING:
     from p2pmed.ledger.state import Readable
     from p2pmed.medical.exchange.fhir_files.context import ExportsContext
+    from p2pmed.medical.patient.timelines import TimelineItem
     from p2pmed.medical.record.access.request import Audited
 
 
@@ -116,7 +129,12 @@ class Exporter:
     """Writes one node's readable records into a folder. Not for concurrent use."""
 
     def __init__(
-        self, node: ExportsContext, folder: Path, report: Report, patient: bytes | None = None
+        self,
+        node: ExportsContext,
+        folder: Path,
+        report: Report,
+        patient: bytes | None = None,
+        without: Collection[Category] = (),
     ) -> None:
         self.files = 0
         self.resources = 0
@@ -129,6 +147,14 @@ class Exporter:
         self._folder = folder
         self._patient = patient
         """The only one to export. No document is rebuilt then: it may hold other people."""
+        self._without = without
+        """The restricted categories that are left out of the one patient's export."""
+        self._withheld: set[bytes] = set()
+        """Her records in those categories, and the documents that are made of such records."""
+        self._documents: list[set[bytes]] = []
+        """The records of each of her imported documents."""
+        self._statuses: dict[bytes, str] = {}
+        """Of the patient in hand: the chart's status of each record whose own is outdated."""
         self._report = report
         self._shared_skeletons: dict[bytes, bytes] = {}
         """For the one patient: of documents about several, which say what her references mean."""
@@ -243,6 +269,7 @@ class Exporter:
         placed: set[bytes] = set()
         for record, file in history.files if self._patient is None else ():
             placed |= await self._rebuild(history, record, file)
+        self._note_documents(history)
         self._lent |= placed - history.resources.keys()
         elsewhere, raw = placed | history.changed, directory().raw
         self._loose[subject] = [
@@ -251,6 +278,13 @@ class Exporter:
             if record not in elsewhere and resource != raw
         ]
         await self._note_names(subject, history, is_directory=is_directory)
+
+    def _note_documents(self, history: _PatientRecords) -> None:
+        for skeleton in (
+            (self._shared_skeletons | history.skeletons).values() if self._without else ()
+        ):
+            with suppress(InvalidTransaction):
+                self._documents.append({*read_skeleton(skeleton).record_ids})
 
     async def _note_names(
         self, subject: bytes, history: _PatientRecords, *, is_directory: bool
@@ -286,6 +320,7 @@ class Exporter:
             return False
         versions = [version.id for version, _ in self._node.people.versions(subject)]
         found |= await self._all_labelled(subject, [e for e in records if e not in versions])
+        found = await self._as_charted(subject, found)
         who = await self._node.people.known(subject)
         if not found and (who is None or set(versions).isdisjoint(records)):
             return False
@@ -294,9 +329,48 @@ class Exporter:
         contents = await self._node.desk.by_size(
             size, collection, entries, subject, who, url, targets
         )
+        contents = _marked_redacted(contents) if self._without else contents
         await self._write(f"{subject.hex()}.json", contents, packed=False)
         self.resources += len(found) + bool(who)
         return True
+
+    async def _as_charted(self, subject: bytes, found: dict[bytes, bytes]) -> dict[bytes, bytes]:
+        """A patient's records with today's statuses, and without those that are not to leave."""
+        charts = self._node.charts
+        opened = await charts._open_for_view(subject)
+        is_dated = not DATED.isdisjoint(each.kind for each in opened.items)
+        standings = await charts._record_statuses(opened) if is_dated else {}
+        self._statuses = {record: each.status for record, each in standings.items() if each.status}
+        open_parts = self._withhold(opened.items, found)
+        kept = {
+            record: self._with_status(record, raw)
+            async for record, raw in self._node.desk.paced(found.items(), RECORDS_A_SLICE)
+            if record not in self._withheld
+        }
+        return kept | open_parts
+
+    def _withhold(
+        self, items: Sequence[TimelineItem], found: Container[bytes]
+    ) -> dict[bytes, bytes]:
+        """Note the records that stay behind. Returns what everybody must know of them."""
+        restricted = [
+            each
+            for each in items
+            if each.restriction in self._without and each.resource and each.kind != "Patient"
+        ]
+        self._withheld.update(each.id for each in restricted)
+        self._withhold_documents([e.id for e in items if e.kind == "Composition" and e.id in found])
+        return {e.id: e.open_part for e in restricted if e.open_part and e.id in found}
+
+    def _withhold_documents(self, compositions: Sequence[bytes]) -> None:
+        """A document's narrative repeats its entries, and cannot be cut without changing it."""
+        touched = self._withheld.union(*(e for e in self._documents if e & self._withheld))
+        for composition in (each for each in compositions if each in touched):
+            self._withheld.add(composition)
+            self._leave_out(composition.hex()[:16], say("this document has restricted entries"))
+
+    def _with_status(self, record: bytes, resource: bytes) -> bytes:
+        return restated(resource, self._statuses[record]) if record in self._statuses else resource
 
     def _url_of(self, patient: bytes) -> str:
         versions = (version.id for version, _ in self._node.people.versions(patient))
@@ -325,6 +399,7 @@ class Exporter:
 
     async def _labelled(self, record: bytes, resource: bytes) -> bytes:
         category = self._node.patients._category_of(self._node.find(record))
+        resource = self._with_status(record, resource)
         return await self._node.desk.by_size(len(resource), _labelled, resource, category)
 
     async def _with_targets(
@@ -375,7 +450,9 @@ class Exporter:
         if owner not in self._directories and is_everywhere(url):
             return url  # it stands in an exported document
         # Another patient's record never comes into this one's file.
-        is_allowed = owner == subject or owner in self._directories
+        is_allowed = (
+            owner == subject or owner in self._directories
+        ) and record not in self._withheld
         if not is_allowed or not (resource := await self._open(record)):
             return None
         held.append((record, await self._labelled(record, resource)))
@@ -552,6 +629,13 @@ def collection(
         for url, resource in zip(urls, made, strict=True)
     )
     return b'{"resourceType":"Bundle","type":"collection","entry":[' + entries + b"]}"
+
+
+def _marked_redacted(bundle: bytes) -> bytes:
+    """Tell a collection's receiver that categories are left out, whether or not she has any."""
+    label = {"system": f"{HL7_CODE_SYSTEMS}v3-ObservationValue", "code": "REDACTED"}
+    meta = b'"meta":' + msgspec.json.encode({"security": [label]})
+    return bundle.replace(b'"type":"collection"', meta + b',"type":"collection"', 1)
 
 
 def _urls_of(targets: Mapping[str, Target], places: Mapping[int, str]) -> dict[str, str | None]:

@@ -136,6 +136,10 @@ class ChartMatch(Redacted, kw_only=True):
     gender: str
     records: tuple[RecordFound, ...]
     """The records that say so, the newest first. A suspicion's ``standing`` is not sure."""
+    weeks: int | None = None
+    """If pregnancy was asked for: its completed weeks, where the chart knows them."""
+    due: str = ""
+    """Likewise, the expected day of birth."""
 
 
 class ChartMatches(PagedAnswer, Redacted, kw_only=True):

@@ -23,6 +23,7 @@ from p2pmed.medical.patient.chart.measurements import measured_codes
 from p2pmed.medical.patient.chart.pregnancy_clues import Says, is_only_antenatal, pregnancy_clues_in
 from p2pmed.medical.patient.chart.record_status import Standing
 from p2pmed.medical.patient.chart.sources import SourceRecord
+from p2pmed.medical.record.origins import origin_event_in
 from p2pmed.medical.record.typed.fields import DIED
 from p2pmed.values import Redacted
 
@@ -59,6 +60,8 @@ class Booking(Redacted, kw_only=True):
     needs: tuple[str, ...] = ()
     """Of a plan: the measurements of which one is due. No visit without one keeps it."""
     is_antenatal: bool = False
+    visit: str = ""
+    """The id of the visit that set it, if it names one."""
 
     @property
     def made(self) -> tuple[int, int]:
@@ -108,12 +111,20 @@ def moved_on(booking: Booking, others: Iterable[Booking]) -> int:
     """The day on which its place gave the patient another date instead; 0 if it has not."""
 
     def replaces(later: Booking) -> bool:
+        if _are_rivals(booking, later):  # nobody may be lost to the longer wait
+            return later.day < booking.day
         is_later = (later.made, booking.record) > (booking.made, later.record)
         is_rebooked = booking.day <= later.made[0] <= later.day != booking.day
         is_same_place = later.writing.place == booking.writing.place
         return is_later and is_same_place and (is_rebooked or (later.is_plan and booking.is_plan))
 
     return min((each.made[0] for each in others if replaces(each)), default=0)
+
+
+def _are_rivals(one: Booking, other: Booking) -> bool:
+    """Whether two computers have corrected one visit's next date, unaware of each other."""
+    is_same_visit = bool(one.visit) and one.visit == other.visit
+    return is_same_visit and one.is_plan and other.is_plan and one.day != other.day
 
 
 def came_on(booking: Booking, contacts: Iterable[Contact], today: int) -> int:
@@ -193,6 +204,7 @@ def _booking(record: bytes, members: Mapping[str, Any], writing: Writing) -> Boo
         is_plan=is_plan(members),
         needs=_needs(members),
         is_antenatal=is_antenatal(members),
+        visit=origin_event_in(members),
     )
 
 

@@ -77,6 +77,7 @@ def matches(answer: Mapping[str, Any]) -> list[str]:
             sex(row),
             *(row["records"][0][name] for name in ("day", "text")),
             status_mark(row["records"][0]),
+            say("{0} weeks, due {1}", row["weeks"], row["due"]) if row.get("due") else "",
         )
         for row in answer["patients"]
     ]

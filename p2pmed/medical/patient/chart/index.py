@@ -26,7 +26,7 @@ from p2pmed.medical.patient.chart import terms
 from p2pmed.medical.patient.chart.appointments import APPOINTMENT, OPEN
 from p2pmed.medical.patient.chart.newest_records import newest_records, record_terms
 from p2pmed.medical.patient.chart.record_status import Standing
-from p2pmed.medical.patient.chart.sources import item_of
+from p2pmed.medical.patient.chart.sources import FactState, item_of
 from p2pmed.medical.patient.chart.terms import Topic
 from p2pmed.medical.patient.search import PAGE_MAX, RecordFound
 from p2pmed.medical.record.access import lookups
@@ -70,6 +70,14 @@ class Page(NamedTuple):
     """Empty if there are no more."""
 
 
+class IndexedPregnancy(NamedTuple):
+    """A pregnancy that a chart has now."""
+
+    is_sure: bool
+    begun: int | None
+    """The first day of the last period, counted from 1970."""
+
+
 class _Filed(NamedTuple):
     """What the index has of one registration."""
 
@@ -78,6 +86,7 @@ class _Filed(NamedTuple):
     """Terms that only say that there is something."""
     until: int | None
     """The first day on which it may be outdated."""
+    pregnancy: IndexedPregnancy | None
 
 
 def day_rank(day: int) -> bytes:
@@ -98,8 +107,17 @@ async def _filed(node: ChartsContext, patient: bytes, *, is_announced: bool) -> 
             hits += ((term, hit) for term in sorted(found[item.id] - UNCODED_TERMS))
             marks |= set() if item.is_restricted else found[item.id] & UNCODED_TERMS
     hits += _newest_hits(patient, opened, statuses, person)
-    until = await charts._next_change(opened, statuses, chart)
-    return _Filed(hits, marks, (until - DAY_ZERO).days if until else None)
+    changes = await charts._next_change(opened, statuses, chart), chart.pregnancy.lapses
+    until = min(filter(None, changes), default=None)
+    return _Filed(hits, marks, (until - DAY_ZERO).days if until else None, _pregnancy_in(chart))
+
+
+def _pregnancy_in(chart: Chart) -> IndexedPregnancy | None:
+    pregnancy = chart.pregnancy
+    if not pregnancy.is_likely:
+        return None
+    begun = (pregnancy.begun - DAY_ZERO).days if pregnancy.begun else None
+    return IndexedPregnancy(pregnancy.state is FactState.KNOWN, begun)
 
 
 def _newest_hits(
@@ -145,12 +163,20 @@ async def _terms(node: ChartsContext, opened: OpenedChart, chart: Chart) -> dict
             found[record] = terms.of_record(members, chart.catalogue, codes)
         elif record in writings and not writings[record].place and resource_status(members) in OPEN:
             found[record] = {DUE}
-    for item in () if chart.died else chart.problems.items:
-        values = terms.of_diagnosis(diagnosis_in(chart.catalogue, item.resource))
-        found[item.record] |= Topic.DIAGNOSIS.terms(values)
-    for item in () if chart.died else chart.medicines.items:
-        found[item.record] |= Topic.MEDICINE.terms(terms.of_medicine(item.resource, item.product))
+    for record, more in () if chart.died else _current_terms(chart):
+        found[record] |= more
     return found
+
+
+def _current_terms(chart: Chart) -> Iterator[tuple[bytes, set[str]]]:
+    """The records that tell of what a person has or takes now, each with its terms."""
+    for item in chart.problems.items:
+        values = terms.of_diagnosis(diagnosis_in(chart.catalogue, item.resource))
+        yield item.record, Topic.DIAGNOSIS.terms(values)
+    for item in chart.medicines.items:
+        yield item.record, Topic.MEDICINE.terms(terms.of_medicine(item.resource, item.product))
+    for record in chart.pregnancy.records if chart.pregnancy.is_likely else ():
+        yield record, Topic.DIAGNOSIS.terms(terms.PREGNANCY)
 
 
 def _gaps(node: ChartsContext, patient: bytes, opened: OpenedChart) -> set[str]:
@@ -170,6 +196,12 @@ async def fill(
     sql = node.views.connection(CHARTS)
     sql.execute("DELETE FROM chart_term WHERE patient = ?", (patient,))
     sql.execute("DELETE FROM chart_record WHERE patient = ?", (patient,))
+    sql.execute("DELETE FROM chart_pregnancy WHERE patient = ?", (patient,))
+    if filed.pregnancy:
+        sql.execute(
+            "INSERT INTO chart_pregnancy VALUES (?, ?, ?, ?, ?)",
+            (patient, b"", "", *filed.pregnancy),
+        )
     rows = [(patient, e.found.record, e.category.value, term, e.rank) for term, e in filed.hits]
     rows += ((patient, b"", "", term, b"") for term in sorted(filed.marks))
     sql.executemany("INSERT INTO chart_term VALUES (?, ?, ?, ?, ?)", rows)
@@ -187,6 +219,7 @@ CHARTS: Final = View(
         "chart_term": "term TEXT, rank BLOB",
         "chart_record": "type TEXT, text TEXT, day TEXT, state TEXT, since TEXT, is_sure INT, "
         "status TEXT",
+        "chart_pregnancy": "is_sure INT, begun INT",
     },
     indexes=("chart_term (term, rank)", "chart_record (record)"),
     fill=fill,
@@ -230,6 +263,14 @@ class ChartIndex:
         rows = self._node.views.query(CHARTS, sql, (mark, len(self._beyond) + 1))
         is_in_view = any(patient not in self._beyond for (patient,) in rows)
         return is_in_view or any(mark in each.marks for each in self._beyond.values())
+
+    def pregnancy(self, patient: bytes) -> IndexedPregnancy | None:
+        """The pregnancy that a patient's chart has now."""
+        if patient in self._beyond:
+            return self._beyond[patient].pregnancy
+        sql = "SELECT is_sure, begun FROM chart_pregnancy WHERE patient = ?"
+        rows = self._node.views.query(CHARTS, sql, (patient,))
+        return next((IndexedPregnancy(bool(is_sure), begun) for is_sure, begun in rows), None)
 
     async def page(
         self,

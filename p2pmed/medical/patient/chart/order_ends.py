@@ -36,6 +36,8 @@ _HOURS_IN: Final = {
     **dict.fromkeys(("a", "year"), 24 * 365),
 }
 _NUMBER_MAX: Final = 10**6
+FILL_DAYS_MAX: Final = 186
+"""Dosages for longer than half a year are the whole treatment, and not one fill; model-made."""
 
 
 class OrderEnd(Value, kw_only=True):
@@ -69,16 +71,23 @@ def guessed_end(
     request = _inside(members, "dispenseRequest")
     repeats = int(_number(request.get("numberOfRepeatsAllowed")))
     dosed = _end_of_dosages(dosages, first)
-    days = max(
+    one_fill = max(
         _days(_inside(request, "expectedSupplyDuration")),
         _days_of_quantity(_inside(request, "quantity"), dosages),
-        (dosed - first).days if dosed else 0,
     )
+    days = _days_with_repeats(one_fill, (dosed - first).days if dosed else 0, repeats)
     if not days:
         return None
-    supplied = _later(first, days * (1 + repeats))
-    latest = _later(max(first, valid_until(members) or first), days * (1 + repeats))
+    supplied = _later(first, days)
+    latest = _later(max(first, valid_until(members) or first), days)
     return OrderEnd(day=supplied if lasts or repeats else dosed or supplied, latest=latest)
+
+
+def _days_with_repeats(one_fill: int, dosed: int, repeats: int) -> int:
+    """Repeats multiply one fill. The dosages' length may already count them all."""
+    if not one_fill and dosed <= FILL_DAYS_MAX:
+        one_fill = dosed
+    return max(one_fill * (1 + repeats), dosed)
 
 
 def first_day_of(

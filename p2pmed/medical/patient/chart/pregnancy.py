@@ -59,6 +59,8 @@ class Pregnancy(Redacted, kw_only=True):
     """Beside ``ended``: ``birth`` or ``loss``; empty where nobody recorded how."""
     unread: bool = False
     """It is unknown, and recent words that wait to be coded may speak of one."""
+    lapses: date | None = None
+    """While it ``is_likely``: the day from which time alone ends that."""
 
     @property
     def is_likely(self) -> bool:
@@ -153,13 +155,18 @@ class _Course:
                 begun=date.fromordinal(self.begun) if self.begun else None,
                 weeks=(day - self.begun) // 7 if self.begun else None,
                 records=records,
+                lapses=_day_after(self.last),
             )
         after = day - self.ended <= AFTER_DAYS
         ended = date.fromordinal(self.ended) if after else None
         overdue = bool(self.first) and day - self.last <= ASKED_DAYS
         if day - self.said <= AFTER_DAYS:
             return Pregnancy(
-                state=FactState.MAYBE, after=after, ask_outcome=overdue, records=records
+                state=FactState.MAYBE,
+                after=after,
+                ask_outcome=overdue,
+                records=records,
+                lapses=_day_after(self.said + AFTER_DAYS),
             )
         if after or day - self.denied <= NOT_DAYS:
             return Pregnancy(
@@ -175,6 +182,10 @@ class _Course:
             after = overdue and bool(self.begun) and day - self.last <= AFTER_DAYS
             return Pregnancy(after=after, ask_outcome=True, records=records)
         return Pregnancy(state=unsaid)
+
+
+def _day_after(ordinal: int) -> date:
+    return date.fromordinal(min(ordinal + 1, date.max.toordinal()))
 
 
 def could_be_pregnant(gender: str, age: Age) -> bool:

@@ -10,6 +10,7 @@ from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.completeness import reasons_from
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import CARE
+from p2pmed.functions.typed_lookups import day_text
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.medical.catalogue import ConceptCatalogue, ConceptRow, lab_result_in
 from p2pmed.medical.catalogue.results import TEST_KINDS, lab_result_of
@@ -27,6 +28,7 @@ from p2pmed.medical.patient.chart.measurements import (
     is_impossible,
     measured_codes,
 )
+from p2pmed.medical.patient.chart.pregnancy import TERM_DAYS
 from p2pmed.medical.patient.chart.sources import FactState, resource_moment_ms
 from p2pmed.medical.patient.chart.terms import Topic
 from p2pmed.medical.patient.search import (
@@ -86,8 +88,11 @@ class ChartQuestions:
         )
         wanted = topic.terms(value for each in requested for value in each.values)
         page = await index.page(wanted, limit, cursor, by_person=True)
+        patients = await self._named(page.groups)
+        if wanted & Topic.DIAGNOSIS.terms(terms.PREGNANCY):
+            patients = tuple(self._with_pregnancy(each, index) for each in patients)
         return ChartMatches(
-            patients=await self._named(page.groups),
+            patients=patients,
             counts_as=tuple(name for each in requested for name in each.counts_as),
             has_uncoded=index.has(f"{topic} {terms.UNCODED}"),
             more=bool(page.cursor),
@@ -111,6 +116,22 @@ class ChartQuestions:
             )
             found.append(match)
         return tuple(found)
+
+    def _with_pregnancy(self, match: ChartMatch, index: ChartIndex) -> ChartMatch:
+        """A woman with her weeks and due date. A record of a doubted pregnancy is not sure."""
+        pregnancy = index.pregnancy(match.patient)
+        if pregnancy is None:
+            return match
+        if not pregnancy.is_sure:
+            doubted = (
+                replace(each, standing=replace(each.standing, is_sure=False))
+                for each in match.records
+            )
+            match = replace(match, records=tuple(doubted))
+        if pregnancy.begun is None:
+            return match
+        weeks = (self._node.desk.days.this_day() - pregnancy.begun) // 7
+        return replace(match, weeks=weeks, due=day_text(pregnancy.begun + TERM_DAYS))
 
     async def records_with(self, code: str, drug: str, limit: int, cursor: str) -> RecordsFound:
         """Internal: the answer of ``search.find_records``."""

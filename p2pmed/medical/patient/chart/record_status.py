@@ -21,6 +21,6 @@ class Standing(Redacted):
     day: str
     """A FHIR date: since when it has that state, or when it begins. Empty if nothing says."""
     is_sure: bool = True
-    """False for what is suspected, contradicted or assumed, and for a medicine that has run out."""
+    """False for what is suspected, contradicted, assumed or impossible, or has run out."""
     status: str = ""
     """The FHIR status that says so, where the stored one says that it goes on; else empty."""

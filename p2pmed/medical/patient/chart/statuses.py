@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import date
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.medical.fhir.common_elements import resource_status
@@ -24,6 +24,7 @@ from p2pmed.medical.fhir.statuses import UNKNOWN, may_end
 from p2pmed.medical.patient.chart.allergies import ALLERGY
 from p2pmed.medical.patient.chart.appointments import APPOINTMENT, Writing, ends_of
 from p2pmed.medical.patient.chart.chart_builder import Chart
+from p2pmed.medical.patient.chart.measurements import is_impossible
 from p2pmed.medical.patient.chart.medicines import MEDICATION_TYPES, begins_on, dosages_of
 from p2pmed.medical.patient.chart.order_ends import reported_end
 from p2pmed.medical.patient.chart.pregnancy_clues import Says, pregnancy_clues_in
@@ -106,7 +107,12 @@ def _of_fact(members: Mapping[str, Any], day: str, today: date) -> Standing:
     ):
         return Standing("ended", "")
     is_ahead = day > str(today) and kind in (*_LASTING, APPOINTMENT)
-    return Standing("not-begun" if is_ahead else "current", day)
+    state: Literal["not-begun", "current"] = "not-begun" if is_ahead else "current"
+    return Standing(state, day, is_sure=not _has_impossible_value(members))
+
+
+def _has_impossible_value(members: Mapping[str, Any]) -> bool:
+    return any(map(is_impossible, (members, *json_objects(members.get("component")))))
 
 
 def _period_text(members: Mapping[str, Any], name: str) -> str:

@@ -33,6 +33,8 @@ _CATEGORY: Final = len("A15")
 _DRUG_MEMBERS: Final = ("medicationCodeableConcept", "vaccineCode")
 UNCODED: Final = "?"
 """The term of what nobody has coded yet."""
+PREGNANCY: Final = frozenset({"#pregnancy", "Z33"})
+"""The values by which a chart's pregnancy is found, whichever records tell of it."""
 
 
 class Topic(StrEnum):

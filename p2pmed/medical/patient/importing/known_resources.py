@@ -34,6 +34,7 @@ from p2pmed.medical.fhir.resources import (
     read_skeleton,
     reread_resource,
 )
+from p2pmed.medical.fhir.statuses import before_restating
 from p2pmed.medical.fhir.versions import is_partial, is_withdrawn, order, speak_of_one
 from p2pmed.medical.patient.importing.documents import ENTRY_BYTES
 from p2pmed.medical.patient.importing.journal import Imported, ImportJournal
@@ -402,7 +403,7 @@ def _said(resource: Resource) -> bytes:
     """
     if resource.type == "Patient":
         return resource.raw
-    members = _MEMBERS.decode(resource.raw)
+    members = before_restating(_MEMBERS.decode(resource.raw))
     members = as_written(members) if "meta" in members else members
     return msgspec.json.encode(led_to(members, "Patient"), order="sorted")
 

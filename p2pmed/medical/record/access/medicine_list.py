@@ -97,9 +97,29 @@ def _unanswered(node: RecordAccess, patient: bytes) -> Iterator[Thing]:
 
 
 def _is_treated_elsewhere(node: RecordAccess, patient: bytes) -> bool:
-    """Whether her keys were ever at another place, and any news of her has come from outside."""
+    """Whether her keys may have reached another place.
+
+    It can prescribe without writing anything under her pseudonym, so no news from it proves
+    nothing.
+    """
     desk = node.desk
-    return any(desk.logs.copies.about(patient)) and any(desk.scope.shared_patients(patient))
+    if not any(desk.scope.shared_patients(patient)):
+        return False
+    if any(desk.logs.copies.about(patient)) or _has_answered_name(node, patient):
+        return True
+    return all(_is_at_county(node, e.id) for e in desk.about(patient) if _opens_record(node, e))
+
+
+def _has_answered_name(node: RecordAccess, patient: bytes) -> bool:
+    """Names are wanted once she is shared, so an answer shows that the county has heard of that."""
+    keys = naming_keys(node, patient)
+    firsts = (next_unlinkable_names(use, key, patient, 0)[0] for use, key in keys)
+    return any(map(node.desk.wants.is_answered, firsts))
+
+
+def _opens_record(node: RecordAccess, entry: Entry) -> bool:
+    kind = node.desk.kind(entry.kind, entry.envelope.kind_version)
+    return kind is not None and bool(kind.concerns.opens)
 
 
 def _has_unanswered_name(node: RecordAccess, patient: bytes) -> bool:

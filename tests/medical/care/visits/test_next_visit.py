@@ -13,6 +13,7 @@ from p2pmed.medical.catalogue import shipped_catalogue, typed_diagnosis
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.supply.medicines.entry import order_of_row
 
+from .test_amending import amend
 from .test_readings import words
 
 METFORMIN = "Metformin 500 mg tablet"
@@ -83,14 +84,14 @@ async def test_a_planned_day_is_awaited_until_she_has_come(lone):
         node.desk.days.this_day(),
         node.visits._agenda.awaited,
     )
-    assert await awaited([patient]) == 0
+    assert (await awaited([patient])).day == 0
     for visit, expected in [
         ({"at": day - timedelta(30), "next_visit": day - timedelta(9)}, number - 9),
         ({}, 0),
         ({"next_visit": day + timedelta(7)}, number + 7),
     ]:
         await node.visits.save(patient, ClinicVisit(diagnoses=("Common cold",), **visit))
-        assert await awaited([patient]) == expected
+        assert (await awaited([patient])).day == expected
 
 
 @pytest.mark.parametrize(
@@ -188,3 +189,40 @@ async def test_three_more_medicines_have_rules(lone):
         order = MedicationOrder(medicine=medicine, dose=1, times=1, days=7)
         [found] = (await node.visits._check(patient, ClinicVisit(orders=(order,), **more))).orders
         assert bool(found.against) is is_held, (medicine, found.against)
+
+
+@pytest.mark.parametrize("days", [(2, 30), (30, 2)])
+async def test_of_two_dates_that_were_corrected_apart_the_earlier_holds(
+    lone, opened_at, meet, days
+):
+    desk, laptop, today = lone[0], await opened_at("Laptop"), clinic_today(lone[0])
+    await meet(desk, laptop)
+    patient, _ = await desk.patients.register(family="Rai", readers=[laptop.consent.own_key()])
+    visit = ClinicVisit(diagnoses=("Hypertension",), next_visit=today + timedelta(14))
+    record = (await desk.visits.save(patient, visit)).receipt.id
+    await meet(desk, laptop)
+    for node, ahead in zip((desk, laptop), days, strict=True):
+        await amend(node, record, next_visit=today + timedelta(ahead))
+    await meet(desk, laptop)
+    earlier = today + timedelta(2)
+    for node in (desk, laptop):
+        assert (await node.visits.read(record)).visit.next_visit == earlier
+        due = await node.visits.due(end=today + timedelta(60))
+        assert [each.day for each in due.patients] == [str(earlier)]
+        assert (await node.visits._agenda.awaited([patient])).day == node.desk.days.this_day() + 2
+
+
+@pytest.mark.parametrize(("late", "came_for_a_cold"), [(1, False), (32, False), (32, True)])
+async def test_her_page_calls_her_overdue_when_today_does(lone, late, came_for_a_cold):
+    node, patient = lone
+    planned = clinic_today(node) - timedelta(late)
+    first = ClinicVisit(diagnoses=("Hypertension",), at=planned - timedelta(28), next_visit=planned)
+    await node.visits.save(patient, first)
+    if came_for_a_cold:
+        await node.visits.save(patient, ClinicVisit(diagnoses=("Common cold",), at=planned))
+    missed = (await node.visits.today()).missed
+    async with pages_of(node) as site:
+        page = await site.get(await site.find("Gao"))
+    assert 'id="next"' in page
+    assert ("Overdue since" in page) is bool(missed) is (late > 3)
+    assert any("not measured" in each.text for each in missed) is came_for_a_cold

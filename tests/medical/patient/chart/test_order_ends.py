@@ -217,3 +217,12 @@ def test_the_days_of_our_own_prescription_do_not_pass_while_it_waits_to_be_fille
         return order(20, "acute", ERYTHROMYCIN, dispenseRequest=paper, **more)
 
     assert (current(own(0)), current(own(1))) == ([(ERYTHROMYCIN, False)], [])
+
+
+@pytest.mark.parametrize("fill", [{}, {"expectedSupplyDuration": length(28)}])
+def test_refills_do_not_multiply_a_year_of_doses(fill):
+    daily = taken({"count": 365, "frequency": 1, "period": 1, "periodUnit": "d"})
+    request = {"dispenseRequest": {"numberOfRepeatsAllowed": 12, **fill}}
+    for since, is_current in ((300, True), (400, False)):
+        record = order(since, "acute", ERYTHROMYCIN, **daily, **request)
+        assert bool(chart_of({}, [(b"1", record)], TODAY).medicines.items) is is_current

@@ -396,3 +396,56 @@ async def test_the_patient_can_see_that_a_question_showed_her_record():
         for patient, purposes in ((shown, {"TREAT", "HSYSADMIN"}), (other, {"HSYSADMIN"})):
             events = await clinic.audit.all_of(patient)
             assert {each.purpose for each in events if each.author == hospital.key} == purposes
+
+
+async def test_who_is_pregnant_is_what_the_charts_say(opened_at):
+    node, women = await opened_at("Desk", "clinic", "shan/mu"), {}
+    period = day(node, -30 * 7)
+    for name, fields in {
+        "Devi": {"pregnancy_status": True},
+        "Rai": {"diagnoses": (VisitDiagnosis("Antenatal care", "Z34.0"),)},
+        "Lama": {"diagnoses": (VisitDiagnosis("Pre-eclampsia", "O14.9"),)},
+        "Gurung": {"pregnancy_status": True},
+    }.items():
+        women[name], _ = await node.patients.register(family=name, gender="female")
+        visit = ClinicVisit(last_period=period, at=day(node, -1), **fields)
+        await node.visits.save(women[name], visit)
+    await node.visits.save(women["Gurung"], ClinicVisit(diagnoses=ill("Miscarriage")))
+    unsure, _ = await node.patients.register(family="Sato", gender="female")
+    await node.visits.save(unsure, ClinicVisit(diagnoses=ill("Suspected pregnancy")))
+
+    async def found(text="pregnancy"):
+        patients = (await node.charts.find(diagnosis=text)).patients
+        return {e.name: (e.weeks, e.due, e.records[0].standing.is_sure) for e in patients}
+
+    sure = dict.fromkeys(("Devi", "Rai", "Lama"), (30, str(period + timedelta(280)), True))
+    assert await found() == await found("怀孕") == sure | {"Sato": (None, "", False)}
+    assert await found("O14") == {"Lama": (None, "", True)}
+
+
+def test_a_pregnancy_leaves_the_answer_when_its_time_has_passed():
+    async def story(move_wall):
+        async with local_network("clinic") as network:
+            [node] = network.nodes
+            patient, _ = await node.patients.register(family="Devi", gender="female")
+            visit = ClinicVisit(last_period=day(node, -43 * 7), pregnancy_status=True)
+            await node.visits.save(patient, visit, happened=True)
+            for weeks, wait in (([43], 7), ([44], 42), ([], 0)):
+                found = await node.charts.find(diagnosis="pregnancy")
+                assert [each.weeks for each in found.patients] == weeks
+                move_wall(wait * DAY_MS)
+                await node.clock.confirm(day(node))
+
+    skipping_time.run(story, 1)
+
+
+async def test_an_impossible_value_is_not_sure(opened_at):
+    node = await opened_at("Desk", "clinic", "shan/mu")
+    patient = await person(node)
+    visit = ClinicVisit(measurements=Measurements(temperature=101, pulse=80))
+    await node.visits.save(patient, visit, happened=True)
+    items = [e for e in await node.patients.timeline(patient) if e.kind == "Observation"]
+    assert {b"8310-5" in e.resource: e.standing.is_sure for e in items} == {
+        True: False,
+        False: True,
+    }

@@ -34,9 +34,10 @@ from p2pmed.medical.care.visits.day_lists.facts import (
 )
 from p2pmed.medical.care.visits.day_lists.lists import (
     LONG_DAYS,
+    AwaitedVisit,
     DayList,
     DayListRow,
-    awaited_day,
+    awaited_visit,
     expected_for,
     expected_row,
     longest_grace,
@@ -213,15 +214,15 @@ class Agenda:
         is_ours = bool(node.views.query(DAYS, ours, (patient,)))
         return is_ours and not node.opener.opens_more(patient)
 
-    async def awaited(self, names: Sequence[bytes]) -> int:
-        """The day of a person's next planned visit, or 0. A future day is read from the index."""
+    async def awaited(self, names: Sequence[bytes]) -> AwaitedVisit:
+        """A person's next planned visit. A future day is read from the index."""
         today = self._node.desk.days.this_day()
         if len(names) == 1 and await self._has_all(names[0]):
             sql = "SELECT ifnull(min(day), 0) FROM day_plan WHERE patient = ?"
             day: int = self._node.views.query(DAYS, sql, names)[0][0]
             if not day or day > today:
-                return day
-        return awaited_day([fact for each in names for fact in await self.of(each)], today)
+                return AwaitedVisit(day)
+        return awaited_visit([fact for each in names for fact in await self.of(each)], today)
 
     async def of(self, patient: bytes) -> tuple[DayFact, ...]:
         """The facts of somebody who is here now: also of a stranger, and those that only a card, an

@@ -39,6 +39,7 @@ from p2pmed.medical.patient.chart import (
     measured_codes,
     supply_in,
 )
+from p2pmed.medical.record.origins import origin_event_in
 from p2pmed.medical.record.typed.fields import Coding
 from p2pmed.medical.supply.medicines import MedicineResolver
 from p2pmed.sentences import packed, unpacked
@@ -142,7 +143,7 @@ class DayFact(Redacted, kw_only=True):
     product: ProductCode | None = None
     """Of a supply."""
     visit: str = ""
-    """Of a visit, its id; of a danger sign, that of the visit that found it."""
+    """Of a visit, its id; of a danger sign or a plan, that of the visit that wrote it."""
     by: str = ""
     """Of a check-in, who has called the patient in."""
     meal: Meal | None = None
@@ -383,6 +384,7 @@ def _appointment(members: Members) -> Read:
             "is_plan": appointments.is_plan(members),
             "is_antenatal": appointments.is_antenatal(members),
             "urgent": str(members.get("priority")) == "1",
+            "visit": origin_event_in(members),
             "until": _day(text_or_empty(members.get("created"))),
         },
     )

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from enum import StrEnum
 from itertools import islice
-from typing import Final
+from typing import Final, NamedTuple
 
 from p2pmed.medical.care.inbox import Headline
 from p2pmed.medical.care.visits.day_lists.facts import DayFact, DayFactKind, until, when
@@ -219,6 +219,7 @@ def _booking(plan: DayFact) -> Booking:
         is_plan=plan.is_plan,
         needs=tuple(plan.code.split()) if plan.is_plan else (),
         is_antenatal=plan.is_antenatal,
+        visit=plan.visit,
     )
 
 
@@ -245,17 +246,34 @@ def last_plan(facts: Sequence[DayFact]) -> DayFact | None:
     return max(open_plans(facts), key=lambda each: _booking(each).made, default=None)
 
 
-def awaited_day(facts: Sequence[DayFact], today: int) -> int:
-    """The first planned day that is still to come, or on which the patient has not come; else 0."""
+class AwaitedVisit(NamedTuple):
+    """The visit for which a patient is expected next."""
+
+    day: int = 0
+    """0 if there is none."""
+    is_overdue: bool = False
+
+
+def awaited_visit(facts: Sequence[DayFact], today: int) -> AwaitedVisit:
+    """The first appointment that is still open, and overdue from the same day as on *Today*."""
     facts = until(facts, today)
-    awaited = (e for e in open_plans(facts) if e.day > today or not _was_seen(e, facts, today))
-    return next((each.day for each in awaited), 0)
+    for plan in open_plans(facts):
+        calls = _calls(facts, plan)
+        result = calls[0].code if calls else ""
+        if result in CALLED_OFF or (plan.day <= today and _has_come(plan, facts, today)):
+            continue
+        has_promised = result == "comes" and today <= _hidden_until(calls)
+        return AwaitedVisit(plan.day, today - plan.day > _grace(plan, facts) and not has_promised)
+    return AwaitedVisit()
 
 
 def _was_seen(plan: DayFact, facts: Sequence[DayFact], today: int) -> bool:
     """Also by a visit without the planned measurement: nobody waits for her after it."""
-    was_here = any(e.mine and e.day >= plan.day for e in _of(facts, DayFactKind.VISIT))
-    return was_here or _has_come(plan, facts, today)
+    return _was_here_since(plan, facts) or _has_come(plan, facts, today)
+
+
+def _was_here_since(plan: DayFact, facts: Sequence[DayFact]) -> bool:
+    return any(each.mine and each.day >= plan.day for each in _of(facts, DayFactKind.VISIT))
 
 
 def longest_grace() -> int:
@@ -294,7 +312,15 @@ def _hidden_until(calls: Sequence[DayFact]) -> int:
 def _missed(facts: Sequence[DayFact], today: int) -> Iterator[DayListRow]:
     late = (e for e in open_plans(facts) if _grace(e, facts) < today - e.day <= LONG_DAYS)
     missed = (each for each in late if not _has_come(each, facts, today))
-    return islice((row for each in missed for row in _overdue(each, facts, today)), 1)
+    rows = (_explained(row, each, facts) for each in missed for row in _overdue(each, facts, today))
+    return islice(rows, 1)
+
+
+def _explained(row: DayListRow, plan: DayFact, facts: Sequence[DayFact]) -> DayListRow:
+    """Say why somebody is overdue although she has been here."""
+    if not _was_here_since(plan, facts):
+        return row
+    return replace(row, text=join_parts(", ", (row.text, say("came, but was not measured"))))
 
 
 def expected_row(facts: Sequence[DayFact], today: int) -> DayListRow | None:
