@@ -350,13 +350,11 @@ async def photograph_staff() -> None:
         await network.found_mesh(first, desk, engine="raft")
         await first.facility.admit((await first.facility.applicant()).device)
         await desk.facility.admitted()
-        await first.service("staff").add(
-            "Dr Hla", words=WORDS, roles=["prescriber", "administrator"]
-        )
-        await desk.service("staff").add("Ma Aye", words=WORDS, roles=["nurse"])
-        await testing.until(lambda: first.service("staff").list().elsewhere, "Ma Aye is known")
+        await first.staff.add("Dr Hla", words=WORDS, roles=["prescriber", "administrator"])
+        await desk.staff.add("Ma Aye", words=WORDS, roles=["nurse"])
+        await testing.until(lambda: first.staff.list().elsewhere, "Ma Aye is known")
         await testing.until(
-            lambda: first.service("staff").list().laptops[0]["has_heard"], "the desk has heard"
+            lambda: first.staff.list().laptops[0]["has_heard"], "the desk has heard"
         )
         async with serve_http(first, 0) as port:
             await window.size(1100, 820)

@@ -29,6 +29,7 @@ from p2pmed.functions.function import DeclaredOperation, Function
 from p2pmed.functions.roles import ALL_STAFF
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.node.functions import all_functions
+from p2pmed.node.node import ATTRIBUTES
 
 INDEX = """\
 # Functions
@@ -235,7 +236,8 @@ def _positional(method: Any) -> str:
 def _operation(function: Function, act: DeclaredOperation, results: Results) -> Iterator[str]:
     yield f"## {act.operation}"
     yield description(act.text)
-    service = f'service("{function.attribute}")' if function.context == "machine" else ""
+    is_by_name = function.context == "machine" and function.attribute not in ATTRIBUTES
+    service = f'service("{function.attribute}")' if is_by_name else ""
     method = getattr(function.load(), act.method)
     wait = "await " if inspect.iscoroutinefunction(method) else ""
     rows = list(argument_rows.rows(function, act, partial(results.fields_link, function.name)))

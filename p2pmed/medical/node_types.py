@@ -11,12 +11,14 @@ __all__ = ["Node"]
 
 if TYPE_CHECKING:
     from p2pmed.app.admin.clocks import Clocks
+    from p2pmed.app.admin.devices import Devices
     from p2pmed.app.admin.disk_space import Storage
     from p2pmed.app.admin.node_commands import Itself, Rows
     from p2pmed.app.admin.peer_commands import Nearby
     from p2pmed.app.backup.daily_backup import Drives
     from p2pmed.app.provisioning.kits.service import Kits
     from p2pmed.app.provisioning.laptops.service import Laptops
+    from p2pmed.app.staff.service import Staff
     from p2pmed.app.staff.tokens import Tokens
     from p2pmed.app.updates.service import Updates
     from p2pmed.app.verify.proofs.evidence import Evidence
@@ -139,7 +141,9 @@ if TYPE_CHECKING:
         contradictions: Discrepancies
         couriers: Couriers
         desk: RecordsDesk
+        devices: Devices
         disputes: Disputes
+        drives: Drives
         drugs: Drugs
         emergency: Emergencies
         epcis: Epcis
@@ -192,6 +196,7 @@ if TYPE_CHECKING:
         scheme: Scheme
         search: Search
         sessions: RecordsSessions
+        staff: Staff
         stock: Stockbook
         stockbook: Stockbook
         summaries: Summaries
@@ -251,6 +256,8 @@ if TYPE_CHECKING:
             def service(self, attribute: Literal["contradictions"]) -> Discrepancies: ...
             @overload
             def service(self, attribute: Literal["couriers"]) -> Couriers: ...
+            @overload
+            def service(self, attribute: Literal["devices"]) -> Devices: ...
             @overload
             def service(self, attribute: Literal["disputes"]) -> Disputes: ...
             @overload

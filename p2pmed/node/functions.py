@@ -49,6 +49,7 @@ ENGINE: Final = frozenset(
         "backups",
         "bundles",
         "clock",
+        "devices",
         "drives",
         "evidence",
         "itself",

@@ -122,6 +122,12 @@ class Node(Reading, Orders):
 
     # Services about the node itself: each is built from its ``Function``. Those of the clinic's
     # program have their types in ``p2pmed.Node``, above it.
+    devices: Any
+    """Lists the network's devices, revokes a lost one, and names its successor."""
+    drives: Any
+    """Makes daily backups, and exchanges records, on USB drives."""
+    staff: Any
+    """Adds and removes the people who can sign in, and sets their roles."""
     evidence: Any
     """Proofs that a device broke the protocol, and decisions about them."""
     kits: Any

@@ -52,6 +52,6 @@ def _call_of(command: re.Match[str]) -> str:
         return command[0]
     function, operation = found
     service = f"node.{function.attributes[-1]}"  # the manual uses a service's alias
-    if function.attribute not in bundled_attributes(True):
+    if function.attribute not in (*bundled_attributes(True), "devices", "drives", "staff"):
         service = f'node.service("{function.attribute}")'
     return f"`{service}.{operation.method}(...)`"

@@ -107,12 +107,12 @@ async def test_the_front_door_joins_and_works_for_a_person(tmp_path, monkeypatch
 
 
 async def test_further_laptops(tmp_path, monkeypatch):
-    """One laptop comes by an admission, and one by asking; both then have the patient."""
+    """A laptop comes by an admission, one by asking, and a spare; each then has the patient."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(p2pmed, "join", functools.partial(p2pmed.join, loopback=True))
     p2pmed.invite("shan", role="county", place="shan", passphrase=PASSPHRASE)
     invitation = p2pmed.invite("shan", role="clinic", place="shan/mu", passphrase=PASSPHRASE)
-    by_admission, [by_asking], [search] = (
+    by_admission, [by_asking, loss], [search] = (
         FRAGMENTS["start"][1],
         FRAGMENTS["laptops"],
         FRAGMENTS["questions"],
@@ -129,6 +129,15 @@ async def test_further_laptops(tmp_path, monkeypatch):
         async with p2pmed.join("north", invitation, passphrase=PASSPHRASE) as north:
             await run(by_asking, east=east, west=north)
             await check(north)
+        words = east.recovery_words
+    async with (
+        p2pmed.join("shan", passphrase=PASSPHRASE) as county,
+        p2pmed.join("west", passphrase=PASSPHRASE) as west,
+    ):
+        await until(lambda: {"east", "west"} <= {e.name for e in county.devices.known()}, "met")
+        await until(lambda: county.desk.describe(west.key).place == "shan/mu/east", "admitted")
+        checked = loss + "    assert (await spare.search.find_people('Devi')).patients"
+        await run(checked, county=county, words=words, **names)
 
 
 async def test_visits_and_orders():

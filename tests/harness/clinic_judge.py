@@ -241,7 +241,8 @@ class World:
             return False
         self.model.leave(name := name or self.pick(self.model.clinic), "stolen")
         itself, stolen = self.county.service("itself"), self.nodes[name].key
-        await itself.revoke(stolen, keep=tuple(self.nodes[e].key for e in self.model.clinic))
+        staying = tuple(self.nodes[e].key for e in self.model.clinic)
+        await itself.revoke(stolen, keep=staying, keep_none=not staying)
         return True
 
     async def say_no(self, at="", among=None):

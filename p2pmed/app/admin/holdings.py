@@ -8,8 +8,10 @@ from typing import TYPE_CHECKING, Any
 from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.desk import Device
 from p2pmed.identity.keys import short_id
-from p2pmed.mesh.colleagues import admitted_by
+from p2pmed.ledger.state import Readable
+from p2pmed.mesh.colleagues import ADMISSIONS, admitted_by, last_answer
 from p2pmed.mesh.county import absorbing_ledger
+from p2pmed.mesh.membership import member
 from p2pmed.mesh.seats import is_barred_from_voting, validator_keys
 from p2pmed.node.status.gap_questions import may_hold_work
 from p2pmed.sentences import join_sentences, say, say_check
@@ -64,6 +66,18 @@ def _can_compare(node: NodePort, device: bytes) -> bool:
     return device == node.key or (device in core.links and is_whole)
 
 
+def _admitted(state: Readable, device: bytes) -> list[bytes]:
+    """The working devices that one has admitted; also those whose acceptance has not come yet."""
+    joined = admitted_by(state, device)
+    admitters, found = {device, *joined}, dict.fromkeys(joined)
+    for key, row in ADMISSIONS.scan(state):
+        newcomer, who = key[:32], member(state, key[:32])
+        is_open = row.key and row.admitter in admitters and who and not who.revoked
+        if is_open and newcomer != device and last_answer(state, newcomer, row.place) == row:
+            found[newcomer] = None
+    return [*found]
+
+
 async def holdings_of(node: NodePort, device: bytes) -> Holdings:
     """By the ledger and the logs here; nobody is asked, and nothing is decrypted."""
     core, counts = node.inner.core, dict[str, int]()
@@ -86,7 +100,7 @@ async def holdings_of(node: NodePort, device: bytes) -> Holdings:
         seats=tuple(validators),
         last_entry=Moment(max(entry.envelope.wall for entry in last)) if last else None,
         not_here=sum(max(0, each) for each in ahead) if _can_compare(node, device) else None,
-        admitted=tuple(map(node.desk.describe, admitted_by(node.state(), device))),
+        admitted=tuple(map(node.desk.describe, _admitted(node.state(), device))),
         may_hold_work=may_hold_work(node, device),
         **counts,
     )
@@ -103,7 +117,8 @@ def _validator_line(validator: Mapping[str, Any]) -> str:
     )
 
 
-def _names(devices: Iterable[Mapping[str, Any]]) -> str:
+def device_names_text(devices: Iterable[Mapping[str, Any]]) -> str:
+    """Name devices, each with its short number."""
     return join_sentences(
         ", ", (f"{e['name']} ({short_id(bytes.fromhex(e['device']))})" for e in devices)
     )
@@ -115,7 +130,7 @@ def _admitted_lines(admitted: Sequence[Mapping[str, Any]]) -> list[str]:
     return [
         say_check(
             "It has admitted {0}. If it is stolen, only those stay in the clinic that you keep.",
-            _names(admitted),
+            device_names_text(admitted),
         )
     ]
 
@@ -134,7 +149,7 @@ def holdings_lines(answer: Mapping[str, Any]) -> list[str]:
             "CAREFUL: its entries that are not here yet: {0}", answer["not_here"]
         ),
         "shared_patients": say(
-            "not known here: whether only it reads closed entries of further patients: {0}",
+            "patients who may have restricted entries that only it can read: {0}",
             answer["shared_patients"],
         ),
     }
@@ -170,6 +185,12 @@ def holdings_lines(answer: Mapping[str, Any]) -> list[str]:
     ]
 
 
+def _successor_line(successor: Mapping[str, Any]) -> str:
+    if successor["name"] is None:
+        return say("Its successor is not known here yet, and takes over once it has connected.")
+    return say("Its successor is {0}.", device_names_text([successor]))
+
+
 def revoked_lines(answer: Mapping[str, Any]) -> list[str]:
     """The revocation's verdict, and what only that device held."""
     lines = [
@@ -181,9 +202,11 @@ def revoked_lines(answer: Mapping[str, Any]) -> list[str]:
             say_check(
                 "No longer in the clinic: {0}. Revoke any that the thief has. To keep one, revoke "
                 "the stolen computer again, and name all that stay with `--keep`.",
-                _names(dropped),
+                device_names_text(dropped),
             )
         )
+    if successor := answer.get("successor"):
+        lines.append(_successor_line(successor))
     if answer.get("leaves_gap"):
         lines.append(say("It leaves a gap. If nothing is lost, say so: `p2pmed gaps show`."))
     elif answer.get("is_orderly") and answer["held"]["not_here"] != 0:

@@ -3,38 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, cast
 
 import msgspec
 
 from p2pmed.app.admin.answer_types import TransactionShown
-from p2pmed.app.admin.holdings import Holdings, holdings_lines, holdings_of, revoked_lines
-from p2pmed.app.admin.losses import StolenSince, note_loss
 from p2pmed.app.health.observations import as_json, watched_by
-from p2pmed.errors import ConfigError, Conflict, Invalid, NotFound, Unavailable
-from p2pmed.functions.answers import Written, outcome
-from p2pmed.functions.desk import Desk, Device
+from p2pmed.errors import ConfigError, NotFound, Unavailable
+from p2pmed.functions.answers import outcome
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
-from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.keys import short_id
-from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Member
 from p2pmed.kinds.shown_things import Thing
-from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.colleagues import DEVICES_MAX, JOIN, FacilityKeep, admitted_by, has_lost_admission
-from p2pmed.mesh.membership import ORDERLY, is_distrusted, member
 from p2pmed.mesh.outcomes import is_awaited, is_spend, outcome_of, refused_spends
-from p2pmed.mesh.restore_gaps import GAP
-from p2pmed.mesh.successors import succession
-from p2pmed.node.admin.lookup import find_any_device, find_entry_id, find_revoked, find_working
+from p2pmed.node.admin.lookup import find_entry_id
 from p2pmed.node.status.county_refusals import remedy
-from p2pmed.node.status.gap_questions import WorkLost, answer_at_revocation, leaves_gap
 from p2pmed.node.status.node_status import Status
 from p2pmed.replica.county_sync.device_news import DeviceNews
 from p2pmed.replica.maintenance.pruner import keepers
@@ -44,27 +33,12 @@ from p2pmed.wire.faults import in_words
 from p2pmed.wire.typed_codes import read_hex
 
 if TYPE_CHECKING:
+    from p2pmed.app.admin.devices import Devices
     from p2pmed.node.desk import NodeDesk
     from p2pmed.node.ports import NodePort, OperatorPort
 
 OWN_ROWS: Final = "x/"
 """Before each row of an application's own types."""
-
-
-AnyDevice: TypeAlias = Annotated[
-    IdOrHex,
-    Says(
-        help="the device's name, short number, or the first digits of its key", find=find_any_device
-    ),
-]
-"""A member's device key, or the whole key of a device that has no log, such as a gateway."""
-RevokedDevice: TypeAlias = Annotated[
-    IdOrHex,
-    Says(help="the revoked device: its name, or first digits of its key", find=find_revoked),
-]
-WorkingDevice: TypeAlias = Annotated[
-    IdOrHex, Says(help="its replacement: its name, or first digits of its key", find=find_working)
-]
 
 
 class Logs(Value):
@@ -79,22 +53,6 @@ class Online(Value):
 
     online: bool
     """Whether it is on the network now."""
-
-
-class Revoked(Written, kw_only=True):
-    """A credential that was withdrawn."""
-
-    device: bytes
-    held: Holdings | None = None
-    """What only that device held."""
-    is_orderly: bool = False
-    """Whether the reason says that it was retired in order."""
-    leaves_gap: bool = False
-    """Whether charts now warn that its last entries may be missing."""
-    dropped: tuple[Device, ...] = ()
-    """The computers that it had admitted, and that nobody has kept in the clinic."""
-    is_own: bool = False
-    """Whether this computer revoked itself: its peers then tell it nothing more."""
 
 
 class Row(Value):
@@ -135,6 +93,11 @@ class Itself:
 
     def __init__(self, node: NodePort) -> None:
         self._node = node
+        devices: Devices = cast("Any", node).devices
+        # Released programs call these three here.
+        self.holds = devices.holds
+        self.revoke = devices.revoke
+        self.replace = devices.replace
 
     @act(ALL_STAFF, alone=True)
     def status(self) -> Status:
@@ -234,99 +197,6 @@ class Itself:
         """Take a running node off the network, or back."""
         self._node.inner.shell.set_online(on)
         return Online(self._node.inner.shell.online)
-
-    @act(ALL_STAFF, alone=True, example="'Mu clinic'", words=holdings_lines)
-    async def holds(self, device: AnyDevice) -> Holdings:
-        """Show what only one device holds: patients, stock, entries, a seat."""
-        return await holdings_of(self._node, device)
-
-    @act(
-        ADMIN_ROLES,
-        alone=True,
-        example="'Mu clinic' --reason key_compromised",
-        does="Withdraw",
-        confirm="holds",
-        words=revoked_lines,
-    )
-    async def revoke(
-        self,
-        device: AnyDevice,
-        *,
-        reason: Annotated[
-            RevocationReason, Says(help="why the device is revoked")
-        ] = RevocationReason.KEY_COMPROMISED,
-        text: Annotated[str, Says(help="for people; names no patient", limit=256)] = "",
-        keep: Annotated[
-            OneOrMore[WorkingDevice],
-            Says(help="a computer that it admitted, and that stays in the clinic", items=32),
-        ] = (),
-        work_lost: Annotated[
-            WorkLost, Says(help="whether it recorded anything that has reached no other computer")
-        ] = "unknown",
-        since: StolenSince = None,
-    ) -> Revoked:
-        """Withdraw a device's credential: stolen, copied, replaced, or no longer a member."""
-        body = Revocation(subject=device, serial=EVERY_SERIAL, reason=reason, text=text)
-        held = await self.holds(device)
-        is_theft = reason not in ORDERLY and not is_distrusted(self._node.state(), device)
-        # Naming those that leave holds also if the ledger orders this before their admissions.
-        is_decided = keep or (is_theft and held.admitted and device != self._node.key)
-        decision = self._decision(device, keep) if is_decided else []
-        decision += answer_at_revocation(
-            self._node, device, work_lost, is_orderly=reason in ORDERLY
-        )
-        receipt = (await self._node.submit_drafts([*decision, Draft(body=body)]))[-1]
-        await note_loss(self._node, device, since)
-        await self._node.catch_up()
-        dropped = tuple(
-            e for e in held.admitted if has_lost_admission(self._node.state(), e.device)
-        )
-        is_orderly = reason in ORDERLY and self._node.desk.knows(GAP, 1)
-        return Revoked(
-            device=device,
-            held=held,
-            is_orderly=is_orderly,
-            leaves_gap=leaves_gap(self._node, device),
-            dropped=dropped,
-            is_own=device == self._node.key,
-            receipt=receipt,
-        )
-
-    def _may_take(self, device: bytes, who: Member, place: str) -> bool:
-        """Whether a device is at a place, or was invited to the same village under another name."""
-        desk, village = self._node.desk, who.place.rpartition("/")[0]
-        is_neighbour = desk.is_invited(device) and place_covers(village, place)
-        return who.place == place or (is_neighbour and desk.knows(JOIN, 1))
-
-    def _decision(self, lost: bytes, staying: tuple[bytes, ...]) -> list[Draft]:
-        """Draft which of the devices that a lost one admitted stay in their clinic."""
-        if self._node.key in (lost, *staying):
-            raise Invalid.of("keep", "no computer confirms itself: do it at the county")
-        leaving = (each for each in admitted_by(self._node.state(), lost) if each not in staying)
-        body = FacilityKeep(lost, staying, tuple(leaving)[:DEVICES_MAX])
-        self._node.desk.must_know([body])
-        return [Draft(body=body)]
-
-    @act(ADMIN_ROLES, alone=True, example="'Mu clinic' 'Mu clinic'", does="Sign")
-    async def replace(self, old: RevokedDevice, new: WorkingDevice) -> Receipt:
-        """Make a device the successor of a revoked one of its place, with all that one's rights.
-
-        It reads the old device's records only with its recovery words. `kits replace` does this by
-        itself.
-        """
-        await self._node.catch_up()
-        state = self._node.state()
-        gone, heir = member(state, old), member(state, new)
-        if gone is None or not gone.revoked:
-            raise (NotFound if gone is None else Conflict)(
-                "the old device is not revoked", hint="first: `p2pmed revoke`"
-            )
-        if heir is None or heir.revoked or not self._may_take(new, heir, gone.place):
-            raise (NotFound if heir is None else Conflict)(
-                say("the new device is no working member at {0}", gone.place),
-                hint="enrol it for that place, and let it connect or send its drive",
-            )
-        return await self._node.submit(succession(old, gone, new, is_kit=False))
 
     @act(
         ADMIN_ROLES,

@@ -177,7 +177,7 @@ def is_looked_for(file: Path) -> bool:
 
 
 class Drives:
-    """``node.service("drives")``: daily backups and bundles on plugged-in USB drives."""
+    """``node.drives``: daily backups and bundles on plugged-in USB drives."""
 
     def __init__(self, node: FilesOperatorPort) -> None:
         self._node = node

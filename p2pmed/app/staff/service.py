@@ -153,7 +153,7 @@ class Session:
 
 
 class Staff:
-    """``node.service("staff")``: the people of ``node.sessions``."""
+    """``node.staff``: the people of ``node.sessions``."""
 
     def __init__(self, node: _WithTokens) -> None:
         self._node = node

@@ -143,10 +143,18 @@ def find_working(desk: Desk, text: str) -> bytes:
 
 def find_any_device(desk: Desk, text: str) -> bytes:
     """As ``find_device``; a whole key is also taken if no log here is that device's."""
+    return _whole_key(text) or find_device(desk, text)
+
+
+def find_successor(desk: Desk, text: str) -> bytes:
+    """As ``find_working``; a whole key is also taken if that device has not connected yet."""
+    return _whole_key(text) or find_working(desk, text)
+
+
+def _whole_key(text: str) -> bytes:
     digits = read_hex(text.strip().removeprefix("\\x"))  # as psql shows it
-    if len(digits) == 64 and set(digits) <= set("0123456789abcdef"):
-        return bytes.fromhex(digits)
-    return find_device(desk, text)
+    is_key = len(digits) == 64 and set(digits) <= set("0123456789abcdef")
+    return bytes.fromhex(digits) if is_key else b""
 
 
 def find_reader(desk: Desk, text: str) -> bytes:

@@ -104,6 +104,13 @@ SERVED_FUNCTIONS: Final = (
         help="what the node does, and any transaction",
         service=f"{APP}.admin.node_commands:Itself",
         attribute="itself",
+        needs=("devices",),
+    ),
+    _own(
+        name="general",
+        help="the network's devices",
+        service=f"{APP}.admin.devices:Devices",
+        attribute="devices",
     ),
     _own(
         name="general",

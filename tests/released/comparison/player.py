@@ -355,17 +355,24 @@ class Facility:
         await self.node.consent.renew(devices=keys)
 
     async def revoke(self, device, by):
-        await self._others[by].service("itself").revoke(self._others[device].key)
+        await self._revoke(by, self._others[device].key)
         del self._others[device]
 
     async def distrust(self, device, by):
         """Like ``revoke``, for a device that stays in reach."""
-        await self._others[by].service("itself").revoke(self._others[device].key)
+        await self._revoke(by, self._others[device].key)
+
+    async def _revoke(self, by, device, keep=()):
+        """Releases before 0.11.0 keep nobody without being told so."""
+        revoke = self._others[by].service("itself").revoke
+        stays = {"keep": keep} if keep else {}
+        if not keep and "keep_none" in inspect.signature(revoke).parameters:
+            stays = {"keep_none": True}
+        await revoke(device, **stays)
 
     async def lose_first(self, heir, by, is_kept=False):
         """The first laptop is revoked, and the case goes on at another."""
-        stays = {"keep": (self._others[heir].key,)} if is_kept else {}
-        await self._others[by].service("itself").revoke(lost := self.node.key, **stays)
+        await self._revoke(by, lost := self.node.key, (self._others[heir].key,) if is_kept else ())
         self.node, self._answers["lost"] = self._others.pop(heir), lost
 
     async def succeed(self, by):

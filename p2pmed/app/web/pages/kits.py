@@ -121,9 +121,14 @@ class _Page:
         short, since = form.get("laptop", ""), form.get("since", "")
         if (lost := laptops.pop(short, None)) is None:
             raise Invalid("choose one of the answers")
-        revoked = await self._node.service("itself").revoke(
+        staying = [device for each, device in laptops.items() if f"stays-{each}" in form]
+        admitted = {each.device for each in (await self._node.devices.holds(lost)).admitted}
+        # The form lists only this kit's laptops. Without a choice, the refusal names the others.
+        is_choice = admitted <= {*laptops.values()}
+        revoked = await self._node.devices.revoke(
             lost,
-            keep=[device for each, device in laptops.items() if f"stays-{each}" in form],
+            keep=staying if is_choice else (),
+            keep_none=is_choice and "none-stays" in form,
             since=read_since(self._node.desk, since) if since else None,
         )
         dropped = (say_check("No longer in the clinic: {0}.", e.name) for e in revoked.dropped)

@@ -118,7 +118,7 @@ def facility_parties(desk: Desk, place: str) -> list[bytes]:
         raise NotFound(
             "no clinic, hospital or pharmacy of that place is known here",
             hint=_hospitals_under(desk, place)
-            or "its log must have been here once, by link, van or stick; "
+            or "no data from that facility has arrived yet; "
             "a county's office treats nobody: refer to its hospital",
         )
     return found[:PARTIES_AT_A_PLACE_MAX]

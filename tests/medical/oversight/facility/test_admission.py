@@ -351,7 +351,7 @@ async def test_a_laptop_that_was_dropped_by_mistake_is_kept_later(laptops, opene
     await laptops.admit(east, west, county)
     itself = county.service("itself")
     assert (await itself.revoke(east.key, reason=RevocationReason.SUPERSEDED)).dropped == ()
-    assert len((await itself.revoke(east.key)).dropped) == 1
+    assert len((await itself.revoke(east.key, keep_none=True)).dropped) == 1
     await laptops.sync(county, west)
     assert not west.opener.grants(patient)
     assert "with `--keep " in clinic_lines(plain(await west.facility.show()))[1]

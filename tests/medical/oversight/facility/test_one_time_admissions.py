@@ -114,7 +114,7 @@ async def test_wrong_texts_are_refused_before_a_folder_is_made(village):
 async def test_only_an_administrator_or_the_device_makes_an_admission(village):
     east = await village.join("east")
     for name, role in (("Li", "nurse"), ("Wu", "administrator")):
-        await east.service("staff").add(name, words=PASSPHRASE + name, roles=[role], given=False)
+        await east.staff.add(name, words=PASSPHRASE + name, roles=[role], given=False)
     nurse = await east.sessions.sign_in(PASSPHRASE + "Li", "Li")
     with pytest.raises(p2pmed.Denied):
         async with east.request(by=nurse):

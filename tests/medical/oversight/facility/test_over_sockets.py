@@ -131,6 +131,8 @@ async def revoke_on_the_page(county, lost, *, stays):
     form = {"name": "Mu", "laptop": shorts[lost.key], f"stays-{shorts[stays.key]}": "on"}
     async with pages_of(county, KIT_WORDS) as pages:
         assert 'name="since"' in (await pages.post("/kits", act="ask", name="Mu"))[2]
+        page = (await pages.post("/kits", act="laptop", name="Mu", laptop=shorts[lost.key]))[2]
+        assert "nothing is revoked yet" in page.lower()
         page = (await pages.post("/kits", act="laptop", since="2091-01-01T08:00", **form))[2]
         assert "still to come" in page
         page = (await pages.post("/kits", act="laptop", since="2024-03-01T18:00", **form))[2]
