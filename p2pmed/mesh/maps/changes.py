@@ -15,7 +15,7 @@ from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.machines.history import Compacted
 from p2pmed.mesh.maps.reader import MapReader
-from p2pmed.mesh.maps.rows import Progress, writer_of
+from p2pmed.mesh.maps.rows import Progress
 from p2pmed.mesh.maps.rules import MAP_WRITE, MapWrites, first_number
 from p2pmed.values import Value
 from p2pmed.wire import cbor, codec
@@ -107,12 +107,15 @@ class ChangedKeys:
             return
         seqs = range(told.last_seq + 1, progress.last_seq + 1)
         if len(seqs) > LOG_READ_MAX or not self._has_all(log_key, seqs):
-            self.searched[writer_of(log_key)] = first_number(seqs.start)
+            self._search(log_key, first_number(seqs.start))
             return
         groups = list(self._groups(log_key, seqs))
         if told.count + len(groups) != progress.count:
-            self.searched[writer_of(log_key)] = 0  # an earlier transaction was executed late
+            self._search(log_key, 0)  # an earlier transaction was executed late
         self.named.update(write.key for group in groups for write in group.writes)
+
+    def _search(self, log_key: LogKey, number: int) -> None:
+        self.searched |= dict.fromkeys(self._reader.writers_of(log_key), number)
 
     def _has_all(self, log_key: LogKey, seqs: range) -> bool:
         return sum(1 for _ in self._logs.entries(log_key, seqs.start, seqs.stop)) == len(seqs)

@@ -57,7 +57,7 @@ def _is_stranger_at_county(act: Act[MapWrites], view: View) -> bool:
 
 def _states_of(entry: Entry, body: MapWrites) -> Iterator[tuple[str, KeyState]]:
     """Each write's key, and the state that this write alone would give it."""
-    writer = rows.writer_of(entry.log_key)
+    writer = rows.writer_of(body.owner, entry.log_key)
     for number, write in enumerate(body.writes, start=first_number(entry.seq)):
         # An author can claim fields for any bytes; refusing that would cost every write a parse.
         has_fields = write.scope is not Scope.VALUE and bool(write.value)

@@ -61,4 +61,8 @@ class MapReader:
 
     def device_of(self, writer: bytes) -> bytes:
         """The key of the device whose write of this map names ``writer``."""
-        return next(each.author for each in self.progress if rows.writer_of(each) == writer)
+        return next(each.author for each in self.progress if writer in self.writers_of(each))
+
+    def writers_of(self, log_key: LogKey) -> list[bytes]:
+        """The ids that an author log can have in this map's version vectors."""
+        return [rows.writer_of(owner, log_key) for owner in self.owners]

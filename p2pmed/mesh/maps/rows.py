@@ -5,6 +5,7 @@ that is written all day must not grow.
 """
 
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import Final
 
 import msgspec
@@ -60,6 +61,7 @@ _encode: Final = msgspec.msgpack.Encoder().encode
 _decode: Final = msgspec.msgpack.Decoder(KeyState).decode
 
 
+@lru_cache(maxsize=256)
 def table_of(owner: Owner, name: str, guest: LogKey | None = None) -> bytes:
     """The id of the table that holds an owner's map of this name, or a guest's writes of it."""
     log = guest.to_bytes() if guest else b""
@@ -67,9 +69,13 @@ def table_of(owner: Owner, name: str, guest: LogKey | None = None) -> bytes:
     return labelled_digest("map table", described)[:TABLE_BYTES]
 
 
-def writer_of(log_key: LogKey) -> bytes:
-    """The short id by which version vectors name an author log."""
-    return labelled_digest("map writer", log_key.to_bytes())[:WRITER_BYTES]
+def writer_of(owner: Owner, log_key: LogKey) -> bytes:
+    """The short id by which version vectors name an author log.
+
+    A device that moves to another village is another writer there. Else, if the two merged later,
+    its new writes would replace its old ones, which it no longer saw.
+    """
+    return table_of(owner, "", log_key)[:WRITER_BYTES]
 
 
 def read_key(state: Readable, table: bytes, key: str) -> KeyState | None:
