@@ -13,7 +13,6 @@ import tempfile
 import time
 from collections.abc import Callable, Iterable
 from functools import partial
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Final, TypeAlias
 
@@ -85,7 +84,7 @@ def check_parts(names: Iterable[str]) -> None:
         if name not in PARTS:
             raise ConfigError(f"no part {name!r}", hint=f"there are: {', '.join(PARTS)}")
         peer = PARTS[name].peer
-        if PARTS[name].beside != "version" and not find_spec(peer.lower()):
+        if PARTS[name].lacks_peer:
             raise ConfigError(f"the part {name} needs {peer}: pip install 'p2pmed[bench]'")
 
 

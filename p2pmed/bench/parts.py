@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import tempfile
 from collections.abc import Awaitable, Callable, Mapping
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final, Literal, TypeAlias
 
@@ -55,6 +56,12 @@ class Part(Value, kw_only=True):
     peer: str = "PySyncObj"
     """The library that it needs unless it is measured beside a version; in lower case, a module."""
 
+    @property
+    def lacks_peer(self) -> bool:
+        """Whether that is a Python package that is not installed; PouchDB's run names its own."""
+        is_needed = self.beside != "version" and self.peer != "PouchDB"
+        return is_needed and not find_spec(self.peer.lower())
+
 
 async def _machine(side: BenchSide) -> Figures:
     """Saturation gets new nodes, since the peer's rate depends on how many rows it has."""
@@ -89,6 +96,14 @@ async def _live(side: BenchSide) -> Figures:
     with tempfile.TemporaryDirectory(dir=side.folder) as folder:
         arguments = library, folder, str(side.size.load_s)
         found: Figures = await printed_by("-m", "p2pmed.bench.live", *arguments)
+    return found
+
+
+async def _maps(side: BenchSide) -> Figures:
+    library = "PouchDB" if side.is_other else "p2pmed"
+    with tempfile.TemporaryDirectory(dir=side.folder) as folder:
+        arguments = library, folder, str(side.size.keys)
+        found: Figures = await printed_by("-m", "p2pmed.bench.maps", *arguments)
     return found
 
 
@@ -131,6 +146,7 @@ async def _clicks(side: BenchSide) -> Figures:
 PARTS: Final[Mapping[str, Part]] = {
     "machine": Part(measure=_machine, beside="peer"),
     "live": Part(measure=_live, beside="peer", peer="zenoh"),
+    "maps": Part(measure=_maps, beside="peer", peer="PouchDB"),
     "single": Part(measure=_once, beside=""),
     "start": Part(measure=_start, prepare=_prepare_start),
     "member": Part(measure=lambda side: side.run("member_work.py")),

@@ -34,6 +34,8 @@ class SuiteSize(Value, kw_only=True):
     """For how long finality is watched after a leader was killed; 0: none is."""
     idle_s: float = 10.0
     """For how long nothing is done: two signs of life on each channel, or none would be counted."""
+    keys: int = 10_000
+    """Of the map that is written offline."""
     patients: int = 1_000
     """Registered in the home of the records bench."""
     clinic: int = 360

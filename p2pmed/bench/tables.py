@@ -89,6 +89,12 @@ TABLES: Final[Mapping[str, tuple[Row, ...]]] = {
         Row("processor time of all nodes, one message at a time", "live", "single", "µs", times=4),
         Row("the same for each of 1,000 in a row", "live", "burst", "µs", times=4),
     ),
+    "maps": (
+        Row("keys that were written together", "maps", "together", "/s", times=2),
+        Row("keys that were written one by one", "maps", "singly", "/s", times=2),
+        Row("size after 1,000 writes to each key, against one", "maps", "growth", "times", bound=2),
+        Row("what stays of a write that had its own block", "maps", "left", "bytes"),
+    ),
     "transactions": (
         Row("`submit()` until stored", "single", "submit", "ms"),
         Row("`submit()`, 64 in flight", "single", "submit_rate", "/s"),

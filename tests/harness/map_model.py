@@ -54,7 +54,7 @@ def expected(writes):
         # A write of the whole value makes no claim about the fields that it lacks.
         current = [w for w in current if w.changed is not None or w.field(name) is not REMOVED]
         if current:
-            value[name] = max(current, key=lambda w: w.rank(w.field(name))).field(name)  # noqa: B023
+            value[name] = max(current, key=lambda w: w.rank(w.field(name))).field(name)
             lost |= {(name, w.field(name)) for w in current if w.field(name) != value[name]}
     return {name: each for name, each in value.items() if each is not REMOVED}, lost
 

@@ -19,7 +19,7 @@ from p2pmed.mesh.maps.fields import ABSENT, join_fields, split_fields
 type VersionVector = dict[bytes, int]
 
 
-class Version(msgspec.Struct, array_like=True, frozen=True):
+class Version(msgspec.Struct, array_like=True, frozen=True, omit_defaults=True):
     """What one write gave a key or a field."""
 
     writer: bytes
@@ -97,6 +97,23 @@ class KeyState(msgspec.Struct, array_like=True):
         (version,) = self.whole.versions
         return _field_registers(version, None, {}) if version.has_fields else {}
 
+    def without_repeated_value(self) -> KeyState | None:
+        """A shorter form to store, if the fields' registers spell the value of the only version."""
+        if self.fields is None or len(self.whole.versions) != 1:
+            return None
+        if self.whole.versions[0].value != join_fields(self._winning_fields()):
+            return None
+        return self._with_value(ABSENT)
+
+    def with_repeated_value(self) -> KeyState:
+        """Undo ``without_repeated_value``."""
+        return self._with_value(join_fields(self._winning_fields()))
+
+    def _with_value(self, value: bytes) -> KeyState:
+        version = msgspec.structs.replace(self.whole.versions[0], value=value)
+        whole = Register(self.whole.replaced, [version])
+        return KeyState(self.received, self.cleared, whole, self.fields)
+
     def value(self) -> bytes:
         """The JSON that every node with these writes shows; ``ABSENT`` if the key is deleted."""
         present = self._present_versions()
@@ -125,11 +142,14 @@ class KeyState(msgspec.Struct, array_like=True):
 
     def _shown_fields(self, winner: Version) -> dict[str, bytes]:
         # The winner's own value supplies the fields whose writes are deleted or have not come.
-        shown = split_fields(winner.value) or {}
-        for name, register in self.field_registers().items():
-            if register.versions:
-                shown[name] = max(register.versions, key=_rank).value
-        return shown
+        return (split_fields(winner.value) or {}) | self._winning_fields()
+
+    def _winning_fields(self) -> dict[str, bytes]:
+        return {
+            name: max(register.versions, key=_rank).value
+            for name, register in self.field_registers().items()
+            if register.versions
+        }
 
     def _lost_fields(self, shown: Mapping[str, bytes]) -> list[LostChange]:
         by_write: dict[Version, dict[str, bytes]] = {}
@@ -189,7 +209,8 @@ def _merged_register(registers: Iterable[Register], cleared: VersionVector) -> R
         for writer, version in sorted(candidates.items())
         if version.number > covered.get(writer, 0)
     ]
-    beyond_cleared = {
-        writer: number for writer, number in covered.items() if number > cleared.get(writer, 0)
+    implied = _highest(cleared, {version.writer: version.number for version in current})
+    replaced = {
+        writer: number for writer, number in covered.items() if number > implied.get(writer, 0)
     }
-    return Register(beyond_cleared, current)
+    return Register(replaced, current)

@@ -23,8 +23,9 @@ TABLE_BYTES: Final = 16
 PIECE_BYTES: Final = 48 * 1024
 """A key with many unsettled versions goes on in further rows: a snapshot sends each row whole."""
 _LOG_BYTES: Final = 48
-_WHOLE: Final = b"\x00"
-_CONTINUED: Final = b"\x01"
+_IS_CONTINUED: Final = 1
+_IS_SHORTENED: Final = 2
+"""The bits of a row's first byte."""
 
 
 class Progress(Wire):
@@ -56,6 +57,7 @@ _OWNERS: Final = Table("map_owner", Owner, b"MO")
 """Key: the owner's digest (16) + a ledger for which its maps were written (0 or 32)."""
 _GUESTS: Final = Table("map_guest", Guest, b"MG")
 """Key: the owner's digest (16) + author log (48) + the ledger that it wrote for (0 or 32)."""
+MAP_PREFIXES: Final = (_KEYS, _PIECES, _PROGRESS.prefix, _OWNERS.prefix, _GUESTS.prefix)
 
 _encode: Final = msgspec.msgpack.Encoder().encode
 _decode: Final = msgspec.msgpack.Decoder(KeyState).decode
@@ -97,11 +99,16 @@ def scan_keys(
 def write_key(view: View, table: bytes, key: str, key_state: KeyState) -> None:
     """Store a key's state."""
     row_key = _KEYS + table + key.encode()
-    if (view.get(row_key) or _WHOLE).startswith(_CONTINUED):
+    old = view.get(row_key)
+    if old and old[0] & _IS_CONTINUED:
         for piece_key, _ in list(view.scan(_pieces_prefix(row_key))):
             view.delete(piece_key)
-    raw = _encode(key_state)
-    view.put(row_key, (_CONTINUED if len(raw) > PIECE_BYTES else _WHOLE) + raw[:PIECE_BYTES])
+    shortened = key_state.without_repeated_value()
+    raw = _encode(shortened or key_state)
+    flags = _IS_SHORTENED if shortened else 0
+    if len(raw) > PIECE_BYTES:
+        flags |= _IS_CONTINUED
+    view.put(row_key, bytes([flags]) + raw[:PIECE_BYTES])
     for number, offset in enumerate(range(PIECE_BYTES, len(raw), PIECE_BYTES)):
         view.put(_pieces_prefix(row_key) + number.to_bytes(2), raw[offset : offset + PIECE_BYTES])
 
@@ -111,9 +118,10 @@ def _pieces_prefix(row_key: bytes) -> bytes:
 
 
 def _decoded_row(state: Readable, row_key: bytes, raw: bytes) -> KeyState:
-    if raw.startswith(_CONTINUED):
+    if raw[0] & _IS_CONTINUED:
         raw += b"".join(piece for _, piece in state.scan(_pieces_prefix(row_key)))
-    return _decode(raw[1:])
+    key_state = _decode(raw[1:])
+    return key_state.with_repeated_value() if raw[0] & _IS_SHORTENED else key_state
 
 
 def note_progress(view: View, table: bytes, entry: Entry) -> None:
