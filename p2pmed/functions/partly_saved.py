@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.errors import P2pmedError
 from p2pmed.request import changed_request, current_request
-from p2pmed.sentences import say, say_count
+from p2pmed.sentences import join_sentences, say
 
 if TYPE_CHECKING:
     from p2pmed.functions.receipts import Receipt
@@ -36,6 +36,14 @@ class SavedEntries:
     def ids(self) -> tuple[bytes, ...]:
         """The ids of the entries that count. One that the rules refuse has changed nothing."""
         return tuple(each.id for each in self.receipts if not each.verdict.is_refused)
+
+    @property
+    def parts(self) -> str:
+        """What is saved, in words: as its writer has named it, or else by the entries' types."""
+        if self.step:
+            return self.step[0]
+        titles = (each.title for each in self.receipts if not each.verdict.is_refused)
+        return join_sentences(", ", dict.fromkeys(titles))
 
     def open_blocks(self) -> Iterator[SavedEntries]:
         """This one and those around it; a task may have outlived some."""
@@ -65,8 +73,8 @@ def naming_what_is_saved() -> Iterator[None]:
         except P2pmedError as error:
             for each in saved.open_blocks():
                 each.has_failed = True
-            if (ids := saved.ids) and not error.written:
-                raise _reworded(error, ids, saved.step) from error
+            if saved.ids and not error.written:
+                raise _reworded(error, saved) from error
             raise
 
 
@@ -98,14 +106,13 @@ def undone() -> None:
             block.receipts = [each for each in block.receipts if each.id not in own]
 
 
-def _reworded(
-    error: P2pmedError, ids: tuple[bytes, ...], step: tuple[str, str] | None
-) -> P2pmedError:
-    saved, to_do = step or (
-        say_count(len(ids), "entry", "entries"),
-        say("check what was saved, and enter only what is missing"),
+def _reworded(error: P2pmedError, saved: SavedEntries) -> P2pmedError:
+    to_do = (
+        saved.step[1] if saved.step else say("check what was saved, and enter only what is missing")
     )
-    message = say("only part of this was saved ({0}); the rest failed: {1}", saved, error.sentence)
+    message = say(
+        "only part of this was saved ({0}); the rest failed: {1}", saved.parts, error.sentence
+    )
     hint = say("still to do: {0}", to_do)
     hint = say("{0}; {1}", hint, error.hint) if error.hint else hint
-    return error.after_saving(ids, message, hint)
+    return error.after_saving(saved.ids, message, hint)

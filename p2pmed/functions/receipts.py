@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from p2pmed.errors import Conflict, InvalidArgument, counted_noun
 from p2pmed.functions.notes import RequestNotes, notes_on
+from p2pmed.kinds.registry import TRANSACTION, UNTITLED
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_as
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
@@ -86,6 +87,13 @@ class Receipt:
     def entry(self) -> Entry:
         """The transaction itself."""
         return self._entry
+
+    @property
+    def title(self) -> str:
+        """The name of the transaction's type, which pages show in words."""
+        kind = self._source.declared_kind(self._entry)
+        title = kind.title if kind else ""
+        return say("{0}", say_as(TRANSACTION, self._entry.kind, title or UNTITLED))
 
     @property
     def authors(self) -> frozenset[str]:

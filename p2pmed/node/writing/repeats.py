@@ -136,6 +136,14 @@ def books(node: NodePort, drafts: Sequence[Draft]) -> bool:
     return is_attended and not all(_is_by_the_way(node, each) for each in drafts)
 
 
+def beside_the_request() -> contextlib.AbstractContextManager[object]:
+    """What a ``with`` block saves is not the request's own booking, and so ends no draft.
+
+    The block runs again if the request is repeated.
+    """
+    return changed_request(attempt=None)
+
+
 def note_change(node: NodePort) -> None:
     """Count the request as booked, though it has changed something without a transaction."""
     attempt = current_request().attempt

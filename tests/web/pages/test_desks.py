@@ -136,6 +136,24 @@ async def test_a_draft_is_its_authors_and_goes_with_the_booking(
     assert "Khin" not in await clinic.get("/register")
 
 
+async def test_each_form_of_a_page_has_its_own_draft(clinic: Any) -> None:
+    _, at, _ = await clinic.post("/register", name="Khin Oo", sex="male", years="37")
+    await draft(clinic, f"{at}/arrive", reason="Cough", temperature="37", weight="")
+    await clinic.post(f"{at}/arrive", back="1")
+    assert 'value="Cough"' in await clinic.get(f"{at}/arrive")
+    await clinic.post(f"{at}/arrive", reason="Cough", temperature="37", weight="", then="visit")
+    assert "You have no unfinished" in await clinic.get("/drafts")
+
+
+async def test_drafts_end_with_the_clinic_s_access(clinic: Any) -> None:
+    _, at, _ = await clinic.post("/register", name="Khin Oo", sex="male", years="37")
+    await draft(clinic, f"{at}/allergy", to="peanut")
+    await draft(clinic, f"{at}/visit", diagnosis="Migraine")
+    await draft(clinic, "/register", name="Daw Zin")
+    await clinic.post(f"{at}/readers", act="end-own")
+    assert [patient for patient, _ in clinic.node.visits._unfinished.forms(b"")] == [bytes(16)]
+
+
 async def test_drafts_and_bookings_outlast_a_restart(tmp_path: Path, clinic: Any) -> None:
     """On a copy of the files as they are, without closing: a late form waits, a booked one is not
     booked again, and erasure leaves no draft.

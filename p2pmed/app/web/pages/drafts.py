@@ -2,8 +2,8 @@
 
 ``lock.js`` sends a form as a draft while somebody types; a form that arrives after its sign-in has
 ended becomes one too. A draft enters no record. It is its author's alone, unless its page shares
-it (``Site.add``). Passphrases, PINs, cards and files are never kept. A draft goes with the booking
-of its form, with an erasure, or when somebody discards it.
+it (``Site.add``). Passphrases, PINs, cards and files are never kept. A draft goes with its form's
+own booking, with an erasure, when the patient ends the clinic's access, or when it is discarded.
 
 A form of the patient's own page names its author by a handle that only that page has. Its draft is
 shown to whoever opens that page by card and PIN, and to no member of staff.
@@ -26,7 +26,7 @@ from p2pmed.app.web.pages.edits import SHOWN
 from p2pmed.app.web.pages.form_filler import Typed
 from p2pmed.app.web.pages.handles import Handles
 from p2pmed.app.web.pages.repeated_forms import FIELD
-from p2pmed.app.web.pages.uploads import BYTES_MAX, parts, restore_choices, texts_read
+from p2pmed.app.web.pages.uploads import BUTTON, BYTES_MAX, parts, restore_choices, texts_read
 from p2pmed.errors import Locked
 from p2pmed.functions.form_rows import NOBODY, PREFIX
 from p2pmed.node.node import Node
@@ -139,18 +139,28 @@ class Drafts:
             if patient != NOBODY:
                 await self._keep_shared(patient, fields, shared, person)
             return request.path_qs
-        name = self._name(request, typed, person)
-        if not is_typed:
+        earlier = self._names_of_form(request, typed, person)
+        if is_typed:
+            for old in store.forms(self._of(person))[:-DRAFTS_MAX]:
+                await store.drop(*old)
+            name = earlier.pop() if earlier else self._new_name(request, typed, person)
+            fields, title = self._with_token_and_title(request, patient, name, fields)
+            about = [request.path_qs, page, title, *fields]
+            await store.keep(patient, {**fields, ABOUT: about}, name)
+        for name in earlier:
             await store.drop(patient, name)
-            return page
-        for old in store.forms(self._of(person))[:-DRAFTS_MAX]:
-            await store.drop(*old)
-        title = unquote(request.headers.get(HEADER, ""))[:100]
-        if "act" in typed and HEADER not in request.headers:  # it replaces one without its button
-            unpressed = {one: values for one, values in typed.items() if one != "act"}
-            await store.drop(patient, self._name(request, unpressed, person))
-        await store.keep(patient, {**fields, ABOUT: [request.path_qs, page, title, *fields]}, name)
         return page
+
+    def _with_token_and_title(
+        self, request: web.Request, patient: bytes, name: bytes, fields: dict[str, Sequence[str]]
+    ) -> tuple[dict[str, Sequence[str]], str]:
+        """A script's question, such as a running total, has neither: the draft's own stay."""
+        kept: Typed = {}
+        with suppress(Locked):
+            kept = self._store.fields(patient, name)
+        token = {FIELD: kept[FIELD]} if FIELD in kept else {}
+        title = unquote(request.headers.get(HEADER, ""))[:100]
+        return token | fields, title or (kept[ABOUT][2] if kept else "")
 
     async def _keep_shared(self, patient: bytes, fields: Typed, name: bytes, person: bytes) -> None:
         """A colleague's text that this person never saw stays in the draft, for its author."""
@@ -192,7 +202,7 @@ class Drafts:
             raise
         finally:
             del request[_POSTED]
-            left = [] if shared is not None else [k for k in rows if disk.get(Space.LOCAL, k)]
+            left = [] if shared is not None else self._rows(request, typed, None, person)
             for key in left if is_done else ():
                 disk.stage(Space.LOCAL, key, None)
             if left and typed and not is_done:
@@ -203,17 +213,36 @@ class Drafts:
         self, request: web.Request, typed: Typed | None, shared: bytes | None, person: bytes
     ) -> list[bytes]:
         """The keys of the drafts that sending this form finishes; ``None``: it was not read."""
-        store = self._store
         if shared is not None:
             return [PREFIX + self._patient(request, {}) + shared]
         if typed is None:
-            found = store.forms(self._of(person) + self._address(request))
-        else:  # the button that was pressed is not part of a draft
-            unpressed = {name: values for name, values in typed.items() if name != "act"}
-            names = {self._name(request, each, person) for each in (typed, unpressed)}
-            patient = self._patient(request, typed)
-            found = [each for each in store.forms(DRAFT, patient) if each[1] in names]
-        return [PREFIX + patient + name for patient, name in found]
+            found = self._store.forms(self._of(person) + self._address(request))
+            return [PREFIX + patient + name for patient, name in found]
+        patient = self._patient(request, typed)
+        return [PREFIX + patient + name for name in self._names_of_form(request, typed, person)]
+
+    def _names_of_form(self, request: web.Request, typed: Typed, person: bytes) -> list[bytes]:
+        """The names of a person's drafts of this very form; an address may have several forms."""
+        patient, names = self._patient(request, typed), []
+        for _, name in self._store.forms(self._of(person) + self._address(request), patient):
+            try:
+                draft = self._read(patient, name)
+                is_same = draft is not None and self._is_same_form(draft.typed, typed)
+            except Locked:
+                is_same = name == self._new_name(request, typed, person)
+            names += [name] * is_same
+        return names
+
+    def _is_same_form(self, kept: Typed, typed: Typed) -> bool:
+        """Compare by token, or else by subject and fields: a form that comes back has a new token.
+
+        The pressed button does not count, and neither do a few rows or ticks more or less.
+        """
+        if FIELD in kept and kept[FIELD] == typed.get(FIELD):
+            return True
+        names = _field_names(kept)
+        shares_most = 2 * len(names & typed.keys()) > len(names)
+        return shares_most and self._subjects(kept) == self._subjects(typed)
 
     def resume(self, request: web.Request, patient: bytes, shared: bytes = b"") -> Typed:
         """Return a shared draft's fields, and put its confidentiality choices back on the page."""
@@ -232,14 +261,17 @@ class Drafts:
 
     def own(self, person: bytes = b"") -> Iterator[Draft]:
         """The drafts of ``person``, or of whoever is signed in, the oldest first."""
-        store, renewed = self._store, self._handles.renewed
-        for patient, name in store.forms(self._of(person or self._node.sessions.person)):
-            if fields := store.fields(patient, name):
-                action, page, title, *names = map(renewed, fields[ABOUT])
-                typed = {one: [*map(renewed, fields.get(one, [""]))] for one in names}
-                yield Draft(
-                    patient=patient, name=name, action=action, page=page, title=title, typed=typed
-                )
+        for patient, name in self._store.forms(self._of(person or self._node.sessions.person)):
+            if draft := self._read(patient, name):
+                yield draft
+
+    def _read(self, patient: bytes, name: bytes) -> Draft | None:
+        if not (fields := self._store.fields(patient, name)):
+            return None
+        renewed = self._handles.renewed
+        action, page, title, *names = map(renewed, fields[ABOUT])
+        typed = {one: [*map(renewed, fields.get(one, [""]))] for one in names}
+        return Draft(patient=patient, name=name, action=action, page=page, title=title, typed=typed)
 
     async def drop(self, name: bytes, person: bytes = b"") -> None:
         """Discard one of this person's drafts."""
@@ -268,7 +300,7 @@ class Drafts:
             elif request.method != "GET" or draft.page != request.path_qs:
                 continue
             values = (
-                one for name in left if name not in (FIELD, SHOWN, "act") for one in left[name]
+                one for name in left if name not in (FIELD, SHOWN, BUTTON) for one in left[name]
             )
             shown = tuple(one for one in values if one and not self._handles.named(one))
             result.append(Restored(name=draft.name, left=shown))
@@ -280,11 +312,13 @@ class Drafts:
     def _address(self, request: web.Request) -> bytes:
         return self._digest(self._handles.lasting(request.path_qs))[:8]
 
-    def _name(self, request: web.Request, typed: Typed, person: bytes) -> bytes:
-        """Tells apart the forms of one address: by their act, and by what they are about."""
-        about = {each for name in ("for", "who", "entry") for each in self._named(typed, name)}
-        which = self._digest(repr(typed.get("act", [])).encode(), *sorted(about))
+    def _new_name(self, request: web.Request, typed: Typed, person: bytes) -> bytes:
+        names = repr(sorted(_field_names(typed))).encode()
+        which = self._digest(names, *sorted(self._subjects(typed)))
         return self._of(person) + self._address(request) + which[:8]
+
+    def _subjects(self, typed: Typed) -> set[bytes]:
+        return {each for name in ("for", "who", "entry") for each in self._named(typed, name)}
 
     def _named(self, typed: Typed, name: str) -> list[bytes]:
         return self._handles.named(" ".join(typed.get(name, ())))
@@ -293,6 +327,11 @@ class Drafts:
         named = [*self._handles.named(request.path_qs), *self._named(typed, "for")]
         named = [each[: len(NOBODY)] if _is_patient(each) else each for each in named]
         return next(filter(self._store.is_patient, named), NOBODY)
+
+
+def _field_names(typed: Typed) -> set[str]:
+    """The names that tell a form from the others of its page."""
+    return {name for name in typed if name not in (FIELD, SHOWN, BUTTON, "for")}
 
 
 def _without_aside(fields: Typed) -> Typed:

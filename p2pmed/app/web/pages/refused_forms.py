@@ -19,8 +19,15 @@ from p2pmed.app.web.pages.uploads import BUTTON
 
 FILLS_ITSELF: Final = "data-fills"
 """Marks a form whose rows depend on what was typed, and which its page therefore fills."""
+UNSAVED: Final = '<meta name="unsaved" content="form">'
+"""Tells ``lock.js`` that the form that was just sent is back unsaved, so that it keeps a draft."""
 SCAN: Final = "scan"
 """The field of a scanner, which must be empty for the next code."""
+
+
+def marked_unsaved(page: str) -> str:
+    """The page, with the mark that its form has come back unsaved."""
+    return page.replace("<title>", UNSAVED + "<title>", 1)
 
 
 def as_left(request: web.Request, page: str, typed: Typed) -> str | None:

@@ -10,7 +10,7 @@ import logging
 import re
 import sys
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import cache, partial
 from importlib import import_module
 from importlib.util import find_spec
@@ -32,7 +32,7 @@ from p2pmed.app.web.pages.form_filler import Typed
 from p2pmed.app.web.pages.frame import Frame
 from p2pmed.app.web.pages.handles import Handles, UnknownHandle
 from p2pmed.app.web.pages.languages import LANGUAGES, Language, chosen
-from p2pmed.app.web.pages.refused_forms import as_left
+from p2pmed.app.web.pages.refused_forms import as_left, marked_unsaved
 from p2pmed.app.web.pages.repeated_forms import FIELD, Once, SentBefore, with_tokens
 from p2pmed.app.web.pages.rights import place_named
 from p2pmed.app.web.pages.role_limits import limited
@@ -53,7 +53,7 @@ from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.node.application import first
 from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.roles import allowed, has_no_role, has_role, own_roles, require_role
-from p2pmed.node.writing.repeats import note_change
+from p2pmed.node.writing.repeats import beside_the_request, note_change
 from p2pmed.request import PATIENTS_PAGE, OpenRequest, Shown, changed_request, opening
 from p2pmed.storage.staff_files import ENVELOPE
 from p2pmed.values import Value
@@ -412,6 +412,13 @@ class Site[NodeT: Node = Any]:
 
         return cast("PageT", limited)
 
+    def beside_form(self) -> AbstractContextManager[object]:
+        """In a ``with`` block, save something that cannot wait for the form, such as a danger sign.
+
+        The form does not count as saved by it, and keeps its draft.
+        """
+        return beside_the_request()
+
     def roles(self, of: StaffRoles | str) -> StaffRoles:
         """Return the staff roles allowed to call any of the operations named in ``of``.
 
@@ -521,12 +528,15 @@ class Site[NodeT: Node = Any]:
         with self._serving(request):
             text = templates.get_template(template).render(known)
             if _was_cut_short(request, words):
-                text = text.replace(MAIN, MAIN + templates.get_template("partly.html").render(), 1)
+                notice = templates.get_template("partly.html").render(saved=request[SAVED])
+                text = text.replace(MAIN, MAIN + notice, 1)
             text = self._for_roles(request)(self._with_own_links(request, text))
             text = self.words(request).punctuated(text)
             typed = texts_posted(request) if _is_refusal(status, words) else {}
             if typed and not self._has_booked(request, typed):
                 text = as_left(request, text, typed) or text
+            if typed or words.get("is_unsaved"):
+                text = marked_unsaved(text)
             return self._answer(request, with_tokens(text), status, words.get("author", b""))
 
     async def show_long(self, request: web.Request, template: str, **words: Any) -> web.Response:
@@ -764,7 +774,7 @@ class Site[NodeT: Node = Any]:
             return None
         notice = self._templates(request).get_template("refused_form.html").render(error=error)
         text = text.replace(MAIN, MAIN + self.words(request).punctuated(notice), 1)
-        return web.Response(text=text, status=_REFUSED, content_type="text/html")
+        return web.Response(text=marked_unsaved(text), status=_REFUSED, content_type="text/html")
 
     def _lead_to_what_is_left(self, request: web.Request) -> None:
         """Redirect a person who must change her passphrase first, or who has no role."""

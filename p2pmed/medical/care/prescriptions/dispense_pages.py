@@ -28,7 +28,7 @@ from p2pmed.medical.pages.desks import desks_of
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.recalls import recalled_and_sold, recalled_on_shelf, recalled_to_call
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.supply.medicines import FREE_COMPLAINTS, Against, is_caveat
+from p2pmed.medical.supply.medicines import FREE_COMPLAINTS, Against, BarredLot, is_caveat
 from p2pmed.medical.supply.shops import is_unanswered
 from p2pmed.values import Redacted
 
@@ -45,6 +45,11 @@ class Done(Redacted, kw_only=True):
     def asks_for_box(self) -> bool:
         """Whether somebody has to look at the sheet first."""
         return isinstance(self.fault, BoxUnseen)
+
+    @property
+    def is_barred_lot(self) -> bool:
+        """Whether only the lot was refused, so that another may be given."""
+        return isinstance(self.fault, BarredLot)
 
     @property
     def against(self) -> Against | None:

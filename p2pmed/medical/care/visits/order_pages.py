@@ -99,6 +99,7 @@ async def show_orders_alone(
         "given_today": await _open_of_today(site, person),
         "stored": None,
         "is_visit": False,
+        "is_unsaved": bool(typed),  # also after an answer about allergies, which is saved at once
         "focused_row": None if typed else 0,
     }
     variables |= more

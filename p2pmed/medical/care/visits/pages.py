@@ -15,6 +15,7 @@ from aiohttp import web
 
 from p2pmed.app.web.pages.edits import SHOWN, as_shown, merged, shown_in
 from p2pmed.errors import INPUT_ERRORS, Denied, Invalid, P2pmedError
+from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.medical.care.visits.answers import Recorded, StoredVisit
 from p2pmed.medical.care.visits.check_in import (
     adds_to_check_in,
@@ -71,6 +72,7 @@ from p2pmed.medical.pages.treat import is_stranger
 from p2pmed.medical.patient.chart import SourceRecord
 from p2pmed.medical.supply.medicines import SkinTest, read_ahead
 from p2pmed.medical.supply.medicines.skin_tests import assigned
+from p2pmed.sentences import say
 from p2pmed.values import replace
 
 _TEST_ROWS: Final = ("test", "result", "parted")
@@ -114,6 +116,7 @@ async def _check_in_form(
         SHOWN: as_shown({"reason": reason}),
         "correctable": [*_correctable(person, more.get("doubts", ()))],
         "question": "",
+        "saved_signs": (),
         "after": await _last_saved(site, person.patient),
         "is_over": False,
         "is_seen_today": await _is_seen_today(site, person.patient),
@@ -196,8 +199,13 @@ async def _unnamed_danger(site: Site, patient: bytes, tests: Sequence[LabTest]) 
 async def _seen_first_meanwhile(site: Site, patient: bytes, typed: TypedFieldTexts) -> None:
     """A danger sign does not wait for a form that comes back."""
     if typed_field_lines(typed, "sign"):
-        with suppress(P2pmedError):  # the page gives the reason, and keeps the ticks
+        # If this fails too, the page gives the reason, and keeps the ticks.
+        with suppress(P2pmedError), site.beside_form():
             await _arrive(site, patient, typed)
+            note_saved_so_far(
+                say("the check-in with its danger signs"),
+                say("correct the visit below, and save it"),
+            )
 
 
 def _records_in(site: Site, typed: TypedFieldTexts, name: str) -> list[bytes]:
@@ -358,6 +366,8 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
             "clashes": clashes,
             "doubts": [*filter(None, doubts)],
             "question": question,
+            "saved_signs": typed_field_lines(typed, "sign"),
+            "is_unsaved": bool(unsaved),
         }
         again = {**_still_asked(typed, {each.name for each in requested["doubts"]}), **unsaved}
         return await _check_in_form(site, request, await site.person(request), again, **requested)

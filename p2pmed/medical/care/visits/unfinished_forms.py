@@ -15,6 +15,8 @@ import msgspec
 
 from p2pmed.functions.form_rows import NOBODY, PREFIX
 from p2pmed.functions.local import LocalTable, put_rows
+from p2pmed.ledger.hlc import hlc_ms
+from p2pmed.medical.record.access.ended_access import last_access_decline
 from p2pmed.medical.record.envelope import ReaderEnvelope
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.patients import patient_row
@@ -25,6 +27,8 @@ if TYPE_CHECKING:
 Fields = Mapping[str, Sequence[str]]
 WITHHELD: Final = b"withheld"
 """How the forms of ``withheld_findings.py`` begin; random bytes follow."""
+UNSIGNED: Final = b"unsigned"
+"""The form of ``unsigned_orders.py``. Like a withheld finding, it is saved and no draft."""
 DOMAIN: Final = "unfinished form"
 PATIENT_BYTES: Final = len(NOBODY)
 FORMS: Final = LocalTable(PREFIX, erased="entry", spared=WITHHELD)
@@ -73,16 +77,34 @@ class Unfinished:
             if is_old and key[PATIENT_BYTES:].startswith(begins):
                 FORMS.put(disk, key, None)
 
+    def _rows(self, patient: bytes = b"") -> list[tuple[bytes, bytes]]:
+        rows = list(FORMS.rows(self._node.desk.disk, patient))
+        return [(rest, raw) for rest, raw in rows if not self._has_ended(patient + rest, raw)]
+
+    def _has_ended(self, key: bytes, raw: bytes) -> bool:
+        """Delete a draft that is older than its patient's end of the clinic's access.
+
+        She may have told another laptop, so this is asked whenever a draft is met.
+        """
+        patient, form = key[:PATIENT_BYTES], key[PATIENT_BYTES:]
+        if patient == NOBODY or form.startswith((WITHHELD, UNSIGNED)):
+            return False
+        decline = last_access_decline(self._node.desk, patient)
+        if decline is None or hlc_ms(decline.hlc) < int.from_bytes(raw[:8], "big"):
+            return False
+        FORMS.put(self._node.desk.disk, key, None)
+        return True
+
     def all(self, form: bytes = b"") -> dict[bytes, int]:
         """Map patients to the time of their draft visit (or draft ``form``), newest first."""
-        rows = FORMS.rows(self._node.desk.disk)
+        rows = self._rows()
         found = {patient: int.from_bytes(raw[:8], "big") for patient, raw in rows}
         ordered = sorted(found.items(), key=lambda pair: (-pair[1], pair[0]))
         return {key[:PATIENT_BYTES]: kept for key, kept in ordered if key[PATIENT_BYTES:] == form}
 
     def forms(self, begins: bytes, patient: bytes = b"") -> list[tuple[bytes, bytes]]:
         """Patient and name of each form with the prefix ``begins``, oldest first, of any age."""
-        rows = FORMS.rows(self._node.desk.disk, patient)
+        rows = self._rows(patient)
         keys = [key for _, key in sorted((raw[:8], patient + rest) for rest, raw in rows)]
         named = [(key[:PATIENT_BYTES], key[PATIENT_BYTES:]) for key in keys]
         return [(one, form) for one, form in named if form.startswith(begins)]
@@ -90,7 +112,7 @@ class Unfinished:
     def fields(self, patient: bytes, form: bytes = b"") -> Fields:
         """What was typed; empty if nothing was, or another device's key is needed."""
         raw = FORMS.get(self._node.desk.disk, patient + form)
-        if raw is None:
+        if raw is None or self._has_ended(patient + form, raw):
             return {}
         envelope = ReaderEnvelope(DOMAIN, (self._node.network, patient + form))
         typed = envelope.unwrap(raw[8:], self._node.sessions._boxes().values())

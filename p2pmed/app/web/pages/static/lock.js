@@ -24,9 +24,23 @@
       clearTimeout(typing);
       typing = setTimeout(() => keep().catch(() => {}), 1000);
     });
+    // A typed form that comes back unsaved is kept at once, as the page shows it now.
+    const names = (form) => [...form.elements].filter(({ type }) => !/hidden|submit/.test(type)).map(({ name }) => name).filter(Boolean);
+    const [sentTo, sentNames] = JSON.parse(sessionStorage.sent ?? '[]');
+    delete sessionStorage.sent;
+    const wasSent = (form) => {
+      const own = names(form), shared = sentNames.filter((name) => own.includes(name));
+      return (form.getAttribute('action') || location.pathname) === sentTo && 2 * shared.length > sentNames.length;
+    };
+    const back = sentTo && document.querySelector('meta[name=unsaved]') && [...document.forms].find(wasSent);
+    if (back) {
+      [typed, unsent].forEach((forms) => forms.add(back));
+      keep().catch(() => {});
+    }
     addEventListener('pagehide', () => keep().catch(() => {}));
     addEventListener('submit', (event) => {
       unsent.delete(event.target);
+      if (typed.has(event.target)) sessionStorage.sent = JSON.stringify([event.target.getAttribute('action') || location.pathname, names(event.target)]);
       if (!unsent.size || !event.target.matches('[action="/lock"], [action="/patients"]')) return;
       event.preventDefault();
       keep().finally(() => event.target.submit());

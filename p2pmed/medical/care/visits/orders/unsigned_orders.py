@@ -25,7 +25,7 @@ from p2pmed.medical.care.prescriptions import Line, State, VisitOrder, prescript
 from p2pmed.medical.care.visits.orders import shared_orders
 from p2pmed.medical.care.visits.orders.signed_orders import signed_row
 from p2pmed.medical.care.visits.resources import VisitSubject
-from p2pmed.medical.care.visits.unfinished_forms import FORMS
+from p2pmed.medical.care.visits.unfinished_forms import FORMS, UNSIGNED
 from p2pmed.medical.record.access.colleague_notes import PlainNote, seal_notes
 from p2pmed.medical.record.origins import EntryOrigin
 from p2pmed.medical.supply.medicines import (
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.record.access.record_batch import RecordBatch
     from p2pmed.medical.supply.medicines import CheckedMedicine
 
-FORM: Final = b"unsigned"
+FORM: Final = UNSIGNED
 _ENCODER: Final = msgspec.json.Encoder(decimal_format="number", enc_hook=str)
 _DECODER: Final = msgspec.json.Decoder(float_hook=Decimal)
 

@@ -64,9 +64,13 @@ def at_hand(
     return sum(max(0, lying[name][0]) for name, many in lots if many and name in lying)
 
 
-def barred(why: str) -> Against:
+class BarredLot(Against):
+    """A lot that nobody may be given; another lot of the medicine may be."""
+
+
+def barred(why: str) -> BarredLot:
     """The refusal of a lot that nobody may be given."""
-    return Against(say("DO NOT GIVE IT: {0}", why), hint="take another one", grave=True)
+    return BarredLot(say("DO NOT GIVE IT: {0}", why), hint="take another one", grave=True)
 
 
 def careful(text: str) -> str:
