@@ -53,7 +53,7 @@ from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.access.refused_work import refused_work
 from p2pmed.medical.record.access.shared_rows import read_rows
 from p2pmed.medical.record.typed.fields import DIED
-from p2pmed.medical.supply.stockbook import stock_item_of
+from p2pmed.medical.supply.stockbook import stock_item_of, twin_lots
 from p2pmed.medical.supply.stockbook.doubts import lots_in_doubt
 from p2pmed.medical.supply.stockbook.queries import LotOnShelf
 from p2pmed.mesh.membership import MEMBER_TABLE, device_names
@@ -179,6 +179,7 @@ def add_today(site: Site, saved: Saved) -> None:
             uncoded=await _uncoded(site),
             wrong_answers=await _wrong_answers(site),
             to_count=_to_count(site),
+            twins=twin_lots(site.node.desk) if site.may("stock.move") else (),
             **await _refused(site),
             paid_twice=await _paid_twice(site),
             **_of_staff(site),

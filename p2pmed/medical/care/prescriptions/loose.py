@@ -39,12 +39,13 @@ from p2pmed.medical.supply.medicines.lots.stock_deductions import (
 from p2pmed.medical.supply.stockbook import (
     MoreThanBooked,
     ask_about_amount,
+    ask_about_lot,
     stock_balances_at,
     stock_item_at,
     supplied_row,
     why_lot_unfit,
 )
-from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
+from p2pmed.medical.supply.typed_lots import typed_lot
 from p2pmed.sentences import say, say_as, say_check
 from p2pmed.values import Redacted, replace
 from p2pmed.wire import cbor
@@ -95,7 +96,7 @@ async def from_shelf(
         return FromShelf(goods=in_packs(node.desk, goods, scans))
     row = medicines.row_of(said.medicine, said.unit) or medicines.row_of(said.medicine)
     await medicines.loose.refresh()
-    store, day, lot = medicines.loose.store, node.desk.days.this_day(), typed_lot_or_serial(lot)
+    store, day, lot = medicines.loose.store, node.desk.days.this_day(), typed_lot(lot)
     goods, number = _as_listed(goods, row), booking_of(node, found)
     undeducted = _not_deducted(number, row, said, day)
     if row is None or row.code not in medicines.loose.lying(store, item=row.code):
@@ -132,6 +133,8 @@ def other_form_note(medicine: str, row: Medicine | None) -> str:
 
 def _ask_if_too_many(node: PrescriptionsContext, row: Medicine, count: int, lots: Lots) -> None:
     there = at_hand(node.medicines.loose, row.code, lots)
+    if lots and not there:
+        ask_about_lot(node.desk, node.medicines.loose.store, row.code, lots[0][0], GIVE_LESS)
     ask_about_amount(stock_item_at(node.desk, row.code) or as_item(row), count, there, GIVE_LESS)
 
 

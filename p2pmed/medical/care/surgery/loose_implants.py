@@ -11,7 +11,7 @@ from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.implants import Implant
 from p2pmed.medical.supply.drugs import devices_sharing_shelf, is_pack_of
-from p2pmed.medical.supply.medicines import BOOKING, normalised_lot
+from p2pmed.medical.supply.medicines import BOOKING
 from p2pmed.medical.supply.medicines.lots.stock_deductions import NUMBER_BYTES
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import (
@@ -22,6 +22,7 @@ from p2pmed.medical.supply.stockbook import (
     shelves_now,
     stock_items,
 )
+from p2pmed.medical.supply.typed_lots import recalled_number
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.surgery.context import SurgeryContext
@@ -63,7 +64,7 @@ def _shelf_with(node: SurgeryContext, codes: list[str], lot: str) -> LotOnShelf 
         each
         for each in shelves_now(node.desk, store_place(node.desk))
         if each.item in codes and each.end.kind in SHELF_END_KINDS and each.quantity > 0
-        if normalised_lot(lot_number(each.lot)) in (normalised_lot(lot), "")
+        if recalled_number(lot_number(each.lot)) in (recalled_number(lot), "")
     )
     return min(
         found, key=lambda each: (not each.lot, each.end.kind is MovementEndKind.STORE), default=None

@@ -40,6 +40,7 @@ from p2pmed.medical.supply.stockbook import (
     shelves_now,
     unbooked_moves,
 )
+from p2pmed.medical.supply.typed_lots import normalised_lot
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.vaccines.context import VaccinesContext
@@ -201,7 +202,7 @@ class DoseStock:
     def _may_be_from(self, dose: Dose, line: Vaccine, lot: LotOnShelf, day: int) -> bool:
         desk = self._desk
         if dose.lot:
-            is_named = lot.lot.casefold() == dose.lot.casefold()
+            is_named = normalised_lot(lot.lot) == normalised_lot(dose.lot)
             return is_named and lot.lot not in lots_after(desk, lot.end.place, lot.item, day)
         # An earlier dose without a lot may well have been given elsewhere.
         if day != desk.days.this_day() or not product_in(line, dose).is_usual:

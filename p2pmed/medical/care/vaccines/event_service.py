@@ -50,6 +50,7 @@ from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed_body import SealBinding, open_body, seal_body
 from p2pmed.medical.supply.coldchain import ColdHold
 from p2pmed.medical.supply.stockbook import kept_cold, own_place
+from p2pmed.medical.supply.typed_lots import normalised_lot
 from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.sentences import join_sentences, say, say_as, say_code
 from p2pmed.values import replace
@@ -253,7 +254,8 @@ class EventDesk:
         """Let the cold chain set the lot aside too, where its boxes have a number."""
         now = self._desk.now_ms()
         stays = kept_cold(self._desk, now, now)
-        items = tuple(each.item for each in stays if each.item.lot == lot)
+        number = normalised_lot(lot)
+        items = tuple(each.item for each in stays if normalised_lot(each.item.lot) == number)
         if items:
             await self._desk.submit(
                 validated_body(lambda: ColdHold(items=items, reason="adverse-event"))

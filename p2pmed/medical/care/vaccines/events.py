@@ -27,6 +27,7 @@ from p2pmed.medical.care.vaccines.vials import LotText
 from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import HasPublicReason, MedicalTrait, SealedFor
+from p2pmed.medical.supply.typed_lots import normalised_lot
 from p2pmed.mesh.colleagues import facility_places
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
@@ -167,9 +168,13 @@ def events_in(view: Readable) -> Iterator[tuple[bytes, EventRow]]:
 
 
 def held_by_event(view: Readable, vaccine: str, lot: str, place: str) -> EventRow | None:
-    """The event for which a lot is held at a place, in whatever letter case it was typed."""
+    """The event for which a lot is held at a place, however its number was spelt."""
     for _, row in events_in(view):
-        same = (row.vaccine, row.lot.casefold(), row.place) == (vaccine, lot.casefold(), place)
+        same = (row.vaccine, normalised_lot(row.lot), row.place) == (
+            vaccine,
+            normalised_lot(lot),
+            place,
+        )
         if row.held and same:
             return row
     return None

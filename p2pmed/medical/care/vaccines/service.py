@@ -92,6 +92,7 @@ from p2pmed.medical.supply.medicines import (
     sentences,
 )
 from p2pmed.medical.supply.shops import store_place
+from p2pmed.medical.supply.typed_lots import normalised_lot
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -861,7 +862,7 @@ class Vaccines:
                     hint="`p2pmed vaccines vials`, or enter the lot",
                 )
         elif lot:
-            fitting = [each for each in fitting if each.lot == lot.strip()]
+            fitting = [each for each in fitting if normalised_lot(each.lot) == normalised_lot(lot)]
         usable = [each for each in fitting if each.left and not each.over] or fitting
         mine = [each for each in usable if each.mine] or usable
         if len({each.lot for each in mine}) > 1:

@@ -38,13 +38,16 @@ from p2pmed.medical.care.vaccines.vials import VialCount, VialOpen, VialRow, via
 from p2pmed.medical.record.access.guard import has_named
 from p2pmed.medical.supply.shops import facility_of, store_place
 from p2pmed.medical.supply.stockbook import (
+    BookLots,
     MovementEnd,
-    MovementEndKind,
     StockMove,
     StockMovement,
+    find_end,
     find_goods,
     is_held,
     lot_expiry_day,
+    lots_at,
+    missing_lot,
     shelves,
     stock_item_of,
     stock_items,
@@ -112,9 +115,9 @@ class VialDesk:
         ``team`` names the outreach team whose stock has the vial, such as ``A``; without it, the
         vial comes from the clinic's store.
         """
-        state, place = self._desk.state(), store_place(self._desk)
+        state = self._desk.state()
         goods = find_goods(self._desk, item, lot)
-        holder = _holder(place, team)
+        holder = _holder(self._desk, team)
         lot = which_lot(self._desk, goods, holder)
         now = at or self._desk.now_ms()
         day = self._desk.days.begun(now) if at else self._desk.days.this_day()
@@ -123,6 +126,10 @@ class VialDesk:
             0 < outside < now
         )
         doubts = (*over, *self.lot_doubts(goods.code, lot, day))
+        if not at and (
+            question := missing_lot(lot, lots_at(self._desk, holder, goods.code).values())
+        ):
+            doubts += (question,)
         if doubts and not because.strip():
             raise CheckFirst(doubts)
         vaccine = self.vaccine_in(goods.code)
@@ -168,7 +175,7 @@ class VialDesk:
 
         Only once, and at up to 40 °C: check each vial's heat indicator before it is opened.
         """
-        goods, holder = find_goods(self._desk, item, lot), _holder(store_place(self._desk), team)
+        goods, holder = find_goods(self._desk, item, lot), _holder(self._desk, team)
         lot = which_lot(self._desk, goods, holder)
         if doubts := tuple(self.lot_doubts(goods.code, lot, self._desk.days.this_day())):
             raise CheckFirst(doubts)
@@ -180,7 +187,11 @@ class VialDesk:
             )
         receipt = await self._desk.submit(validated_body(lambda: body))
         return TakenOut(
-            receipt=receipt, name=goods.name, lot=lot, team=team, until=minute_text(body.until)
+            receipt=receipt,
+            name=goods.name,
+            lot=lot,
+            team=holder.name,
+            until=minute_text(body.until),
         )
 
     def lot_doubts(self, item: str, lot: str, day: int) -> Iterator[str]:
@@ -195,11 +206,13 @@ class VialDesk:
             named += [
                 each.item for each in stock_items(state) if self.vaccine_in(each.item) == vaccine
             ]
+        lots = BookLots(desk)
+        goods = [(each, lots.known(each, lot) or lot) for each in named]
         if vaccine and held_by_event(state, vaccine.code, lot, facility_of(place)):
             yield error_text(say("Lot {0} is held here: somebody fell ill after it.", lot))
-        elif held := next(filter(None, (is_held(desk, each, lot, place) for each in named)), ""):
+        elif held := next(filter(None, (is_held(desk, *each, place) for each in goods)), ""):
             yield error_text(say("Lot {0} is set aside here: {1}.", lot, held))
-        last = min(filter(None, (lot_expiry_day(state, each, lot) for each in named)), default=0)
+        last = min(filter(None, (lot_expiry_day(state, *each) for each in goods)), default=0)
         if last and last < day:
             yield error_text(say("Lot {0} expired on {1}.", lot, day_text(last)))
 
@@ -270,7 +283,7 @@ class VialDesk:
         """
         await self._book_doses()
         place, drawn, now = store_place(self._desk), await self._drawn(), self._desk.now_ms()
-        holder, store = _holder(place, team), _holder(place, "")
+        holder, store = _holder(self._desk, team), _holder(self._desk, "")
         thrown, kept = list[str](), list[str]()
         for vial, row in self.still_open():
             if row.holder != holder:
@@ -415,7 +428,5 @@ def _is_of(item: str, vaccine: Vaccine) -> bool:
     return item == vaccine.code or item.startswith(f"{vaccine.code}-")
 
 
-def _holder(place: str, team: str) -> MovementEnd:
-    if team.strip():
-        return MovementEnd(place=place, kind=MovementEndKind.TEAM, name=team.strip())
-    return MovementEnd(place=place, kind=MovementEndKind.STORE)
+def _holder(desk: Desk, team: str) -> MovementEnd:
+    return find_end(desk, f"team {team}" if team.strip() else "store", store_place(desk))

@@ -67,6 +67,7 @@ from p2pmed.medical.supply.stockbook import (
     MovementEndKind,
     StockItem,
     ask_about_amount,
+    ask_about_lot,
     item_meant,
     lots_to_give,
     read_quantity,
@@ -76,7 +77,7 @@ from p2pmed.medical.supply.stockbook import (
     stock_quantity_text,
     why_lot_unfit,
 )
-from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
+from p2pmed.medical.supply.typed_lots import typed_lot
 from p2pmed.sentences import say, say_as, say_check
 from p2pmed.values import Redacted, replace
 from p2pmed.wire import cbor
@@ -292,6 +293,8 @@ class SoldGoods:
         if self._may_question:
             there = at_hand(self._loose, code, lots, self._taken)
             hint = say("correct the number, or confirm it (--short)")
+            if lots and not there:
+                ask_about_lot(self._desk, self._loose.store, code, lots[0][0], hint)
             ask_about_amount(stock_item_at(self._desk, code), count, there, hint=hint)
 
     def _must_need_no_record(self, goods: SoldItem) -> None:
@@ -428,7 +431,7 @@ def _named(lots: Lots) -> list[str]:
 
 
 def _lot(line: SoldItem) -> str:
-    return typed_lot_or_serial(line.lot) or (line.scan.lot if line.scan else "")
+    return typed_lot(line.lot) or (line.scan.lot if line.scan else "")
 
 
 def _not_lowered(line: SoldItem) -> str:

@@ -24,6 +24,7 @@ from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.patient.chart import event_texts, is_harmless, suspected
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference, without_empty
 from p2pmed.medical.supply.medicines import LOT, MEDICINE_LIST_SYSTEM, given_in
+from p2pmed.medical.supply.typed_lots import normalised_lot
 from p2pmed.sentences import first_term
 
 NAME_CHARS_MAX: Final = 80
@@ -89,8 +90,8 @@ def answered(text: str) -> str:
 
 
 def lot_key(lot: str) -> str:
-    """One spelling of a lot; a hyphen between two digits may tell two lots apart, and stays."""
-    return re.sub(r"\s|(?<!\d)-|-(?!\d)", "", _without_label(answered(lot)))
+    """The number of a lot that was typed as an answer, with or without the word "lot"."""
+    return normalised_lot(_without_label(answered(lot)))
 
 
 def _without_label(lot: str) -> str:

@@ -226,7 +226,6 @@ if TYPE_CHECKING:  # what other functions may import
         MedicineList,
         MedicineRecall,
         joined_to,
-        normalised_lot,
         pack_name,
         written_row,
     )
@@ -411,7 +410,6 @@ __all__ = [
     "names_a_pack",
     "names_other_form",
     "new_bill",
-    "normalised_lot",
     "not_understood",
     "number_text",
     "open_for_checks",

@@ -80,7 +80,7 @@ from p2pmed.medical.supply.medicines.wishes import (
     unread_in,
     unread_of,
 )
-from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
+from p2pmed.medical.supply.typed_lots import typed_lot
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -156,7 +156,7 @@ def read_part(part: Part, row_of: MedicineLookup, *, is_old: bool = False) -> Pr
         entered=entered,
         text=typed,
         product=typed,
-        lot=typed_lot_or_serial(entered.lot),
+        lot=typed_lot(entered.lot),
         answered=entered.answered,
         infusion=part.infusion,
     )

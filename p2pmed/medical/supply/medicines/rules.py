@@ -25,6 +25,7 @@ from p2pmed.medical.countries.adoption import ADOPTED, Adopted, AdoptedRow
 from p2pmed.medical.countries.adoption import adopted as adopted
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit
 from p2pmed.medical.supply.products import product_of
+from p2pmed.medical.supply.typed_lots import recalled_number
 from p2pmed.mesh.colleagues import facility_places
 from p2pmed.wire.codec import Wire
 
@@ -167,11 +168,6 @@ def joined_to(row: Medicine) -> str:
     return row.source.removeprefix(JOINED) if is_joined else ""
 
 
-def normalised_lot(lot: str) -> str:
-    """Normalise a lot number for matching recalls: lower case, letters and digits only."""
-    return "".join(filter(str.isalnum, lot.casefold())) or lot
-
-
 def loose_recalls(state: Readable, place: str) -> Iterator[tuple[str, str, bytes]]:
     """Code, lot and id of each recall by an overseer or this place that is not lifted.
 
@@ -182,7 +178,7 @@ def loose_recalls(state: Readable, place: str) -> Iterator[tuple[str, str, bytes
         rows = sorted(_recalls_by(state, by), key=lambda e: (e[1].hlc, e[1].id))
         for key, row in rows:
             code, _, lot = key.decode().partition("\0")
-            newest[by, code, normalised_lot(lot)] = row, lot
+            newest[by, code, recalled_number(lot)] = row, lot
     return ((code, lot, row.id) for (_, code, _), (row, lot) in newest.items() if not row.lifted)
 
 

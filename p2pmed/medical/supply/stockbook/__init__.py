@@ -34,12 +34,14 @@ from p2pmed.functions.typed_lookups import own_place
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.stockbook.answers import Lying, Moved
+    from p2pmed.medical.supply.stockbook.book_spelling import BookLots, normalised_shelf_name
     from p2pmed.medical.supply.stockbook.box_counts import PackLoss
     from p2pmed.medical.supply.stockbook.boxes import boxed_products
     from p2pmed.medical.supply.stockbook.cold_chain_lots import (
         is_held,
         kept_cold,
         lots_to_give,
+        missing_lot,
         which_lot,
         why_lot_unfit,
     )
@@ -99,6 +101,7 @@ if TYPE_CHECKING:  # what other functions may import
         MovementArguments,
         UnfitLot,
         ask_about_amount,
+        ask_about_lot,
         record,
         without_redating,
     )
@@ -198,6 +201,7 @@ if TYPE_CHECKING:  # what other functions may import
         find_end,
         find_goods,
     )
+    from p2pmed.medical.supply.stockbook.twins import twin_lots
     from p2pmed.medical.supply.stockbook.undeducted_medicines import (
         SUPPLIED,
         copy_recorded,
@@ -251,6 +255,7 @@ __all__ = [
     "STOCK_KEEPER_ROLES",
     "SUPPLIED",
     "UNBOOKED",
+    "BookLots",
     "BookRow",
     "DispensedAt",
     "Dispensing",
@@ -285,6 +290,7 @@ __all__ = [
     "WaitingMove",
     "answers_for",
     "ask_about_amount",
+    "ask_about_lot",
     "balance",
     "book",
     "bookings",
@@ -335,6 +341,7 @@ __all__ = [
     "may_lack_dispensings",
     "measures",
     "medicine_changes",
+    "missing_lot",
     "moved_lines",
     "moves_of_gift",
     "moves_of_lot",
@@ -342,6 +349,7 @@ __all__ = [
     "name_item",
     "new_rest",
     "newest_count",
+    "normalised_shelf_name",
     "norms_under",
     "notes_for",
     "notify_new_readers",
@@ -385,6 +393,7 @@ __all__ = [
     "supplied_row",
     "times_by_item",
     "to_undo",
+    "twin_lots",
     "unbooked",
     "unbooked_moves",
     "usable_stock",

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
-from typing import TypeAlias
+from collections.abc import Iterable, Iterator
+from typing import Final, TypeAlias
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
@@ -12,18 +12,25 @@ from p2pmed.functions.typed_lookups import clinic_day_at, day_text
 from p2pmed.medical.supply.coldchain import Stay, holds_of
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.shops import facility_of, store_place
+from p2pmed.medical.supply.stockbook.book_spelling import BookLots
 from p2pmed.medical.supply.stockbook.boxes import boxed_lots
 from p2pmed.medical.supply.stockbook.current_shelf import lots_at, lots_on
 from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, warm_percent
 from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
 from p2pmed.medical.supply.stockbook.movement_effects import passed
-from p2pmed.medical.supply.stockbook.queries import lot_expiry_day, shelves, stock_history
+from p2pmed.medical.supply.stockbook.queries import (
+    LotOnShelf,
+    lot_expiry_day,
+    shelves,
+    stock_history,
+)
 from p2pmed.medical.supply.stockbook.rules import SHELF_END_KINDS, MovementEnd, MovementEndKind
 from p2pmed.medical.supply.stockbook.stock_lookup import ItemWithLot as Typed
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
-from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
-from p2pmed.sentences import error_text, say, say_check
+from p2pmed.medical.supply.typed_lots import typed_lot
+from p2pmed.sentences import error_text, join_sentences, say, say_check
 
+NAMED_MAX: Final = 12
 Goods: TypeAlias = tuple[str, str]
 """An item's code, and a lot."""
 Between: TypeAlias = tuple[int, int]
@@ -126,7 +133,7 @@ def _last_day(desk: Desk, code: str, lot: str) -> int:
 def lots_to_give(desk: Desk, code: str, typed: str = "") -> list[str]:
     """The lot that was typed, or else the store's usable lots in the order in which they go."""
     if typed:
-        return [typed_lot_or_serial(typed)]
+        return [BookLots(desk).spelt(code, typed_lot(typed))]
     store = MovementEnd(place=store_place(desk), kind=MovementEndKind.STORE)
     left = [name for name, each in lots_at(desk, store, code).items() if each.is_left]
     lots = _in_order(desk, code, left or lots_on(desk, store, code), store.place)
@@ -139,6 +146,15 @@ def _in_order(desk: Desk, code: str, lots: list[str], place: str) -> list[str]:
         return -warm_percent(desk, code, lot, place), last, lot
 
     return sorted(lots, key=rank)
+
+
+def missing_lot(lot: str, shelf: Iterable[LotOnShelf]) -> str:
+    """The question about a lot of which a shelf has nothing, while it has others; else empty."""
+    left = sorted(each.lot for each in shelf if each.is_left)
+    if not lot or not left or lot in left:
+        return ""
+    names = join_sentences(", ", (each or say("none printed") for each in left[:NAMED_MAX]))
+    return say("Lot {0} is not in this stock. Lots in stock: {1}. Is the lot right?", lot, names)
 
 
 def which_lot(desk: Desk, goods: Typed, source: MovementEnd) -> str:

@@ -20,13 +20,14 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.record.access.shared_rows import SHARED_ROWS
+from p2pmed.medical.record.access.shared_rows import SHARED_ROWS, share_row
 from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.boxes import boxed_lots, with_boxes
 from p2pmed.medical.supply.stockbook.count_rules import LOT_COUNTS
 from p2pmed.medical.supply.stockbook.counts import (
     RECENT_DAYS,
+    LotAt,
     WaitingMove,
     book_excess,
     counted_items,
@@ -53,6 +54,7 @@ from p2pmed.medical.supply.stockbook.views import (
     booked_twice,
     bookings,
     cancellations,
+    changes_of,
     is_dose,
     number_of,
 )
@@ -334,6 +336,21 @@ def _boxed(
 def recount_key(count: bytes, shelf: MovementEnd, item: str, lot: str) -> bytes:
     """The key of the shared row which says that a count of a lot is in doubt."""
     return RECOUNT + labelled_digest("name", stock_balance_key(shelf, item, lot, count))
+
+
+def ask_for_recount(desk: Desk, goods: LotAt) -> None:
+    """Put a lot among ``lots_to_recount``, until it is counted again."""
+    share_row(desk, recount_key(last_count(desk.state(), *goods), *goods), b"")
+
+
+def last_change(desk: Desk, goods: LotAt) -> int:
+    """When goods last came to a lot or left it, as a hybrid clock; a dispensing is booked later."""
+    waiting = [(e.moment, e.number) for e in unbooked_moves(desk, goods[1]) if e.goods == goods]
+    moments = [0]
+    for written, number in (*changes_of(desk, stock_balance_key(*goods)), *waiting):
+        dispensed = handed_at(desk, number) if number else None
+        moments.append(dispensed.moment if dispensed else written)
+    return max(moments)
 
 
 def lots_to_recount(desk: Desk, item: str = "") -> set[tuple[MovementEnd, str, str]]:

@@ -9,7 +9,6 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import is_on_page
 from p2pmed.medical.record.access.shared_rows import SHARED_ROWS, share_row
 from p2pmed.medical.supply.drugs import pack_stays
-from p2pmed.medical.supply.medicines import normalised_lot
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.boxes import boxed_lots, boxed_products
 from p2pmed.medical.supply.stockbook.current_shelf import shelves_now
@@ -20,6 +19,7 @@ from p2pmed.medical.supply.stockbook.queries import LotOnShelf, stock_item_of
 from p2pmed.medical.supply.stockbook.reasons import SCANNED
 from p2pmed.medical.supply.stockbook.rules import MovementEnd, MovementEndKind, StockMove
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
+from p2pmed.medical.supply.typed_lots import normalised_lot
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Value
 from p2pmed.wire.hashing import labelled_digest

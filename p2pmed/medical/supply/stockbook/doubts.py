@@ -12,14 +12,14 @@ from p2pmed.medical.supply.stockbook.rules import SHELF_END_KINDS
 
 def lots_in_doubt(desk: Desk) -> list[LotOnShelf]:
     """List the lots that were counted near a colleague's dispensing, or were emptied twice."""
-    if not shares_rows(desk):
+    unsure = lots_to_recount(desk)
+    if not (unsure or shares_rows(desk)):
         return []
     lots = [
         each for each in shelves_now(desk, store_place(desk)) if each.end.kind in SHELF_END_KINDS
     ]
     # A computer that knows of both dispensings takes the next lot, if there is one.
     stocked = {(each.end, each.item) for each in lots if each.quantity > 0}
-    unsure = lots_to_recount(desk)
     return [
         e
         for e in lots

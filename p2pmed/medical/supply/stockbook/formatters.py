@@ -22,10 +22,7 @@ ENDS: Final = {
 """Where goods come from or go, besides wards and places, which have names."""
 TO_COUNT = {
     "negative": say("count this stock: more was given out than received"),
-    "late": say(
-        "count this stock again: after the last count, somebody entered stock "
-        "movements with an earlier date"
-    ),
+    "late": say("count this stock again: entries from before the last count were added or changed"),
 }
 
 

@@ -6,6 +6,7 @@ from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import BookRow, StockLineUndo, StockUndo
+from p2pmed.medical.supply.typed_lots import normalised_lot
 
 
 def has_separate_lines(desk: Desk, row: BookRow) -> bool:
@@ -24,7 +25,8 @@ def line_undo(
     Raises ``Invalid`` or ``NotFound`` if none can.
     """
     goods = dict.fromkeys((each.item, each.lot) for each in row.moves)
-    lots = [e for code, e in goods if code == item and lot.casefold() in ("", e.casefold())]
+    number = normalised_lot(lot)
+    lots = [e for code, e in goods if code == item and number in ("", normalised_lot(e))]
     if not lots:
         raise NotFound("entry: not found here", field="item")
     if lot not in lots and len(lots) > 1:

@@ -30,7 +30,7 @@ from p2pmed.functions.typed_lookups import day_text, parse_clinic_time, validate
 from p2pmed.functions.wide_parameters import TextOrDate
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import join_parts
-from p2pmed.medical.supply.medicines import may_say_packs, normalised_lot
+from p2pmed.medical.supply.medicines import may_say_packs
 from p2pmed.medical.supply.medicines.table_import.table_products import Decided, TableOf, decided
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.box_counts import Compared, WithPacks, compared_with
@@ -66,6 +66,7 @@ from p2pmed.medical.supply.stockbook.rules import (
 from p2pmed.medical.supply.stockbook.sent_goods import came_without_note, on_its_way, was_sent
 from p2pmed.medical.supply.stockbook.table_lines import StockTableLine, StockTableLines, stock_sheet
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
+from p2pmed.medical.supply.typed_lots import normalised_lot
 from p2pmed.sentences import say, say_check
 from p2pmed.values import Value, replace
 

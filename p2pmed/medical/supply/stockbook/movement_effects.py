@@ -11,6 +11,7 @@ from p2pmed.medical.supply.stockbook.reasons import (
     JOINED,
     OPENING_STOCK,
     REFUNDED,
+    SAME_LOT,
     SCANNED,
     MovementReason,
 )
@@ -42,7 +43,7 @@ def measured(move: StockMovement, place: str) -> Iterator[tuple[int, str]]:
 def _measure(move: StockMovement, *, has_come: bool) -> str:
     other = move.source if has_come else move.target
     # A join brings nothing: the goods were here under another code, or another place.
-    if move.reason == JOINED or move.evidence == BROUGHT_ALONG:
+    if move.reason in (JOINED, SAME_LOT) or move.evidence == BROUGHT_ALONG:
         return CARRIED
     if move.reason == MovementReason.COUNT:
         return _MEASURE.get(other.kind, "adjusted")

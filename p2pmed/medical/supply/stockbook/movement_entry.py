@@ -11,8 +11,8 @@ from p2pmed.functions.typed_lookups import day_text, validated_body
 from p2pmed.medical.fhir.display import parts
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.answers import Moved
-from p2pmed.medical.supply.stockbook.cold_chain_lots import which_lot, why_lot_unfit
-from p2pmed.medical.supply.stockbook.current_shelf import amount_on
+from p2pmed.medical.supply.stockbook.cold_chain_lots import missing_lot, which_lot, why_lot_unfit
+from p2pmed.medical.supply.stockbook.current_shelf import amount_on, lots_at
 from p2pmed.medical.supply.stockbook.formatters import end_name
 from p2pmed.medical.supply.stockbook.lineage import cite_deliveries, cite_new_date
 from p2pmed.medical.supply.stockbook.lot_allocation import moves_per_donation
@@ -87,7 +87,17 @@ def ask_if_too_many(desk: Desk, arguments: MovementArguments) -> None:
     there = (
         sum(lots.values()) if lots else amount_on(desk, shelf, goods.code, fit_lot(desk, arguments))
     )
+    if goods.lot and there <= 0:
+        ask_about_lot(desk, shelf, goods.code, fit_lot(desk, arguments), ALREADY_MOVED, "happened")
     ask_about_amount(goods.item, arguments.quantity, there, ALREADY_MOVED, "happened")
+
+
+def ask_about_lot(
+    desk: Desk, shelf: MovementEnd, item: str, lot: str, hint: str, field: str = "short"
+) -> None:
+    """Raise ``MoreThanBooked`` for a lot that a shelf lacks; the argument ``field`` allows it."""
+    if question := missing_lot(lot, lots_at(desk, shelf, item).values()):
+        raise MoreThanBooked(question, hint=hint, field=field)
 
 
 def ask_about_amount(

@@ -57,6 +57,7 @@ from p2pmed.medical.supply.stockbook.stock_answers import not_counted_at
 from p2pmed.medical.supply.stockbook.stock_lookup import end_text, find_end
 from p2pmed.medical.supply.stockbook.stock_value import stock_value
 from p2pmed.medical.supply.stockbook.table import StockLine, stock_table
+from p2pmed.medical.supply.stockbook.twins import join_twins, twin_lots
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.hashing import labelled_digest
@@ -144,6 +145,9 @@ def add_supplies(site: Site) -> None:
         for e in ("one", "two")
     ]
     receiving += twice
+    join = OperationButton(
+        "stock.move", _join_twins, value="twins", success=say("The two entries are now one lot.")
+    )
     shop = [
         OperationButton(
             "stock.shop",
@@ -161,7 +165,7 @@ def add_supplies(site: Site) -> None:
     )
     receiving.append(_while_on_its_way(missing))
     for path, template, buttons, shows, scan in (
-        ("/stock", "stock.html", [undo, name, *twice, *shop], table_shown, "item"),
+        ("/stock", "stock.html", [undo, name, join, *twice, *shop], table_shown, "item"),
         ("/stock/item", "stock-item.html", of_lots, _item_shown, "item"),
         ("/stock/receive", "stock-receive.html", receiving, delivery_shown, "item0"),
     ):
@@ -238,6 +242,7 @@ async def table_shown(site: Site, request: web.Request) -> dict[str, Any]:
         "recalled": recalled_to_call(node),
         "recall_doubts": recall_doubts(node),
         "twice": [*entered_twice(node.desk)],
+        "twins": twin_lots(node.desk),
         "boxed": _boxed_lots(site),
         "steps": node.stock.book(steps=STEPS).steps,
         "end_name": partial(end_name, name_of=partial(place_named, site.node)),
@@ -338,6 +343,11 @@ def _boxed_lots(site: Site) -> dict[tuple[str, str], tuple[int, str, str]]:
     desk, rows = site.node.desk, site.node.medicines.rows()
     lots = ((e, e.quantity + e.boxed) for e in shelves_now(desk, store_place(desk)) if e.boxed)
     return {(e.item, e.lot): (n, rows[e.item].unit.many(n), e.boxes[0].gtin) for e, n in lots}
+
+
+async def _join_twins(site: Site, typed: StoreroomForm) -> ButtonResult:
+    await join_twins(site.node, typed["item"], typed["lot"])
+    return ButtonResult(done=True)
 
 
 async def _answer_twice(is_one: bool, site: Site, typed: StoreroomForm) -> ButtonResult:

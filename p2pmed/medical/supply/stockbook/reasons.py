@@ -33,6 +33,8 @@ class MovementReason(StrEnum):
 
 JOINED: Final = "joined"
 """The reason of the movements by which stock gets another product's code. Nobody picks it."""
+SAME_LOT: Final = "same-lot"
+"""The reason of the movements that join two spellings of a lot or a shelf."""
 SCANNED: Final = "scanned"
 """The reason with which typed goods leave the book, because their packs were scanned in too."""
 REFUNDED: Final = "refunded"

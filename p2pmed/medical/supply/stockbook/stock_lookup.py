@@ -17,12 +17,12 @@ from p2pmed.medical.supply.medicines import code_for
 from p2pmed.medical.supply.medicines.formulary import medicines_at
 from p2pmed.medical.supply.shops import facility_of, shop_of, shops_at
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY
+from p2pmed.medical.supply.stockbook.book_spelling import BookLots, shelf_as_booked
 from p2pmed.medical.supply.stockbook.own_packs import items_used_here, stock_item_at
 from p2pmed.medical.supply.stockbook.queries import stock_item_of, stock_items
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import MovementEnd, MovementEndKind, StockItem
 from p2pmed.medical.supply.stockbook.short_names import NAME_CHARS_MAX
-from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
@@ -73,7 +73,8 @@ def find_goods(desk: Desk, text: str, lot: str = "", expiry: str = "") -> ItemWi
     found = _scanned(desk, text) if _SCAN.match(text.strip()) else _named(desk, text)
     last = typed_expiry(expiry, desk.days) if expiry else found.expiry
     item = stock_item_at(desk, found.code)
-    return replace(found, item=item, lot=typed_lot_or_serial(lot) or found.lot, expiry=last)
+    lot = BookLots(desk).spelt(found.code, lot, last) or found.lot  # a scanned one stays exact
+    return replace(found, item=item, lot=lot, expiry=last)
 
 
 def refuse_hibcc(text: str) -> None:
@@ -168,7 +169,7 @@ def find_end(desk: Desk, text: str, place: str) -> MovementEnd:
     if kind is not None:
         return MovementEnd(place=place, kind=kind)
     if named := _named_end(typed, place):
-        return named
+        return named if named.kind is MovementEndKind.OUTSIDE else shelf_as_booked(desk, named)
     shop = shop_of(place) if typed.casefold() in ("shop", "药店") else typed
     if shop not in (place, facility_of(shop)) and shops_at(desk.state(), facility_of(shop)):
         return MovementEnd(place=shop, kind=MovementEndKind.WAY)
@@ -196,7 +197,7 @@ def _named_end(typed: str, place: str) -> MovementEnd | None:
             if within[1].casefold() in ("ward", "病区")
             else MovementEndKind.TEAM
         )
-        return MovementEnd(place=place, kind=kind, name=within[2].strip()[:60])
+        return MovementEnd(place=place, kind=kind, name=" ".join(within[2].split())[:60])
     if not (outside := _OUTSIDE.match(typed)):
         return None
     name = " ".join(outside[1].split())[:60]

@@ -40,6 +40,7 @@ from p2pmed.medical.supply.medicines.table_import.known_products import ADOPT_FI
 from p2pmed.medical.supply.medicines.table_import.table_products import Decided, TableOf
 from p2pmed.medical.supply.products import gtin_in
 from p2pmed.medical.supply.shops import store_place
+from p2pmed.medical.supply.stockbook.book_spelling import BookLots
 from p2pmed.medical.supply.stockbook.current_shelf import shelves_now
 from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.medical.supply.stockbook.lot_packs import pack_entries, packs_on_shelves
@@ -58,7 +59,7 @@ from p2pmed.medical.supply.stockbook.quantities import (
 from p2pmed.medical.supply.stockbook.queries import stock_item_of, stock_items
 from p2pmed.medical.supply.stockbook.rules import MovementEndKind, StockItem, StockPacks, Unit
 from p2pmed.medical.supply.stockbook.stock_lists import prepare
-from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
+from p2pmed.medical.supply.typed_lots import typed_lot
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 from p2pmed.wire.codec import Wire
@@ -138,6 +139,7 @@ class StockTableLines:
         self._desk, self._state, self._place = desk, desk.state(), own_place(desk)
         self._new_rows, self._names_items = decided.new_rows, names_items
         self._decided = decided
+        self._lots = BookLots(desk)
         self._rows = formulary.medicines_at(self._state, self._place) | decided.new_rows
         self._booked = {item.item for item in stock_items(self._state)}
         self._items: dict[str, StockItem] = {}
@@ -183,13 +185,14 @@ class StockTableLines:
         medicine = self._medicine(row)
         item = self._of_medicine(medicine, row) if medicine else self._own_item(row)
         quantity = row["quantity"] if medicine else _with_unit(row)
+        expiry = typed_expiry(row["expiry"], self._desk.days) if row["expiry"] else 0
         line = StockTableLine(
             item=item,
             typed=quantity,
             packs=tuple(_packs(row)),
-            number=_lot(row["lot"]),
+            number=self._lots.spelt(item.item, _lot(row["lot"]), expiry),
             quantity=read_quantity(quantity, item),
-            expiry=typed_expiry(row["expiry"], self._desk.days) if row["expiry"] else 0,
+            expiry=expiry,
         )
         if item != self._item(item.item):
             if item.item not in self._items and item.item not in self._booked:
@@ -329,7 +332,7 @@ def _lot(cell: str) -> str:
             cell[:20],
             hint="format the column as Text and type the number again, or save the table as .xlsx",
         )
-    return typed_lot_or_serial(cell)
+    return typed_lot(cell)
 
 
 def _with_unit(row: Mapping[str, str]) -> str:

@@ -20,6 +20,7 @@ from p2pmed.medical.supply.stockbook.rules import (
     StockItem,
     StockMovement,
     StockPacks,
+    read_goods,
     stock_balance_key,
     stock_balances_at,
 )
@@ -171,6 +172,13 @@ def cancellations(desk: Desk, place: str, since: int, item: str) -> list[Row]:
     return desk.views.query(CHANGES, sql, (facility_of(place), since, item))
 
 
+def changes_of(desk: Desk, goods: bytes) -> list[Row]:
+    """When each of a lot's movements on a shelf was written, and its dispensing's number."""
+    return desk.views.query(
+        CHANGES, "SELECT hlc, number FROM stock_change WHERE goods = ?", (goods,)
+    )
+
+
 def last_arrival(desk: Desk, goods: bytes) -> bytes:
     """The id of the newest entry that added to a lot on a shelf; empty if there is none."""
     sql = "SELECT key FROM stock_change WHERE goods = ? AND change > 0 ORDER BY hlc DESC, key"
@@ -222,6 +230,20 @@ def entries_of_lot(
     """List a place's valid stock entries that move one lot, with their ids."""
     which, more = ("", ()) if item is None else (" AND item = ?", (item,))
     return _entries(desk, f"place = ? AND lot = ?{which}", place, lot, *more)
+
+
+def lots_ever(desk: Desk, place: str, item: str) -> list[str]:
+    """The name of each lot of an item that a place's book has moved."""
+    sql = "SELECT DISTINCT lot FROM stock_move WHERE place = ? AND item = ? ORDER BY lot"
+    return [lot for (lot,) in desk.views.query(BOOK, sql, (place, item))]
+
+
+def shelf_names_ever(desk: Desk, place: str, kind: MovementEndKind) -> list[str]:
+    """The name of each ward, or of each team, to or from which a place's book has moved goods."""
+    start = f"{place}\0{chr(kind)}".encode()
+    sql = "SELECT DISTINCT goods FROM stock_change WHERE goods > ? AND goods < ?"
+    found = desk.views.query(CHANGES, sql, (start, start + b"\xff"))
+    return sorted({read_goods(goods)[0].name for (goods,) in found})
 
 
 def sent_to(desk: Desk, item: str, lot: str) -> list[str]:

@@ -32,6 +32,7 @@ from p2pmed.medical.supply.stockbook import (
     in_lot_packs,
     moved_lines,
     moves_of_gift,
+    normalised_shelf_name,
     own_place,
     read_quantity,
     record,
@@ -376,7 +377,8 @@ class Supplies:
 
     def _refuse_ward(self, row: GiftRow, end: MovementEnd) -> None:
         wards = row.pledge.wards
-        if wards and end.kind is MovementEndKind.WARD and end.name not in wards:
+        is_named = normalised_shelf_name(end.name) in map(normalised_shelf_name, wards)
+        if wards and end.kind is MovementEndKind.WARD and not is_named:
             raise Invalid.of("to", "this donation is only for {0}", ", ".join(wards))
 
 

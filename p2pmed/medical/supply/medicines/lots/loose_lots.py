@@ -47,6 +47,7 @@ def chosen_lots(
     if choice.is_empty and not lot:
         return (), [], (_why_no_lot(medicines, one, source),)
     lots, found = choice.pick(amounts.quantity, unit=one.row.unit, lot=lot, days=amounts.days)
+    found += choice.questions_about(lot)
     why = OTHER_STOCK_UNIT if lots else CAME_LATER if amounts.quantity else NO_COUNT
     return lots, found, () if lowers_stock(lots) else (why,)
 

@@ -10,18 +10,21 @@ from p2pmed.functions.typed_lookups import clinic_day_at
 from p2pmed.medical.supply.medicines.checks import SafetyFinding
 from p2pmed.medical.supply.medicines.earlier.old_items import is_counted_in
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
-from p2pmed.medical.supply.medicines.rules import normalised_lot
 from p2pmed.medical.supply.medicines.tables import FindingLevel
 from p2pmed.medical.supply.stockbook import (
+    BookLots,
     LotOnShelf,
     MovementEnd,
     entries_of_lot,
+    lot_number,
     lots_after,
     lots_at,
+    missing_lot,
     stock_item_of,
     warm_percent,
     why_lot_unfit,
 )
+from p2pmed.medical.supply.typed_lots import normalised_lot
 from p2pmed.sentences import error_text, say, say_check
 
 if TYPE_CHECKING:
@@ -54,7 +57,7 @@ class LotChoice:
         If the book does not count the item in ``unit``, one lot is still checked and named, with
         the quantity 0. So is each further lot of boxes, since no scan says which box was taken.
         """
-        names = [self._lot_as_scanned(lot)] if lot else self._in_order()
+        names = [self._meant_by(lot)] if lot else self._in_order()
         barred = {name: self._unfit(name) for name in names}
         good = [name for name in names if not barred[name]]
         level = FindingLevel.NOTE if good else FindingLevel.STOP
@@ -77,11 +80,23 @@ class LotChoice:
                     level=FindingLevel.NOTE, text="The book has too few. Count them."
                 )
 
-    def _lot_as_scanned(self, lot: str) -> str:
-        """A scanned lot keeps the capitals and hyphens of its code."""
-        boxed = (name for name, each in self._there.items() if each.is_scanned)
-        alike = (name for name in boxed if normalised_lot(name) == normalised_lot(lot))
-        return lot if lot in self._there else next(alike, lot)
+    def _meant_by(self, typed: str) -> str:
+        """The lot on this shelf that has a typed number; of several, the first to expire."""
+        number = normalised_lot(typed)
+        alike = [
+            each
+            for name, each in self._there.items()
+            if number in (normalised_lot(name), normalised_lot(lot_number(name)))
+        ]
+        if not alike:  # it may have run out, and still be on hold or have a date
+            return BookLots(self._desk).known(self._item, typed) or typed
+        return min(alike, key=lambda e: (not e.is_left, e.lot != typed, e.expiry or NEVER)).lot
+
+    def questions_about(self, lot: str) -> list[SafetyFinding]:
+        """Ask about a typed lot that the shelf lacks, unless the goods left on an earlier day."""
+        is_asked = lot and not self._is_past
+        question = missing_lot(self._meant_by(lot), self._there.values()) if is_asked else ""
+        return [SafetyFinding(level=FindingLevel.ASK, text=question)] if question else []
 
     def _in_order(self) -> list[str]:
         desk, place = self._desk, self._source.place

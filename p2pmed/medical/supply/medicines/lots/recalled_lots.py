@@ -28,7 +28,6 @@ from p2pmed.medical.supply.medicines.rules import (
     Medicine,
     joined_to,
     loose_recalls,
-    normalised_lot,
     rows_of,
     written_row,
 )
@@ -38,6 +37,7 @@ from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.shops import facility_of
 from p2pmed.medical.supply.stockbook import lot_number, stock_item_of, stock_items
+from p2pmed.medical.supply.typed_lots import recalled_number
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
@@ -238,7 +238,7 @@ def _parted(key: bytes) -> tuple[str, str]:
 
 
 def _number(lot: str) -> str:
-    return normalised_lot(lot_number(lot))
+    return recalled_number(lot_number(lot))
 
 
 def _is_gtin(code: str) -> bool:

@@ -15,7 +15,6 @@ from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls, doubt_te
 from p2pmed.medical.supply.medicines.names import OTHER_MEDICINE_CODE
 from p2pmed.medical.supply.medicines.rules import (
     MedicineRecall,
-    normalised_lot,
     place_with_row,
     written_row,
 )
@@ -30,7 +29,7 @@ from p2pmed.medical.supply.stockbook import (
     lot_number,
     stock_balances_at,
 )
-from p2pmed.medical.supply.typed_lots import typed_lot_or_serial
+from p2pmed.medical.supply.typed_lots import recalled_number, typed_lot_or_serial
 from p2pmed.mesh.membership import member
 from p2pmed.request import running_call
 from p2pmed.sentences import join_sentences, say
@@ -88,8 +87,8 @@ def _what_it_is(desk: Desk, code: str) -> list[Wire]:
 
 def _in_doubt(desk: Desk, recall: MedicineRecall) -> list[str]:
     """The medicines of unknown substances that have the recalled number."""
-    recalls, number = Recalls(desk), normalised_lot(recall.lot)
-    same = (e.item for e in _balances(desk) if normalised_lot(lot_number(e.lot)) == number)
+    recalls, number = Recalls(desk), recalled_number(recall.lot)
+    same = (e.item for e in _balances(desk) if recalled_number(lot_number(e.lot)) == number)
     unknown = [code for code in dict.fromkeys(same) if not recalls.substances_of(code)]
     name = recalls.name_of(recall.medicine)
     return [doubt_text(recall.lot, name, recalls.name_of(e)) for e in unknown[:LOTS_NAMED_MAX]]
@@ -117,9 +116,9 @@ def _unknown_lot(desk: Desk, recall: MedicineRecall) -> str:
     recalls, balances = Recalls(desk), _balances(desk)
     is_meant = partial(recalls.is_same_medicine, recall.medicine)
     held = [each for each in balances if is_meant(each.item)]
-    known = {normalised_lot(name) for each in held for name in (each.lot, lot_number(each.lot))}
+    known = {recalled_number(name) for each in held for name in (each.lot, lot_number(each.lot))}
     if any(
-        (normalised_lot(recall.lot) in known, recalls.packs_of_lot(recall.medicine, recall.lot))
+        (recalled_number(recall.lot) in known, recalls.packs_of_lot(recall.medicine, recall.lot))
     ):
         return ""
     there = (

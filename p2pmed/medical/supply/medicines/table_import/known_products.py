@@ -26,7 +26,7 @@ from p2pmed.medical.supply.medicines.earlier.old_items import STOCK_BOOK, code_f
 from p2pmed.medical.supply.medicines.matching import ProductFinder, unit_of_new
 from p2pmed.medical.supply.medicines.names import medicine_names_of
 from p2pmed.medical.supply.medicines.rulebook.in_force import safety_rules_at
-from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList, joined_to, normalised_lot
+from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList, joined_to
 from p2pmed.medical.supply.medicines.shared_answers import line_answers
 from p2pmed.medical.supply.medicines.table_import.descriptions import Described
 from p2pmed.medical.supply.medicines.table_import.spare_columns import without_pack
@@ -42,6 +42,7 @@ from p2pmed.medical.supply.stockbook import (
     stock_items,
 )
 from p2pmed.medical.supply.stockbook import Unit as PackUnit
+from p2pmed.medical.supply.typed_lots import normalised_lot
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
