@@ -77,9 +77,10 @@ def csv_file(raw: bytes, what: str, encoding: str = "") -> TableFile:
     except LookupError:
         hint = say("one of {0}", ", ".join(ENCODINGS))
         raise Invalid(say("{0}: no such choice", "encoding"), hint=hint) from None
-    except ValueError:
+    except ValueError as error:
+        line = raw.count(b"\n", 0, getattr(error, "start", 0)) + 1
         raise Invalid(
-            say("{0} is not in the encoding {1}", what, encoding),
+            say("{0} is not in the encoding {1}: see line {2}", what, encoding, line),
             hint="name another encoding, or save it as .xlsx",
         ) from None
     return TableFile(without_mark(text), encoding)
@@ -89,10 +90,19 @@ def _detected(raw: bytes, what: str) -> str:
     import chardet
 
     found = chardet.detect(
-        raw, max_bytes=TABLE_BYTES_MAX, compat_names=False, include_encodings=_DETECTED
+        raw,
+        max_bytes=TABLE_BYTES_MAX,
+        compat_names=False,
+        include_encodings=_DETECTED,
+        no_match_encoding=None,
     )
-    if found["encoding"] is None:  # a PDF or a picture
+    if found["encoding"] is None and found["confidence"]:  # a PDF or a picture
         raise unreadable(what)
+    if found["encoding"] is None:
+        raise Invalid(
+            say("{0} is damaged, or its encoding is not recognised", what),
+            hint="name another encoding, or save it as .xlsx",
+        )
     return _DETECTED[found["encoding"]]
 
 

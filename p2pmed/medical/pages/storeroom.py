@@ -39,6 +39,8 @@ class ButtonResult(Redacted, kw_only=True):
     lines: tuple[str, ...] = ()
     """What was written down, and what to look at."""
     fault: P2pmedError | None = None
+    question: tuple[str, ...] = ()
+    """What the button would do, where it waits for a yes."""
     found: Any = None
     """What was asked for, where nothing was written."""
 
@@ -95,6 +97,19 @@ class OperationButton:
         if not operation.is_good(answer):
             return ButtonResult(lines=(say(answer["meaning"]),))
         return ButtonResult(done=True, lines=_for_people(operation.lines(answer), answer))
+
+
+def asking_first(
+    result_of: Callable[[Site, StoreroomForm], Awaitable[Sequence[str]]], button: OperationButton
+) -> OperationButton:
+    """Make a button show its result and wait for a yes, whenever ``result_of`` gives any lines."""
+
+    async def press(site: Site, typed: StoreroomForm) -> ButtonResult:
+        if not typed["agreed"] and (lines := await result_of(site, typed)):
+            return ButtonResult(question=tuple(lines))
+        return await button.press(site, typed)
+
+    return OperationButton(button.operation, press, value=button.value, success=button.success)
 
 
 def add_storeroom_page(

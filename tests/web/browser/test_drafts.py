@@ -182,7 +182,7 @@ for (const field of texts) if (!/[1-9]$/.test(field.name)) put(field, field.valu
 for (const field of fillable(form).filter(({ required }) => required)) {
   if (/radio|checkbox/.test(field.type)) put(field, true);
   if (field.type === 'date') put(field, field.value || new Date().toISOString().slice(0, 10));
-  if (field.options && !field.value) put(field, field.options[field.length - 1].value);
+  if (field.length && !field.value) put(field, field.options[field.length - 1].value);
 }
 const spoilt = texts.find((each) => each.inputMode) ?? texts[0];
 if (bad && spoilt) put(spoilt, '?');

@@ -571,6 +571,7 @@ class Site[NodeT: Node = Any]:
             "unfinished_forms": self.drafts.count,
             "for_patients": for_patients,
             "path": request.path,
+            "query": request.query_string,
             "nothing_saved": lambda: not _has_saved(request),
             "handle": self.handles.handle,
             "works_with": self.frame.shown(),

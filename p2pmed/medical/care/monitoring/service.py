@@ -247,7 +247,7 @@ class Monitoring:
             )
             if records:
                 await self._retract(load.patient, records, "wrong-file")
-        return [say("taken back: {0}", len(records))]
+        return [say("Lines undone: {0}", len(records))]
 
     @act(CARE, example="77c0 --reason wrong-patient", does="Withdraw", reads_to="decide")
     async def withdraw(self, reading: Record, *, reason: CareReason) -> Receipt:

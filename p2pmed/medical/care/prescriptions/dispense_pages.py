@@ -6,11 +6,13 @@ sheet opens the prescription, so it travels in forms and stands in no address.
 
 from __future__ import annotations
 
+from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from aiohttp import web
 
-from p2pmed.errors import Conflict, P2pmedError
+from p2pmed.errors import Conflict, NotFound, P2pmedError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text, own_place
@@ -40,6 +42,8 @@ class Done(Redacted, kw_only=True):
     """As a code of the template."""
     gave: Gave | None = None
     fault: P2pmedError | None = None
+    asks_about_count: bool = False
+    """An undo waits, because the lot was counted since."""
 
     @property
     def asks_for_box(self) -> bool:
@@ -85,6 +89,8 @@ async def _do(page: FormPage) -> Done:
         return _outcome("held", await prescriptions.hold(code))
     if action == "close":
         return _outcome("closed", await prescriptions.close(code, "not-wanted"))
+    if action == "undo" and not page.typed["agreed"] and prescriptions.undo_result(code).counted:
+        return Done(asks_about_count=True)
     if action in ("release", "undo"):
         written = prescriptions.release if action == "release" else prescriptions.undo
         return _outcome(action, Written(receipt=await written(code)))
@@ -132,8 +138,15 @@ async def _page(page: FormPage) -> web.StreamResponse:
         is_for_prescriber=_is_for_prescriber,
         here=own_place(node.desk),
         is_on_counter=found is not None and _is_given_today(node.desk, found),
+        undo_result=partial(_undo_result, page),
         waiting=None if found else await page.node.prescriptions.listed(),
     )
+
+
+def _undo_result(page: FormPage) -> tuple[str, ...]:
+    with suppress(NotFound):  # the ledger has refused the dispensing
+        return page.node.prescriptions.undo_result(page.typed["code"]).lines
+    return ()
 
 
 def _is_given_today(desk: Desk, found: Shown) -> bool:

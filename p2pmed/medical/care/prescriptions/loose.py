@@ -40,8 +40,8 @@ from p2pmed.medical.supply.stockbook import (
     MoreThanBooked,
     ask_about_amount,
     ask_about_lot,
+    lot_item,
     stock_balances_at,
-    stock_item_at,
     supplied_row,
     why_lot_unfit,
 )
@@ -135,7 +135,8 @@ def _ask_if_too_many(node: PrescriptionsContext, row: Medicine, count: int, lots
     there = at_hand(node.medicines.loose, row.code, lots)
     if lots and not there:
         ask_about_lot(node.desk, node.medicines.loose.store, row.code, lots[0][0], GIVE_LESS)
-    ask_about_amount(stock_item_at(node.desk, row.code) or as_item(row), count, there, GIVE_LESS)
+    item = lot_item(node.desk, row.code, lots[0][0]) if len(lots) == 1 else None
+    ask_about_amount(item or as_item(row), count, there, GIVE_LESS)
 
 
 def _not_deducted(

@@ -175,6 +175,7 @@ from p2pmed.medical.supply.medicines import (
     with_options,
 )
 from p2pmed.medical.supply.medicines.skin_tests import as_tested_alone, stop_if_newly_positive
+from p2pmed.medical.supply.stockbook import UndoResult, note_counted
 from p2pmed.mesh.county import continued_in, deciding_ledger
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
@@ -382,17 +383,30 @@ class Prescriptions:
 
         Medicine that the patient took home is not restocked.
         """
-        found, here = find_prescription(self._desk, prescription), own_place(self._desk)
+        found = find_prescription(self._desk, prescription)
+        last, number = self._last_dispensing(found)
+        result = self._node.medicines.loose.return_result([number])
+        await take_back(self._node, found, last)
+        await self._node.medicines.loose.take_back(number)
+        receipt = await self._write(found.name, PrescriptionUndo(prescription=found.id, given=last))
+        note_counted(self._desk, result)
+        return receipt
+
+    def undo_result(self, prescription: str) -> UndoResult:
+        """Tell what ``undo`` would do to the shelves. Raises ``NotFound``."""
+        _, number = self._last_dispensing(find_prescription(self._desk, prescription))
+        return self._node.medicines.loose.return_result([number])
+
+    def _last_dispensing(self, found: FoundPrescription) -> tuple[bytes, bytes]:
+        """The id of this facility's last dispensing, and its number in the stock book."""
+        here = own_place(self._desk)
         own = [entry_id for entry_id, row in found.facts.given if row.place == here]
         if not own:
             raise NotFound.of(
                 "prescription", "nothing was dispensed here, so there is nothing to undo"
             )
         last = max(own, key=lambda given: written_at(self._desk, given))  # not by their days
-        await take_back(self._node, found, last)
-        earlier = written_at(self._desk, last)
-        await self._node.medicines.loose.take_back(booking_of(self._node, found, before=earlier))
-        return await self._write(found.name, PrescriptionUndo(prescription=found.id, given=last))
+        return last, booking_of(self._node, found, before=written_at(self._desk, last))
 
     @act(DISPENSING_ROLES, example="3f2a91c7 not-wanted", words=formatters.ended, reads_to="show")
     async def close(self, prescription: Prescription, reason: CareReason) -> Ended:

@@ -69,6 +69,8 @@ class _Work:
     progress: tuple[int, int] = (0, 0)
     preview: TablePreview | None = None
     done: TableLoad | None = None
+    undoing: tuple[str, tuple[str, ...]] | None = None
+    """A load whose undo waits for a yes, and what that would do."""
     fault: str = ""
     task: asyncio.Task[None] | None = None
 
@@ -79,14 +81,15 @@ class _Work:
         self, tables: Tables, kind: str, patient: bytes, typed: Mapping[str, str], raw: bytes | None
     ) -> None:
         self.fault, self.done, self.progress = "", None, (0, 0)
+        self.undoing = None
         try:
             if typed.get("undo"):
-                self.done = await tables.undo(typed["undo"])
+                await self._undo(tables, typed["undo"], is_agreed="agreed" in typed)
             else:
                 await self._read(raw, typed.get("encoding", self.encoding))
-            if not self.text and not self.done:
+            if not (self.text or "undo" in typed):
                 raise Invalid("choose a file")
-            is_confirmed = not self.done and self._take(typed)
+            is_confirmed = "undo" not in typed and self._take(typed)
             choose, given = (tuple(map("=".join, e.items())) for e in (self.chosen, self.given))
             how = How(choose=choose, given=given, patient=patient, report=self.report, on_page=True)
             how["encoding"] = self.encoding
@@ -105,6 +108,12 @@ class _Work:
                     self.preview = await tables.preview(kind, self.text, **how)
         except P2pmedError as error:
             self.fault = error.with_hint
+
+    async def _undo(self, tables: Tables, load: str, *, is_agreed: bool) -> None:
+        if not is_agreed and (warnings := tables.undo_warnings(load)):
+            self.undoing = load, warnings
+        else:
+            self.done = await tables.undo(load)
 
     async def _read(self, raw: bytes | None, encoding: str) -> None:
         """Decode a new file, or the last one in another encoding. Earlier answers end with it."""
@@ -248,6 +257,7 @@ async def _shown(site: Site, request: web.Request, work: _Work) -> web.StreamRes
         called=partial(called, action),
         endings=["xlsx", "csv"] if OptionalExtra.SHEETS.is_installed else ["csv"],
     )
+    work.undoing = work.undoing if is_busy else None  # it is asked once
     if is_busy:
         page.headers["Refresh"] = "1"
     return page

@@ -40,7 +40,7 @@ from p2pmed.medical.countries import country_of
 from p2pmed.medical.exchange.tables import answers
 from p2pmed.medical.exchange.tables.answers import TableLoad, TableLoads, TablePreview
 from p2pmed.medical.exchange.tables.rules import TableLayout, TableWithdraw, withdrawals
-from p2pmed.medical.supply.stockbook import LOT_PACKS
+from p2pmed.medical.supply.stockbook import LOT_PACKS, UndoResults, standing_entries
 from p2pmed.request import changed_request
 from p2pmed.sentences import say, say_code
 from p2pmed.values import Moment
@@ -179,7 +179,7 @@ class Tables:
                 found.append(_shown(each))
         return TableLoads(tuple(found))
 
-    @act(ALL_STAFF, example="3f2a", words=answers.listed, does="Withdraw", turn=TurnMode.NONE)
+    @act(ALL_STAFF, example="3f2a", words=answers.listed, does="Undo", turn=TurnMode.NONE)
     async def undo(
         self, load: Annotated[str, Says(help="its reference number: `tables list`")]
     ) -> TableLoad:
@@ -202,11 +202,17 @@ class Tables:
             for each in await self._node.desk.submit_all(bodies):
                 if not each.verdict.applied:
                     raise Conflict(each.meaning)
-            reported = [say("taken back: {0}", found.summary.lines)]
+            reported = [say("Lines undone: {0}", found.summary.lines)]
         else:  # it was interrupted before its first row
-            reported = [say("taken back: {0}", 0)]
+            reported = [say("Lines undone: {0}", 0)]
         await found.store(self._node.desk, "taken-back")
         return _shown(self._find(load), told=tuple(reported))
+
+    def undo_warnings(self, load: str) -> tuple[str, ...]:
+        """Tell what ``undo`` would do to the stock, if its goods were counted or used since."""
+        desk = self._node.desk
+        result = UndoResults(desk).of_entries(standing_entries(desk, self._find(load)))
+        return result.lines if result.counted or result.is_short else ()
 
     @act(ADMIN_ROLES, example='statement bank.csv "Farmers Bank"')
     async def publish(

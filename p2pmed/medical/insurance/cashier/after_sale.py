@@ -8,6 +8,7 @@ from itertools import zip_longest
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
+from p2pmed.functions.columns import money_text
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.functions.typed_numbers import minor_units, whole_number
 from p2pmed.medical.care.visits import CONSULTATION_FEE_TEXT
@@ -55,6 +56,7 @@ class AfterSale:
         self._later = dict(zip((key for key, _ in rows), map(kind_of, later), strict=True))
         shown = book.shown(receipt, self._row, self._key)
         assert shown is not None  # it has opened
+        self._number = shown.full_number
         # An entry that was restricted since has lost its name.
         lines = (
             self._paid.lines
@@ -158,6 +160,25 @@ class AfterSale:
 
     def _follow_up(self, paid: ReceiptContent) -> UnsignedReceipt:
         return UnsignedReceipt(paid=paid, visit=follow_up_name(self._key))
+
+    def cancel_result(self) -> list[str]:
+        """What ``cancel`` would do to today's takings and to the stock."""
+        total = sum(line.paid for line in self.now.lines)
+        money = money_text(abs(total), self._paid.currency)
+        takings = (
+            say(
+                "Receipt {0} will be cancelled. Today’s total will fall by {1}.",
+                self._number,
+                money,
+            )
+            if total >= 0
+            else say(
+                "Receipt {0} will be cancelled. Today’s total will rise by {1}.",
+                self._number,
+                money,
+            )
+        )
+        return [takings, *self._goods.cancel_result(self._paid).lines]
 
     async def cancel(self, cancel: CancelReceipt) -> Cancelled:
         """Cancel it with its corrections, and put its goods back."""

@@ -86,6 +86,8 @@ class PatientReceipt(Bill, kw_only=True):
     that later day takes it out."""
     at: Moment
     """When it was signed."""
+    cashier: str = ""
+    """The member of staff who signed it; empty if this computer does not know the name."""
 
     @property
     def full_number(self) -> str:
@@ -278,6 +280,14 @@ class DeviceTakings(Value, kw_only=True):
     takings: tuple[Takings, ...]
 
 
+class CashierTakings(Value, kw_only=True):
+    """The takings of one member of staff."""
+
+    name: str
+    """The person's name; that of the computer, if this one does not know the person."""
+    takings: tuple[Takings, ...]
+
+
 class CashDay(NotedAnswer, kw_only=True):
     """The receipts of one day that open here."""
 
@@ -290,6 +300,8 @@ class CashDay(NotedAnswer, kw_only=True):
     """By currency, the premiums that were taken for insurers. They are not in ``takings``."""
     devices: tuple[DeviceTakings, ...] = ()
     """The same ``takings`` by computer, since each may have a cash box."""
+    cashiers: tuple[CashierTakings, ...] = ()
+    """The same ``takings`` by person, for handing over the day."""
 
 
 class DayTakings(Value, kw_only=True):

@@ -69,6 +69,7 @@ from p2pmed.medical.supply.stockbook import (
     ask_about_amount,
     ask_about_lot,
     item_meant,
+    lot_item,
     lots_to_give,
     read_quantity,
     stock_balances_at,
@@ -269,10 +270,13 @@ class SoldGoods:
         name, named = say_as("medicine", line.item), _named(lots)
         if len(named) < 2:
             return [say("{0}: lot {1}", name, each) for each in named if each]
-        item = self._item(code)
-        item = item and replace(item, units=item.units[:1])
+        item = self._in_singles(code)
         parts = ((stock_quantity_text(item, many), lot) for lot, many in lots if lot and many)
         return [say("{0}: {1}", name, say("{0}, lot {1}", *each)) for each in parts]
+
+    def _in_singles(self, code: str) -> StockItem | None:
+        item = self._item(code)
+        return item and replace(item, units=item.units[:1])
 
     def _item(self, code: str) -> StockItem | None:
         """A medicine that has only come in scanned boxes may have no name in the book yet."""
@@ -295,7 +299,10 @@ class SoldGoods:
             hint = say("correct the number, or confirm it (--short)")
             if lots and not there:
                 ask_about_lot(self._desk, self._loose.store, code, lots[0][0], hint)
-            ask_about_amount(stock_item_at(self._desk, code), count, there, hint=hint)
+            # Lots may have boxes of different sizes, so only one lot's amounts are told in boxes.
+            named = _named(lots)
+            item = lot_item(self._desk, code, named[0]) if len(named) == 1 else None
+            ask_about_amount(item or self._in_singles(code), count, there, hint=hint)
 
     def _must_need_no_record(self, goods: SoldItem) -> None:
         row = self._node.medicines.rows().get(goods.item) if self._buyer else None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable
 from datetime import timedelta
 from itertools import chain, groupby
@@ -17,9 +17,11 @@ from p2pmed.functions.typed_lookups import day_text, own_place
 from p2pmed.medical.insurance.cashier import formatters
 from p2pmed.medical.insurance.cashier.answers import (
     CashDay,
+    CashierTakings,
     CashMonth,
     DayTakings,
     DeviceTakings,
+    PatientReceipt,
     Takings,
 )
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, total_of
@@ -51,6 +53,14 @@ def _by_device(
     )
 
 
+def _by_cashier(receipts: Iterable[PatientReceipt]) -> tuple[CashierTakings, ...]:
+    """The same for each person who signed."""
+    taken = defaultdict[str, list[tuple[str, str, int]]](list)
+    for each in receipts:
+        taken[each.cashier or each.by.name or ""].append((each.currency, each.method, each.total))
+    return tuple(CashierTakings(name=name, takings=_takings(taken[name])) for name in sorted(taken))
+
+
 class Drawer:
     """The part of ``node.cashier`` that adds receipts up. A shop beside a clinic has its own."""
 
@@ -76,7 +86,7 @@ class Drawer:
         rows = self._own(issued(self._desk, "time >= ? AND time < ?", *during))
         found = tuple(self._receipts.opened(rows))
         self._scheme.audit(each.claim for each in found if each.claim)
-        counting = (each for each in found if each.reversed_on or not each.cancelled)
+        counting = [each for each in found if each.reversed_on or not each.cancelled]
         taken = [(e.by.device, e.currency, e.method, e.total) for e in counting]
         return CashDay(
             day=day_text(day),
@@ -84,6 +94,7 @@ class Drawer:
             premiums=self._scheme.book.premiums_here(day, day),
             takings=_takings(each[1:] for each in taken),
             devices=_by_device(self._desk, taken),
+            cashiers=_by_cashier(counting),
             closed=sum(row.place == place for _, row in rows)
             - sum(e.place == place for e in found),
         )

@@ -34,6 +34,7 @@ from p2pmed.medical.pages.storeroom import (
     OperationButton,
     StoreroomForm,
     add_storeroom_page,
+    asking_first,
     button_result,
 )
 from p2pmed.medical.pages.today import picked_day
@@ -60,7 +61,8 @@ def add_cashier(site: Site) -> None:
 
     ``/sell`` has its sale's form alone, with all lines.
     It takes ``?claim=`` for one claim, ``?payer=&visit=`` for a visit's bill, ``?unpaid=`` and
-    ``?month=`` for the lists, and ``?receipt=`` to print one again.
+    ``?month=`` for the lists, ``?handover=`` for a day's sheet,
+    and ``?receipt=`` to print one again.
     ``?supply=`` shows the bill of a filled prescription.
     A receipt names nobody; ``payer`` says whose name to print on it.
     """
@@ -110,7 +112,10 @@ def add_cashier(site: Site) -> None:
             "cashier.correct", _correct, success=say("A new receipt replaces the wrong one.")
         ),
         OperationButton("cashier.verify", _verify),
-        OperationButton("cashier.cancel", _cancel, success=say("The receipt is cancelled.")),
+        asking_first(
+            _cancel_result,
+            OperationButton("cashier.cancel", _cancel, success=say("The receipt is cancelled.")),
+        ),
     ]
     add_storeroom_page(
         site, "/cashier", "cashier.html", buttons, shows, "code", readers="cashier.day"
@@ -195,6 +200,8 @@ async def _list(site: Site, requested: Mapping[str, str]) -> dict[str, Any]:
     cashier = site.node.cashier
     if "unpaid" in requested:
         return {"unpaid": await cashier.unpaid(since=_day(site, requested["unpaid"]))}
+    if "handover" in requested:
+        return {"handover": cashier.day(_day(site, requested["handover"]))}
     if "month" in requested:
         return {"month": await cashier.month(_day(site, requested["month"]))}
     if "supply" in requested:
@@ -396,6 +403,12 @@ async def _correct(site: Site, typed: StoreroomForm) -> ButtonResult:
         over=bool(typed["over"]),
     )
     return ButtonResult(done=True, found=[answer.issued, *answer.others])
+
+
+async def _cancel_result(site: Site, typed: StoreroomForm) -> list[str]:
+    """A bill that was paid on two computers has asked its own question."""
+    sale = await _after(site, site.handles.patient(typed["receipt"])) if typed["asks"] else None
+    return sale.cancel_result() if sale else []
 
 
 async def _cancel(site: Site, typed: StoreroomForm) -> ButtonResult:

@@ -168,6 +168,7 @@ class ReceiptBook:
                     ),
                     hint="if the patient really pays it, confirm it (--over); "
                     "the receipt then says so",
+                    field="over",
                 )
         onces = [desk.entropy.token(16) for _ in payments]
         if reference := "".join(payments[0].paid.reference.split()).upper():
@@ -374,7 +375,14 @@ class ReceiptBook:
             cancelled=is_cancelled,
             reversed_on=day_text(clinic_day_at(self._desk.days, later[0][1].time)) if later else "",
             code=code,
+            cashier=self._cashier(receipt),
         )
+
+    def _cashier(self, receipt: bytes) -> str:
+        with suppress(OutOfReach):
+            if (entry := self._desk.find(receipt)) and entry.envelope.actor:
+                return self._desk.staff().get(entry.envelope.actor, "")
+        return ""
 
     def _series(self, receipt: bytes) -> str:
         """Letters of the log that numbered it: laptops that are apart cannot agree on any."""

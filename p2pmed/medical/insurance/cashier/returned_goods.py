@@ -22,6 +22,8 @@ from p2pmed.medical.supply.stockbook import (
     StockMove,
     StockMovement,
     StockUndo,
+    UndoResult,
+    ask_for_recount,
     cancelling,
     lots_at,
     moves_per_donation,
@@ -127,6 +129,11 @@ class ReturnedGoods:
 
     # --- a cancellation ---------------------------------------------------------------------
 
+    def cancel_result(self, paid: ReceiptContent) -> UndoResult:
+        """What cancelling a sale would do to the loose goods on the shelves."""
+        names = (line_name(self._sale, at) for at in range(len(paid.lines)))
+        return self._loose.return_result([name[:NUMBER_BYTES] for name in names])
+
     async def cancel(
         self, cancels: Sequence[Draft], paid: ReceiptContent, *, is_late: bool
     ) -> Receipt:
@@ -134,7 +141,7 @@ class ReturnedGoods:
 
         If it ``is_late``, the goods come back today, and the sale's own day stays as it is.
         """
-        numbers = list[bytes]()
+        numbers, result = list[bytes](), self.cancel_result(paid)
         for at, line in enumerate(paid.lines):
             name = line_name(self._sale, at)
             numbers += self._cancel_loose(name[:NUMBER_BYTES], line, is_late=is_late)
@@ -143,7 +150,10 @@ class ReturnedGoods:
                 self._note(line.name, say("pack {0}", pack.serial), is_good=True)
         drafts = [*cancels, *await self.drafts()]
         async with self._loose.returning(numbers) as rows:
-            return (await submit_noted(self._node, drafts, rows))[0]
+            receipt = (await submit_noted(self._node, drafts, rows))[0]
+        for goods in result.counted:
+            ask_for_recount(self._desk, goods)
+        return receipt
 
     def _cancel_loose(self, number: bytes, line: PaidLine, *, is_late: bool) -> list[bytes]:
         """Put a line's loose goods back. Returns its number, if their booking must be undone."""

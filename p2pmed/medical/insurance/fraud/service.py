@@ -113,7 +113,7 @@ class Fraud:
         for sort in sorted({each for note in own for each in note.replaces}):
             before = Note(replaces=(sort,), facts=tuple(e for e in facts if e.sort is sort))
             await notes.write(node, node.key, before, load.id)
-        return [say("taken back: {0}", load.summary.lines)]
+        return [say("Lines undone: {0}", load.summary.lines)]
 
     @act(ADMIN_ROLES, example='"Shan mutual"', does="Send", reads_to="decide")
     async def tell(self, insurer: DeviceKey) -> Receipt:

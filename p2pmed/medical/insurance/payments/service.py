@@ -473,7 +473,7 @@ class Payments:
             count: int = await self._desk.by_size(funds.size, sum, counts)
             if any(keeper.new for keeper in funds.keepers.values()):
                 await self._write(funds)
-            return [say("taken back: {0}", count)]
+            return [say("Lines undone: {0}", count)]
 
     @act(ADMIN_ROLES, example="3f2a --payment PM3F2A91B0C4", words=formatters.booked)
     async def match(

@@ -211,7 +211,7 @@ class Roster:
                             "CAREFUL: {0} was not removed, because the record is in use", name
                         )
                     )
-        return [say("taken back: {0}", count), *reported]
+        return [say("Lines undone: {0}", count), *reported]
 
     def _marked(self, mark: str) -> list[bytes]:
         sql = "SELECT patient FROM roster_mark WHERE mark = ?"

@@ -232,7 +232,7 @@ class ColdChain:
             raise Conflict(take_back_first(each.id))
         await self._desk.submit(codec.decode(load.undo(self._desk), ColdWithdraw))
         stays = say_check("CAREFUL: goods in quarantine stay there until somebody releases them")
-        return [say("taken back: {0}", load.summary.lines), *[stays] * bool(self.overview().held)]
+        return [say("Lines undone: {0}", load.summary.lines), *[stays] * bool(self.overview().held)]
 
     async def _write(self, found: Found) -> ReadOut:
         for body in found.bodies[:-1]:

@@ -114,7 +114,7 @@ from p2pmed.medical.supply.medicines.infusions import (
 from p2pmed.medical.supply.medicines.ingredients import planned_ingredient
 from p2pmed.medical.supply.medicines.joined_medicines import must_be_one
 from p2pmed.medical.supply.medicines.lots.loose_lots import chosen_lots
-from p2pmed.medical.supply.medicines.lots.recalls import code_on_label, recall_lot
+from p2pmed.medical.supply.medicines.lots.recalls import code_on_label, recall_lot, recall_result
 from p2pmed.medical.supply.medicines.lots.stock_deductions import (
     NUMBER_BYTES,
     LooseGoods,
@@ -351,9 +351,16 @@ class Medicines:
         Overseers are authorities, counties and regulators. A lot that the stock book never had is
         stopped too, in case it comes, and the note `no_match` names the lots in stock.
         """
-        desk, row = self._node.desk, self.row_of(medicine)
-        code = row.code if row else code_on_label(desk, medicine)
-        return await recall_lot(desk, code, lot, reason, lifted=lifted)
+        code = self._code_to_recall(medicine)
+        return await recall_lot(self._node.desk, code, lot, reason, lifted=lifted)
+
+    def recall_result(self, medicine: str, lot: str) -> list[str]:
+        """Tell what ``recall`` would stop here, or that the stock book has no such lot."""
+        return recall_result(self._node.desk, self._code_to_recall(medicine), lot)
+
+    def _code_to_recall(self, medicine: str) -> str:
+        row = self.row_of(medicine)
+        return row.code if row else code_on_label(self._node.desk, medicine)
 
     # --- the gate ---------------------------------------------------------------------------
 

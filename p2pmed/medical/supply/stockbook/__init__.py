@@ -62,6 +62,7 @@ if TYPE_CHECKING:  # what other functions may import
         LotPart,
         Return,
         Unbooked,
+        ask_for_recount,
         counted_ms,
         dispensings,
         is_written_off,
@@ -111,6 +112,7 @@ if TYPE_CHECKING:  # what other functions may import
         norms_under,
         stock_norm_value,
     )
+    from p2pmed.medical.supply.stockbook.opening_stock import standing_entries
     from p2pmed.medical.supply.stockbook.orders import Orders
     from p2pmed.medical.supply.stockbook.own_packs import (
         items_used_here,
@@ -209,6 +211,7 @@ if TYPE_CHECKING:  # what other functions may import
         supplied_row,
         times_by_item,
     )
+    from p2pmed.medical.supply.stockbook.undo_results import UndoResult, UndoResults, note_counted
     from p2pmed.medical.supply.stockbook.usable import (
         NO_STOCK,
         in_store,
@@ -285,12 +288,15 @@ __all__ = [
     "StockMovement",
     "StockUndo",
     "Unbooked",
+    "UndoResult",
+    "UndoResults",
     "UnfitLot",
     "Unit",
     "WaitingMove",
     "answers_for",
     "ask_about_amount",
     "ask_about_lot",
+    "ask_for_recount",
     "balance",
     "book",
     "bookings",
@@ -351,6 +357,7 @@ __all__ = [
     "newest_count",
     "normalised_shelf_name",
     "norms_under",
+    "note_counted",
     "notes_for",
     "notify_new_readers",
     "number_of",
@@ -380,6 +387,7 @@ __all__ = [
     "shelves",
     "shelves_now",
     "shortened",
+    "standing_entries",
     "stock_balance_key",
     "stock_balances_at",
     "stock_changes",

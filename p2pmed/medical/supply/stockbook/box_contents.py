@@ -10,6 +10,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.supply.medicines import Medicine
 from p2pmed.medical.supply.medicines import Unit as MedicineUnit
+from p2pmed.medical.supply.stockbook.lot_packs import pack_entries
 from p2pmed.medical.supply.stockbook.own_packs import own_size, stock_item_at, with_packs
 from p2pmed.medical.supply.stockbook.published_norms import submit_stock_body
 from p2pmed.medical.supply.stockbook.rules import Unit
@@ -21,12 +22,16 @@ _ML: Final = r"(?P<ml>[1-9][0-9]{0,3}) ?(?:ml|毫升)"
 _COUNT: Final = r"(?P<count>[1-9][0-9]{0,2})[^\W\dx]*"
 _WRITTEN: Final = (rf"{_ML}(?: ?[*x×] ?{_COUNT})?", rf"{_COUNT} ?[*x×] ?{_ML}")
 
+_STRIPS: Final = re.compile(r"(\d{1,3}) ?[xX×*] ?(\d{1,3})")
+
 
 class UnitsInBox(NamedTuple):
     """The units in a box; and the millilitres in each of its vials, if it has several."""
 
     units: int
     vial: int = 0
+    strip: int = 0
+    """The tablets in each of its strips, if it was written as ``10x10``."""
 
 
 def _with_volume(text: str) -> UnitsInBox | None:
@@ -37,11 +42,33 @@ def _with_volume(text: str) -> UnitsInBox | None:
     return None
 
 
+def has_strips(row: Medicine | None) -> bool:
+    """Whether ``3x10`` of a medicine means three strips of ten, as suppliers write it."""
+    return row is not None and row.unit in (MedicineUnit.TABLET, MedicineUnit.CAPSULE)
+
+
+async def name_strips(desk: Desk, code: str, lot: str, contents: UnitsInBox) -> None:
+    """Let a lot that came in boxes of strips be counted and sold by the strip too."""
+    item = stock_item_at(desk, code)
+    if item is None or not contents.strip:
+        return
+    packs = Unit("strip", "strips", contents.strip), Unit("box", "boxes", contents.units)
+    for body in pack_entries(desk, {(code, lot): packs}):
+        await submit_stock_body(desk, body)
+    if contents.strip != own_size(desk, code, "strip"):
+        await submit_stock_body(desk, with_packs(item, packs))
+
+
 def read_box(desk: Desk, text: str, row: Medicine | None, *, is_box: bool) -> UnitsInBox:
     """``is_box`` says that it is no bottle. Raises ``Invalid`` for what can mean two things."""
     liquid = row.code if row and row.unit is MedicineUnit.ML else ""
     if liquid and (written := _with_volume(text)):
         return written
+    if is_box and not liquid and (strips := _STRIPS.fullmatch(text.strip())):
+        count, each = int(strips[1]), int(strips[2])
+        return UnitsInBox(
+            count * each, strip=each if min(count, each) > 1 and has_strips(row) else 0
+        )
     if (size := whole_number(text or "0", "pack")) is None:
         raise Invalid(say("{0}: not a whole number", "pack"), code="not-a-number")
     if liquid and is_box and 0 < size <= VIALS_MAX and size != own_size(desk, liquid, "box"):

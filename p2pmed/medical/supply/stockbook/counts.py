@@ -125,10 +125,11 @@ def book_by(
         elif entry not in differences and not LOT_COUNTS.get(state, key, entry):
             total += change
     # What was gone before the count will still be taken off the book.
-    return total + sum(each.quantity for each in waiting if _is_before(desk, each, count))
+    return total + sum(each.quantity for each in waiting if is_before_count(desk, each, count))
 
 
-def _is_before(desk: Desk, move: WaitingMove, count: LotCount) -> bool:
+def is_before_count(desk: Desk, move: WaitingMove, count: LotCount) -> bool:
+    """Whether goods moved before a count, which therefore has the movement already."""
     moment = dispensed.moment if (dispensed := handed_at(desk, move.number)) else move.moment
     return moment <= count.moment if moment else move.day <= count.day
 
@@ -196,7 +197,7 @@ def settlements(
     for goods in lots:
         for count, excess in _excess(desk, goods, moves[goods]).items():
             # It would publish a dispensing that still waits, so that it tells of nobody.
-            if excess and not any(_is_before(desk, each, count) for each in moves[goods]):
+            if excess and not any(is_before_count(desk, each, count) for each in moves[goods]):
                 yield _settlement(state, goods, count, _settled(state, goods, count) - excess)
 
 

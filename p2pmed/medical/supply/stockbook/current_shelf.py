@@ -232,10 +232,10 @@ def unbooked_moves(desk: Desk, item: str = "") -> Iterator[WaitingMove]:
     entries = repeated_bookings(desk, desk.days.this_day() - RECENT_DAYS, item)
     entries |= _returned_entries(desk)
     for entry in entries.values():
-        yield from (e for e in _reversed(entry) if item in ("", e.goods[1]))
+        yield from (e for e in reversed_moves(entry) if item in ("", e.goods[1]))
 
 
-def _reversed(entry: BookRow) -> Iterator[WaitingMove]:
+def reversed_moves(entry: BookRow) -> Iterator[WaitingMove]:
     """What taking an entry back would change on the shelves."""
     for move in entry.moves:
         number = number_of(move)

@@ -46,6 +46,14 @@ def ask_if_far(
         )
 
 
+def ask_about_shortage(item: StockItem | None, there: int, book: int) -> None:
+    """Raise ``Conflict`` that asks for the reason, if a count has found less than the book has."""
+    if there < book:
+        missing = stock_quantity_text(item, book - there)
+        question = say("That is {0} less than the stock book has. Choose the reason.", missing)
+        raise Conflict(question, code="shortage")
+
+
 def ask_about_far_lots(lots: Sequence[str]) -> None:
     """Raise one question about the far counts of a table, which ``lots`` has in words."""
     if not lots:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
@@ -48,6 +48,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.sentences import join_sentences, say, say_as
 from p2pmed.values import replace
 
+STRIP: Final = "strip"
 LotPacks: TypeAlias = Mapping[tuple[str, str], Sequence[Unit]]
 """Packs by an item's code and a lot."""
 
@@ -135,11 +136,12 @@ def pack_entries(desk: Desk, said: LotPacks, *, is_count: bool = False) -> list[
 
 
 def _with_several_sizes(desk: Desk, said: LotPacks) -> set[str]:
-    """The items that have a pack in several sizes, at any place or among those ``said``."""
+    """The items with strips, or with a pack in several sizes, anywhere or among those ``said``."""
     known = {*desk.views.query(NAMED, "SELECT DISTINCT item, pack, size FROM stock_sized")}
     known |= {(code, each.one, each.size) for (code, _), packs in said.items() for each in packs}
     counts = Counter(each[:2] for each in sorted(known))
-    return {code for (code, _), count in counts.items() if count > 1}
+    # A strip is named after its delivery was written, so its time does not tell its lot.
+    return {code for (code, pack), count in counts.items() if count > 1 or pack == STRIP}
 
 
 def _is_left(desk: Desk, code: str, lot: str) -> bool:
@@ -165,8 +167,8 @@ def _sizes(desk: Desk, item: StockItem, pack: Unit, lot: str, place: str) -> lis
 
 
 def _of_scanned(desk: Desk, item: StockItem, pack: Unit, lot: str, place: str) -> list[int]:
-    """The sizes of a lot's scanned boxes, which are the item's smallest pack."""
-    if [pack.one] != [each.one for each in item.units[1:2]]:
+    """The sizes of a lot's scanned boxes, which are the item's smallest pack but for a strip."""
+    if [pack.one] != [each.one for each in item.units[1:] if each.one != STRIP][:1]:
         return []
     return _scanned_sizes(desk, item, lot, place)
 

@@ -35,6 +35,7 @@ from p2pmed.medical.supply.stockbook.queries import lot_expiry_day
 from p2pmed.medical.supply.stockbook.reasons import OPENING_STOCK, MovementReason, usual_reason
 from p2pmed.medical.supply.stockbook.rules import (
     STOCK_BOOK_TABLE,
+    BookRow,
     MovementEnd,
     MovementEndKind,
     StockMove,
@@ -247,16 +248,17 @@ class OpeningStock:
             shortened=tuple(each.name for each in new if "…" in each.name),
         )
 
-    async def take_back(self, load: Load) -> list[str]:
-        """For ``node.tables``: undo a stock table's movements and packs. Its new items stay."""
-        desk = self._desk
-        moved = (
-            e
-            for e in written_by(desk, load)
-            if (row := STOCK_BOOK_TABLE.get(desk.state(), e)) and not row.undone
-        )
-        done = [await desk.submit(StockUndo(moved=each, reason="mistake")) for each in moved]
-        for refused in (each for each in done if not each.verdict.applied):
-            raise Conflict(refused.meaning)
-        await desk.submit_all([*packs_before(desk, written_by(desk, load))])
-        return [say("taken back: {0}", len(done))]
+
+def standing_entries(desk: Desk, load: Load) -> dict[bytes, BookRow]:
+    """The entries of the book that a stock table has written, and that are not undone."""
+    rows = ((each, STOCK_BOOK_TABLE.get(desk.state(), each)) for each in written_by(desk, load))
+    return {each: row for each, row in rows if row and not row.undone}
+
+
+async def undo_load(desk: Desk, load: Load) -> None:
+    """Undo a stock table's movements and packs. Raises ``Conflict``."""
+    entries = standing_entries(desk, load)
+    done = [await desk.submit(StockUndo(moved=each, reason="mistake")) for each in entries]
+    for refused in (each for each in done if not each.verdict.applied):
+        raise Conflict(refused.meaning)
+    await desk.submit_all([*packs_before(desk, written_by(desk, load))])

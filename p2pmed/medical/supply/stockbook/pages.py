@@ -25,6 +25,7 @@ from p2pmed.medical.pages.storeroom import (
     OperationButton,
     StoreroomForm,
     add_storeroom_page,
+    asking_first,
     button_result,
 )
 from p2pmed.medical.record.access.shared_rows import shares_rows
@@ -34,16 +35,24 @@ from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.shops import is_unanswered, shop_of, shops_at, store_place
 from p2pmed.medical.supply.stockbook import MovementReason, stock_items
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY, Lying, Moved, Step
-from p2pmed.medical.supply.stockbook.current_shelf import shelves_now, unbooked_moves
+from p2pmed.medical.supply.stockbook.current_shelf import lots_at, shelves_now, unbooked_moves
 from p2pmed.medical.supply.stockbook.double_deliveries import answer_twice, entered_twice
+from p2pmed.medical.supply.stockbook.far_counts import ask_about_shortage
 from p2pmed.medical.supply.stockbook.flows import measures, medicine_changes
 from p2pmed.medical.supply.stockbook.formatters import end_name, late_move, lost_deductions, moved
 from p2pmed.medical.supply.stockbook.lost_deductions import may_lack_deductions
 from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
-from p2pmed.medical.supply.stockbook.lot_packs import lot_item
+from p2pmed.medical.supply.stockbook.lot_packs import item_meant, lot_item
 from p2pmed.medical.supply.stockbook.month_pages import month_file
-from p2pmed.medical.supply.stockbook.quantities import in_unit, is_outer_pack, stock_quantity_text
+from p2pmed.medical.supply.stockbook.own_packs import stock_item_at
+from p2pmed.medical.supply.stockbook.quantities import (
+    in_unit,
+    is_outer_pack,
+    read_quantity,
+    stock_quantity_text,
+)
 from p2pmed.medical.supply.stockbook.queries import stock_item_of
+from p2pmed.medical.supply.stockbook.rules import STOCK_BOOK_TABLE
 from p2pmed.medical.supply.stockbook.sent_goods import fate_of
 from p2pmed.medical.supply.stockbook.sheet_pages import (
     DELIVERY_LINES,
@@ -51,6 +60,7 @@ from p2pmed.medical.supply.stockbook.sheet_pages import (
     count_all,
     filled_fields,
     receive_all,
+    shortage_reason,
 )
 from p2pmed.medical.supply.stockbook.shelf_notes import absent_givers, may_lack_dispensings
 from p2pmed.medical.supply.stockbook.stock_answers import not_counted_at
@@ -58,6 +68,7 @@ from p2pmed.medical.supply.stockbook.stock_lookup import end_text, find_end
 from p2pmed.medical.supply.stockbook.stock_value import stock_value
 from p2pmed.medical.supply.stockbook.table import StockLine, stock_table
 from p2pmed.medical.supply.stockbook.twins import join_twins, twin_lots
+from p2pmed.medical.supply.stockbook.undo_results import UndoResults
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.hashing import labelled_digest
@@ -91,7 +102,9 @@ def add_supplies(site: Site) -> None:
         )
     )
     undo, name = (
-        OperationButton("stock.undo", success=say("The stock entry is undone.")),
+        asking_first(
+            _counted_since, OperationButton("stock.undo", success=say("The stock entry is undone."))
+        ),
         OperationButton(
             "stock.item", _name, value="name", success=say("The item was added to the stock book.")
         ),
@@ -245,6 +258,7 @@ async def table_shown(site: Site, request: web.Request) -> dict[str, Any]:
         "twins": twin_lots(node.desk),
         "boxed": _boxed_lots(site),
         "steps": node.stock.book(steps=STEPS).steps,
+        "undo_result": partial(_undo_result, UndoResults(node.desk), node.desk),
         "end_name": partial(end_name, name_of=partial(place_named, site.node)),
     }
 
@@ -274,6 +288,7 @@ async def _item_shown(site: Site, request: web.Request) -> dict[str, Any]:
         "used": _used(site, line) if is_booked else (),
         "fate": partial(_fate, site),
         "steps": _movements(site, line.code) if is_booked else (),
+        "undo_result": partial(_undo_result, UndoResults(node.desk), node.desk),
         "end_name": partial(end_name, name_of=partial(place_named, site.node)),
         "in_unit": in_unit,
     }
@@ -404,8 +419,38 @@ def _target(desk: Desk, typed: StoreroomForm) -> str:
 
 async def _count(site: Site, typed: StoreroomForm) -> ButtonResult:
     """The loose goods of one lot."""
-    fixed = {"reason": "count", "with_packs": False, "sure": typed["sure"] == typed["quantity"]}
+    desk, code, lot = site.node.desk, typed["item"], typed["lot"]
+    store, reason = find_end(desk, "store", store_place(desk)), shortage_reason(typed["why"])
+    lying = lots_at(desk, store, code).get("" if lot == NO_NUMBER else lot)
+    is_sure, is_short = typed["sure"] == typed["quantity"], False
+    if typed["source"] == "store" and lying and (item := stock_item_at(desk, code)):
+        item = item_meant(desk, item, typed["quantity"], [lying.lot])
+        there = read_quantity(typed["quantity"], item)
+        is_short = there < lying.quantity
+        if reason is None:
+            ask_about_shortage(item, there, lying.quantity)
+    fixed = {"reason": reason if is_short else "count", "with_packs": False, "sure": is_sure}
     return await OperationButton("stock.count", at="source", fixed=fixed).press(site, typed)
+
+
+async def _counted_since(site: Site, typed: StoreroomForm) -> tuple[str, ...]:
+    """The result of an undo that a later count is in the way of. The book shows that of others."""
+    entry = site.handles.patient(typed["entry"]) if typed["entry"] in site.handles else b""
+    result = site.node.stock.undo_result(entry, typed["item"], typed["lot"])
+    return result.lines if result.counted else ()
+
+
+def _undo_result(results: UndoResults, desk: Desk, step: Step) -> tuple[str, ...]:
+    row = STOCK_BOOK_TABLE.get(desk.state(), step.id)
+    line = () if step.goes_with else (step.code, step.lot)
+    return results.of_entries({step.id: row}, *line).lines if row else ()
+
+
+async def _stop_result(site: Site, typed: StoreroomForm) -> list[str]:
+    """A lot's own page has shown the result beside its button."""
+    if typed["source"] or not typed["lot"]:
+        return []
+    return site.node.medicines.recall_result(typed["item"], typed["lot"])
 
 
 async def _stop(site: Site, typed: StoreroomForm) -> ButtonResult:
@@ -494,4 +539,4 @@ COUNT_ALL: Final = OperationButton(
     success=say("The count was saved in the stock book."),
 )
 """The button of the count's page, which ``drugs`` serves together with its count of packs."""
-STOP_LOT: Final = OperationButton("medicines.recall", _stop)
+STOP_LOT: Final = asking_first(_stop_result, OperationButton("medicines.recall", _stop))

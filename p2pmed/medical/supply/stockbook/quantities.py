@@ -28,6 +28,10 @@ _MEANS: Final = {
     ),
     **dict.fromkeys(("flacon", "flacons", "frasco", "frascos", "زجاجة"), ("bottle",)),
     **dict.fromkeys(("bottle", "bottles"), ("bottle",)),
+    **dict.fromkeys(
+        ("blister", "blisters", "板", "plaquette", "plaquettes", "tira", "tiras", "شريط"),
+        ("strip",),
+    ),
     "瓶": ("bottle", "vial", "ampoule", "piece"),
     "支": ("vial", "ampoule", "piece"),
     "袋": ("bag", "sachet", "piece"),

@@ -15,6 +15,7 @@ from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Day, Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.importing.loads import Load
 from p2pmed.functions.partly_saved import note_saved_so_far, saving, undone
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF, STOCK_ROLES
@@ -62,7 +63,7 @@ from p2pmed.medical.supply.stockbook.movement_entry import (
     in_dated_lot,
     record,
 )
-from p2pmed.medical.supply.stockbook.opening_stock import OpeningStock
+from p2pmed.medical.supply.stockbook.opening_stock import OpeningStock, standing_entries, undo_load
 from p2pmed.medical.supply.stockbook.own_packs import items_used_here
 from p2pmed.medical.supply.stockbook.packs import (
     ask_for_first_size,
@@ -86,12 +87,14 @@ from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import (
     SHELF_END_KINDS,
     STOCK_BOOK_TABLE,
+    BookRow,
     Counted,
     MovementEnd,
     MovementEndKind,
     StockCount,
     StockItem,
     StockLevel,
+    StockLineUndo,
     StockRefusal,
     StockUndo,
     days_of,
@@ -113,6 +116,7 @@ from p2pmed.medical.supply.stockbook.stock_lookup import (
     reason_for,
     refuse_hibcc,
 )
+from p2pmed.medical.supply.stockbook.undo_results import UndoResult, UndoResults, note_counted
 from p2pmed.medical.supply.stockbook.unnumbered_goods import by_expiry, spread
 from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
@@ -206,7 +210,6 @@ class Stockbook:
     delivery = delegate("_monthly", MonthlyTables.delivery)
     stocktake = delegate("_monthly", MonthlyTables.stocktake)
     join = delegate("_joins", Joins.join)
-    take_back = delegate("_opening", OpeningStock.take_back)
 
     @act(STOCK_ROLES, example='gloves-m "Gloves, medium" --unit glove --pack box=100')
     async def item(
@@ -689,13 +692,42 @@ class Stockbook:
                 "entry: this was already undone" if known else "entry: not found here",
                 field="entry",
             )
+        body, result = self._undoing(entry, known, item, lot)
+        receipt = await submit_stock_body(self._desk, body)
+        if receipt.verdict.applied:
+            await self._after_undo([known], result)
+        return receipt
+
+    def undo_result(self, entry: bytes, item: str = "", lot: str = "") -> UndoResult:
+        """Tell what ``undo`` would do to the shelves."""
+        known = STOCK_BOOK_TABLE.get(self._desk.state(), entry)
+        if known is None or known.undone:
+            return UndoResult()
+        return self._undoing(entry, known, item, lot)[1]
+
+    def _undoing(self, entry: bytes, row: BookRow, item: str, lot: str) -> tuple[Wire, UndoResult]:
         body: Wire = StockUndo(moved=entry, reason="mistake")
         if item or lot:
-            body = line_undo(self._desk, entry, known, find_goods(self._desk, item).code, lot)
-        receipt = await submit_stock_body(self._desk, body)
-        for code in dict.fromkeys(each.item for each in known.moves):  # a later count still holds
+            body = line_undo(self._desk, entry, row, find_goods(self._desk, item).code, lot)
+        line = (body.item, body.lot) if isinstance(body, StockLineUndo) else ()
+        return body, UndoResults(self._desk).of_entries({entry: row}, *line)
+
+    async def take_back(self, load: Load) -> list[str]:
+        """For ``node.tables``: undo a stock table's movements and packs. Its new items stay."""
+        entries = standing_entries(self._desk, load)
+        result = UndoResults(self._desk).of_entries(entries)
+        await undo_load(self._desk, load)
+        await self._after_undo(entries.values(), result)
+        return [
+            say("Stock entries undone: {0}", len(entries)),
+            *result.lines[: len(result.counted)],
+        ]
+
+    async def _after_undo(self, entries: Iterable[BookRow], result: UndoResult) -> None:
+        """A later count still holds, so the book is brought back to it."""
+        for code in dict.fromkeys(move.item for row in entries for move in row.moves):
             await self._node.medicines.loose.settle(code)
-        return receipt
+        note_counted(self._desk, result)
 
     @act(ALL_STAFF, words=formatters.stocked)
     def show(

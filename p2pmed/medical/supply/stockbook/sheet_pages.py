@@ -20,14 +20,15 @@ from p2pmed.medical.supply.medicines import product_of
 from p2pmed.medical.supply.medicines.formulary import fitting, unlisted
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import formatters
-from p2pmed.medical.supply.stockbook.box_contents import name_vials, read_box
+from p2pmed.medical.supply.stockbook.box_contents import name_strips, name_vials, read_box
 from p2pmed.medical.supply.stockbook.current_shelf import shelves_now
-from p2pmed.medical.supply.stockbook.far_counts import ask_if_far
+from p2pmed.medical.supply.stockbook.far_counts import ask_about_shortage, ask_if_far
 from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
 from p2pmed.medical.supply.stockbook.lot_packs import item_meant
 from p2pmed.medical.supply.stockbook.monthly_tables import taken
 from p2pmed.medical.supply.stockbook.own_packs import stock_item_at
 from p2pmed.medical.supply.stockbook.quantities import pack_in, read_quantity
+from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import MovementEnd
 from p2pmed.medical.supply.stockbook.stock_lookup import find_end
 from p2pmed.sentences import say
@@ -74,6 +75,7 @@ async def receive_line(site: Site, typed: StoreroomForm, *, sure: bool = False) 
     )
     if row and is_box:
         await name_vials(desk, row.code, contents)
+        await name_strips(desk, row.code, answer.lot, contents)
     return button_result(answer, formatters.moved)
 
 
@@ -132,21 +134,35 @@ async def count_all(site: Site, typed: StoreroomForm) -> ButtonResult:
         if typed[f"shown {name}"] not in ("", str(amounts.get((code, lot), 0))):
             raise Conflict("the stock changed while you counted: count the shelf again")
         sure = typed[f"sure {name}"] == typed[name]
-        if len(names) <= COUNTED_SINGLY_MAX or (code, lot) in boxed:
-            stock, lot = site.node.stock, lot or NO_NUMBER
-            answer = await stock.count(code, typed[name], lot=lot, with_packs=True, sure=sure)
-            agreeing.extend([name] * (not answer.difference))
-            return button_result(answer, formatters.counted if answer.difference else None)
+        reason, book = shortage_reason(typed[f"why {name}"]), amounts.get((code, lot), 0)
         item = stock_item_at(desk, code)
         item = item and item_meant(desk, item, typed[name], [lot])
-        there = read_quantity(typed[name], item)
+        there = read_quantity(typed[name], item) if item else book
         if not sure:  # beside its line, since the table's one question would hold all lines back
-            ask_if_far(item, there, amounts.get((code, lot), 0))
+            ask_if_far(item, there, book, reason or MovementReason.COUNT)
+        if reason is None:
+            ask_about_shortage(item, there, book)
+        if len(names) <= COUNTED_SINGLY_MAX or (code, lot) in boxed or reason or not item:
+            answer = await site.node.stock.count(
+                code,
+                typed[name],
+                lot=lot or NO_NUMBER,
+                reason=reason if reason and there < book else MovementReason.COUNT,
+                with_packs=True,
+                sure=sure,
+            )
+            agreeing.extend([name] * (not answer.difference))
+            return button_result(answer, formatters.counted if answer.difference else None)
         table.append((code, lot, str(there)))
         return ButtonResult(done=True)
 
     result = await _with_table(site, typed, {(e,): partial(count, e) for e in names}, table)
     return _with_agreeing(result, len(agreeing))
+
+
+def shortage_reason(picked: str) -> MovementReason | None:
+    """The reason that was picked for a shortage, if any was."""
+    return next((each for each in MovementReason if each == picked), None)
 
 
 def _with_agreeing(result: ButtonResult, count: int) -> ButtonResult:

@@ -27,7 +27,8 @@ from p2pmed.medical.supply.medicines.table_import.table_products import (
     accept_unneeded,
     as_piece,
 )
-from p2pmed.medical.supply.stockbook.quantities import pack_in
+from p2pmed.medical.supply.stockbook.box_contents import has_strips
+from p2pmed.medical.supply.stockbook.quantities import is_outer_pack, pack_in
 from p2pmed.medical.supply.stockbook.quantity_column import ask_for_quantity
 from p2pmed.medical.supply.stockbook.short_names import NAME_CHARS_MAX, short_names
 from p2pmed.sentences import say
@@ -193,7 +194,20 @@ def _packs(line: LineKind, outer: str) -> str:
     is_liquid = line.product is not None and line.product.unit.value == "ml"
     if is_liquid and inner != outer and 1 < ml == int(ml) < line.size:
         return f"{inner}={ml},{outer}={line.size}"
+    if outer == "box" and (strip := _strip_size(line)):
+        return f"strip={strip},box={line.size}"
     return f"{outer}={line.size}"
+
+
+def _strip_size(line: LineKind) -> int:
+    """The tablets in a strip of a box of ``3x10`` or ``12片*2板``; 0 if it has no strips."""
+    counts = line.described.counts
+    if len(counts) != 2 or not has_strips(line.product):
+        return 0
+    (first, _), (second, word) = counts
+    if first * second != line.size or min(first, second) < 2:
+        return 0
+    return first if is_outer_pack(word) else second
 
 
 def _without_signs(lot: str) -> str:

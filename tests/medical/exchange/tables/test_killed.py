@@ -73,7 +73,7 @@ async def test_readings_are_taken_back_after_a_restart_without_reading_each(
         [ana] = node.patients.known()
         done = await node.tables.load("meter", file_of("meter", 20), patient=ana)
     async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
-        assert (await node.tables.undo(done.load)).told == ("taken back: 20",)
+        assert (await node.tables.undo(done.load)).told == ("Lines undone: 20",)
         assert sum(each.kind.startswith("audit.") for each in node.patients.about(ana)) < 5
 
 

@@ -210,7 +210,7 @@ async def test_what_two_files_have_goes_with_the_last_of_them(opened_at):
     ):
         loads = [await node.tables.load(kind, e, patient=ana) for e in (text, text.upper())]
         told = [(await node.tables.undo(each.load)).told for each in loads]
-        assert told == [("taken back: 0",), ("taken back: 1",)]
+        assert told == [("Lines undone: 0",), ("Lines undone: 1",)]
 
 
 @pytest.mark.parametrize(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from functools import partial
 from typing import Final
 
@@ -27,12 +28,15 @@ from p2pmed.medical.supply.stockbook import (
     MovementEndKind,
     find_goods,
     lot_number,
+    shelves_now,
     stock_balances_at,
+    stock_item_of,
+    stock_quantity_text,
 )
-from p2pmed.medical.supply.typed_lots import recalled_number, typed_lot_or_serial
+from p2pmed.medical.supply.typed_lots import recalled_number, typed_lot
 from p2pmed.mesh.membership import member
 from p2pmed.request import running_call
-from p2pmed.sentences import join_sentences, say
+from p2pmed.sentences import join_sentences, say, say_as
 from p2pmed.wire.codec import Wire
 
 LOTS_NAMED_MAX: Final = 20
@@ -43,11 +47,35 @@ async def recall_lot(desk: Desk, code: str, lot: str, reason: str, *, lifted: bo
 
     The warning goes into the running call's note ``no_match``.
     """
-    body = validated_body(lambda: MedicineRecall(code, typed_lot_or_serial(lot), reason, lifted))
+    body = validated_body(lambda: MedicineRecall(code, typed_lot(lot), reason, lifted))
     if not lifted and (call := running_call()) and (warning := _unknown_lot(desk, body)):
         call.notes["no_match"] = join_sentences("; ", [warning, *_in_doubt(desk, body)])
     reported = [] if lifted else _what_it_is(desk, code)
     return (await desk.submit_all([*reported, body]))[-1] if reported else await desk.submit(body)
+
+
+def recall_result(desk: Desk, code: str, lot: str) -> list[str]:
+    """The goods that a recall would stop at this place, and a warning if the lot is unknown."""
+    recall = validated_body(lambda: MedicineRecall(code, typed_lot(lot), "other", False))
+    recalls, amounts = Recalls(desk), Counter[str]()
+    for each in shelves_now(desk, store_place(desk)):
+        if recalls.is_same_lot((code, recall.lot), (each.item, each.lot)):
+            amounts[each.item] += each.quantity + each.boxed
+    lines = [
+        say(
+            "{0}, lot {1}: {2} in stock will be blocked.",
+            say_as("medicine", recalls.name_of(item)),
+            recall.lot,
+            stock_quantity_text(stock_item_of(desk.state(), item), amount),
+        )
+        for item, amount in (+amounts).items()
+    ]
+    if unknown := _unknown_lot(desk, recall):
+        return [unknown, say("If this lot arrives later, it is blocked.")]
+    return [
+        *lines,
+        say("Patients who received this lot will be listed, so that you can call them."),
+    ]
 
 
 def is_a_name(text: str) -> bool:

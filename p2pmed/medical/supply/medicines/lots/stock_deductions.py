@@ -47,6 +47,8 @@ from p2pmed.medical.supply.stockbook import (
     Return,
     StockMove,
     StockUndo,
+    UndoResult,
+    UndoResults,
     WaitingMove,
     bookings,
     boxed_products,
@@ -321,6 +323,12 @@ class LooseGoods:
                 moments[each.goods[1]] = dispensed.moment
         found.moments = moments
         return found
+
+    def return_result(self, numbers: Collection[bytes]) -> UndoResult:
+        """Tell what taking these dispensings back would do to the shelves."""
+        read_some_notes(self._node)
+        back = (each._replace(quantity=-each.quantity) for each in self._moves_under(numbers))
+        return UndoResults(self._node.desk).of_moves(back)
 
     def _moves_under(self, numbers: Collection[bytes]) -> Iterator[WaitingMove]:
         """Each lot of these dispensings, whether it waits or is booked."""

@@ -1,0 +1,112 @@
+"""What undoing a delivery, a dispensing or a sale does to the shelves.
+
+A count that came later stands, so the undo then moves nothing. People are told so first, and the
+lot is listed to be counted again.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Container, Iterable, Mapping
+from functools import cached_property
+from typing import Final
+
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.typed_lookups import day_text
+from p2pmed.medical.supply.shops import store_place
+from p2pmed.medical.supply.stockbook.count_rules import LotCount, newest_count
+from p2pmed.medical.supply.stockbook.counts import LotAt, WaitingMove, is_before_count
+from p2pmed.medical.supply.stockbook.current_shelf import (
+    ask_for_recount,
+    reversed_moves,
+    shelves_now,
+)
+from p2pmed.medical.supply.stockbook.quantities import stock_quantity_text
+from p2pmed.medical.supply.stockbook.queries import stock_item_of
+from p2pmed.medical.supply.stockbook.rules import BookRow
+from p2pmed.request import running_call
+from p2pmed.sentences import join_sentences, say, say_as
+from p2pmed.values import Value, replace
+
+LINES_MAX: Final = 20
+"""So many lots are named; those that were counted come first."""
+
+
+class UndoResult(Value, kw_only=True):
+    """What an undo would do, lot by lot."""
+
+    lines: tuple[str, ...] = ()
+    counted: tuple[LotAt, ...] = ()
+    """The lots whose later count stands in the way."""
+    is_short: bool = False
+    """Whether a lot would fall below zero, because some of its goods have left since."""
+
+
+class UndoResults:
+    """Works out results against the shelves as they are now."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+
+    def of_entries(
+        self, entries: Mapping[bytes, BookRow], item: str = "", lot: str = ""
+    ) -> UndoResult:
+        """The result of undoing entries of the book; with an ``item``, only one lot of them."""
+        moves = [move for row in entries.values() for move in reversed_moves(row)]
+        own = [each for each in moves if not item or each.goods[1:] == (item, lot)]
+        return self.of_moves(own, undone=entries)
+
+    def of_moves(self, moves: Iterable[WaitingMove], undone: Container[bytes] = ()) -> UndoResult:
+        """The result of taking each move's quantity off its shelf. ``undone`` counts go too."""
+        changes, counts = Counter[LotAt](), dict[LotAt, LotCount]()
+        for move in moves:
+            count = newest_count(self._desk.state(), *move.goods)
+            is_passed = count and (move.day < count.day or is_before_count(self._desk, move, count))
+            if count and is_passed and count.id not in undone:
+                counts[move.goods] = count
+            else:
+                changes[move.goods] -= move.quantity
+        lines = [self._counted(goods, count, changes[goods]) for goods, count in counts.items()]
+        lines += (self._changed(*each) for each in changes.items() if each[0] not in counts)
+        if len(lines) > LINES_MAX:
+            lines[LINES_MAX:] = [say("and {0} more", len(lines) - LINES_MAX)]
+        is_short = any(by < 0 and self._amounts[e] + by < 0 for e, by in changes.items())
+        return UndoResult(lines=tuple(lines), counted=tuple(counts), is_short=is_short)
+
+    @cached_property
+    def _amounts(self) -> Counter[LotAt]:
+        lots = shelves_now(self._desk, store_place(self._desk))
+        return Counter({(e.end, e.item, e.lot): e.quantity + e.boxed for e in lots})
+
+    def _counted(self, goods: LotAt, count: LotCount, change: int) -> str:
+        return say(
+            "{0} was counted later, on {1}. That count stands, so the stock will be {2}. "
+            "Count it again afterwards.",
+            self._name(goods),
+            day_text(count.day),
+            self._amount(goods, change),
+        )
+
+    def _changed(self, goods: LotAt, change: int) -> str:
+        amounts = self._amount(goods, 0), self._amount(goods, change)
+        return say("{0}: the stock will change from {1} to {2}.", self._name(goods), *amounts)
+
+    def _name(self, goods: LotAt) -> str:
+        shelf, code, lot = goods
+        item = stock_item_of(self._desk.state(), code)
+        name = say_as("medicine", item.name if item else code)
+        name = say("{0}, lot {1}", name, lot) if lot else name
+        return say("{0} ({1})", name, shelf.name) if shelf.name else name
+
+    def _amount(self, goods: LotAt, change: int) -> str:
+        item = stock_item_of(self._desk.state(), goods[1])
+        single = item and replace(item, units=item.units[:1])
+        return stock_quantity_text(single, self._amounts[goods] + change)
+
+
+def note_counted(desk: Desk, result: UndoResult) -> None:
+    """After an undo: list the counted lots to be counted again, and tell the caller."""
+    for goods in result.counted:
+        ask_for_recount(desk, goods)
+    if result.counted and (call := running_call()):
+        call.notes["no_match"] = join_sentences(" ", result.lines[: len(result.counted)])
