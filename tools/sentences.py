@@ -270,7 +270,13 @@ def warnings() -> Iterator[str]:
     yield from ("CHECK FIRST", "DO NOT PRESCRIBE WITHOUT A SECOND PRESCRIBER")
     yield from (
         *(NO_TABLE, NO_WEIGHT, "the age is not known", "no recent eGFR", "its table says nothing"),
-        *("nobody has asked", "found", "clear", "unknown", "its table says nothing. Ask"),
+        *(
+            "nobody has asked",
+            "found",
+            "clear",
+            "unknown",
+            "no rule covers this medicine, so look it up",
+        ),
         *("allergies", "the same medicine twice", "interactions", "age", "dose", "pregnancy"),
         *("kidneys", "illnesses", "test results", "serotonin syndrome", "blood clots"),
         *("{0} mg a day", "at most {0} mg a day", "for {0} kg", "from week {0} on", "at {0}"),

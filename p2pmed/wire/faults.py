@@ -16,8 +16,7 @@ _REASON = "not a code: small letters, digits and hyphens, such as typing-error"
 PATTERNS: Final = {
     r"\A[!\"%&'()*+,\-./0-9:;<=>?A-Z_a-z]{1,20}\Z": "not 1 to 20 letters, digits and signs as "
     "printed on a pack",
-    r"\A[A-Za-z0-9][A-Za-z0-9_.:-]{0,63}\Z": "not a code: letters and digits without spaces, such "
-    "as contamination",
+    r"\A[A-Za-z0-9][A-Za-z0-9_.:-]{0,63}\Z": "use only letters and digits, without spaces",
     r"\A[a-z][a-z0-9-]{1,31}\Z": _REASON,
     r"\A[A-Z]{3}\Z": "not a currency, such as CNY",
     r"\A[0-9]{14}\Z": "not 14 digits",

@@ -29,6 +29,6 @@ def test_an_interval_reads_naturally(times, every, english, chinese):
 
 
 def test_a_gap_says_what_to_do():
-    said = gap("pregnancy", "its table says nothing. Ask")
+    said = gap("pregnancy", "no rule covers this medicine, so look it up")
     assert ClinicLanguage("en").warning(said).endswith("so look it up")
     assert "请查阅说明书" in ClinicLanguage("zh").warning(said)

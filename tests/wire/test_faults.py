@@ -38,7 +38,7 @@ def _patterns(schema: object) -> list[str]:
     [
         (Dispense(gtin=GTIN, serial="阿莫西林"), "serial: not 1 to 20 letters"),
         (Dispense(gtin=GTIN, serial="A" * 21), "serial: not 1 to 20 letters"),
-        (Recall(gtin=GTIN, lot="L1", reason="bad pills"), "reason: not a code: letters"),
+        (Recall(gtin=GTIN, lot="L1", reason="bad pills"), "reason: use only letters"),
     ],
 )
 def test_what_a_field_should_look_like_is_said(body: msgspec.Struct, said: str) -> None:

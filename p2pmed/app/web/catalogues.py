@@ -100,6 +100,20 @@ def chosen(requested: str, accepted: str) -> str:
     return next((code for code in wanted if code in LANGUAGES), "en")
 
 
+class _OtherEnglish(gettext.NullTranslations):
+    """English in which some words are replaced by others."""
+
+    def __init__(self, instead: Mapping[str, str]) -> None:
+        super().__init__()
+        self._instead = instead
+
+    def gettext(self, message: str) -> str:
+        return self._instead.get(message, message)
+
+    def pgettext(self, context: str, message: str) -> str:
+        return self.gettext(message)
+
+
 class Catalogue:
     """One language."""
 
@@ -116,10 +130,15 @@ class Catalogue:
             self.confirmed = frozenset(read.confirmed)
             self._singulars = read.singulars
 
-    def reworded(self, instead: Mapping[str, str]) -> Catalogue:
-        """A copy that replaces some English templates by others before it looks them up."""
+    def reworded(self, instead: Mapping[str, str], in_english: Mapping[str, str]) -> Catalogue:
+        """A copy that replaces some English templates by others before it looks them up.
+
+        ``in_english`` holds only for English itself, which has no catalogue.
+        """
         made = copy(self)
         made._instead = instead
+        if not isinstance(self.words, _CatalogueLanguage):
+            made.words = _OtherEnglish(in_english)
         return made
 
     def error(self, text: str, term: Callable[[Term], str] | None = None) -> str:

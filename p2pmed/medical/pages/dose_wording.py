@@ -21,10 +21,12 @@ _NOT_DAILY: Final = re.compile(
 )
 """The templates of ``how_often``."""
 _WEEK: Final = 7
-_NO_RULE: Final = "its table says nothing. Ask"
 _REWORDED: Final = (
-    *("NOT every day", "The patient had", "a live vaccine", "clock confirm", "made you ill"),
-    _NO_RULE,
+    "NOT every day",
+    "The patient had",
+    "a live vaccine",
+    "clock confirm",
+    "made you ill",
 )
 
 

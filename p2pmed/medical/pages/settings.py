@@ -291,7 +291,7 @@ async def _back_up(page: FormPage) -> None:
     if page.typed["act"] == "exchange":
         page.site.shared(DriveExchange).begin(page.typed["drive"])
         raise web.HTTPSeeOther(page.request.path)
-    arguments = Arguments({"drive": page.typed["drive"]})
+    arguments = Arguments({"drive": page.typed["drive"] or page.typed["folder"].strip()})
     answer = await operation_of(page.node, "drives.add")(page.node, arguments, lambda _: None)
     page.done(lines=backed_up(answer))
 

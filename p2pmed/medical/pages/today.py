@@ -53,8 +53,8 @@ from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.access.refused_work import refused_work
 from p2pmed.medical.record.access.shared_rows import read_rows
 from p2pmed.medical.record.typed.fields import DIED
-from p2pmed.medical.supply.stockbook import stock_item_of, twin_lots
-from p2pmed.medical.supply.stockbook.doubts import lots_in_doubt
+from p2pmed.medical.supply.stockbook import stock_item_of
+from p2pmed.medical.supply.stockbook.doubts import lots_in_doubt, twin_lots
 from p2pmed.medical.supply.stockbook.queries import LotOnShelf
 from p2pmed.mesh.membership import MEMBER_TABLE, device_names
 from p2pmed.node.roles import has_role, require

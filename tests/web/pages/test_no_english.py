@@ -218,7 +218,7 @@ async def busy_day(clinic, post, folder):
     await post(
         "/formulary", act="receive", item=IBUPROFEN, quantity="100", lot="1", expiry="2099-01"
     )
-    await post("/supplies", act="count", item=IBUPROFEN, lot="1", quantity="90")
+    await post("/supplies", act="count", item=IBUPROFEN, lot="1", quantity="90", why="count")
     await post("/supplies", act="name", name="手套", unit="副")
     await post("/supplies", act="receive", item="手套", quantity="9", lot="01", expiry="2099-01")
     await post("/supplies", act="used", item="手套", quantity="12")

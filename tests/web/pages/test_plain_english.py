@@ -20,7 +20,7 @@ from p2pmed.app.web.pages.commands import linked
 from p2pmed.app.web.pages.languages import Language
 from p2pmed.app.web.pages.patient_digits import with_patient_names
 from p2pmed.app.web.pages.staff_wording import FOR_STAFF
-from p2pmed.app.web.pages.task_search import FOR_PROGRAMS, is_technical
+from p2pmed.app.web.pages.task_search import DONE_ON, FOR_ADMINISTRATORS, FOR_PROGRAMS, is_technical
 from p2pmed.errors import NotFound
 from p2pmed.functions.roles import StaffRole
 from p2pmed.functions.typed_lookups import find_by_id_prefix
@@ -165,8 +165,21 @@ def test_every_reworded_sentence_is_translated(code):
     assert [new for old, new in FOR_STAFF.items() if language.sentence(old) == new] == []
 
 
+async def test_a_nurses_search_leads_to_the_page_that_does_the_job(clinic):
+    assert {each for some in DONE_ON.values() for each in some.split()} <= OPERATIONS
+    await sign_in(clinic, StaffRole.NURSE)
+    for look, page in (("record a stock count", "/stock"), ("open a vial", "/vaccines")):
+        found = (await clinic.post("/acts", look=look))[2].partition("<main")[2]
+        links = re.findall(r'class="name" href="([^"]+)', found)
+        assert links[0].startswith(page)
+        assert not {"/acts/stock.count", "/acts/vaccines.open"} & {*links}
+    every = (await clinic.post("/acts", look="a"))[2].partition("<main")[2]
+    for link in re.findall(r'class="name" href="(/(?!acts)[^"]+)', every):
+        await clinic.get(link)
+
+
 async def test_a_nurses_search_finds_no_form_for_programs(clinic):
-    assert FOR_PROGRAMS <= OPERATIONS
+    assert FOR_PROGRAMS | FOR_ADMINISTRATORS <= OPERATIONS
     assert "/acts/patient.add" in (await clinic.post("/acts", look="FHIR"))[2]
     await sign_in(clinic, StaffRole.NURSE)
     assert "/acts/patient.add" not in (await clinic.post("/acts", look="FHIR"))[2]

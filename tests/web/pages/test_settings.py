@@ -210,6 +210,9 @@ async def test_a_backup_goes_to_the_stick_that_is_chosen(home, tmp_path, monkeyp
         assert str(stick) in await clinic.get("/backups")
         assert (await clinic.post("/backups", act="add", drive=str(stick)))[0] == 200
         assert clinic.node.sessions._backed_up
+        monkeypatch.setattr(settings, "mounted_drives", list)
+        assert 'name="folder"' in await clinic.get("/backups")
+        assert (await clinic.post("/backups", act="add", folder=f" {stick} "))[0] == 200
     assert len(list(stick.iterdir())) == 1
 
 

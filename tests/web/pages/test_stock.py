@@ -126,7 +126,7 @@ async def test_a_delivery_is_one_form_and_a_wrong_line_stays_alone(clinic):
 
     syrup, zinc = re.findall('name="(count [^"]*)"', await clinic.get("/stock/count"))
     status, _, page = await clinic.post(
-        "/stock/count", act="count-all", **{syrup: "x", zinc: "290"}
+        "/stock/count", act="count-all", **{syrup: "x", zinc: "290", f"why {zinc}": "count"}
     )
     assert (status, 'value="x"' in page, f'name="{zinc}" value=""' in page) == (400, True, True)
     assert [each.quantity for each in clinic.node.stock.show().lying] == [2000, 290]
@@ -230,7 +230,9 @@ async def test_goods_without_a_lot_number_keep_their_dates(clinic):
     assert (await stock.count("gloves", "25")).difference == -3
     await stock.move("gloves", "1", "waste", reason=MovementReason.EXPIRED)
     assert shelf() == {"2020": 9, "2099": 5, "": 10}
-    await clinic.post("/stock/count", act="count-all", **{"count gloves ": "7"})
+    await clinic.post(
+        "/stock/count", act="count-all", **{"count gloves ": "7", "why count gloves ": "count"}
+    )
     form = {"item": "gloves", "lot": "-", "source": "store", "quantity": "7"}
     await clinic.post("/stock/item?code=gloves", act="return", **form)
     assert shelf() == {"2099": 5, "": 10}

@@ -25,7 +25,7 @@ async def test_a_storekeeper_s_day(clinic: Any) -> None:
     gloves = {"item": "gloves-medium", "lot": "L1", "source": "store"}
     _, _, page = await clinic.post("/supplies", act="move", quantity="1 box", to="ward 2", **gloves)
     assert "200\u00a0pieces (2\u00a0boxes) left" in page
-    _, _, page = await clinic.post("/supplies", act="count", quantity="190", **gloves)
+    _, _, page = await clinic.post("/supplies", act="count", quantity="190", why="count", **gloves)
     assert "190\u00a0pieces, the stock book said 200\u00a0pieces" in page
     _, _, page = await clinic.post("/supplies", act="undo", entry=hidden(page, "entry"))
     assert "Undone" in page

@@ -20,7 +20,7 @@ from p2pmed.app.web.catalogues import BEGUN, CHOICE, FIELD, LANGUAGES, NAME, cat
 from p2pmed.app.web.pages.commands import linked
 from p2pmed.app.web.pages.outdated_forms import without_hidden_id
 from p2pmed.app.web.pages.punctuation import HAN, in_chinese
-from p2pmed.app.web.pages.staff_wording import FIELD_NAMES, FOR_STAFF, LABELS
+from p2pmed.app.web.pages.staff_wording import FIELD_NAMES, FOR_STAFF, LABELS, TRADE_WORDS
 from p2pmed.functions.calendars import Calendar, calendar_day
 from p2pmed.kinds.registry import TRANSACTION
 from p2pmed.sentences import WITH_ID, Sentence, Term, error_sentence, in_words, severity_of
@@ -42,6 +42,7 @@ WRITTEN: Final = re.compile(
 HL7_FIELD: Final = re.compile(r"^(?:PID|MRG|OBX)-\d+\s?[:：]\s?")
 """Begins why a message waits, for whoever connects the hospital's system."""
 HAN_STOP: Final = re.compile(r"(?<=[\u4e00-\u9fff）”》])\.(?: |$)")
+_DOUBLED_STOP: Final = re.compile(r"(?<=[^.][.?!])\.(?= |$)")
 SECOND_STOP: Final = re.compile(r"(?<=[。？！])\.(?: |$)")
 """A template's full stop after a translation that has its own."""
 FLAG: Final = re.compile(r"\s*[(（]--[^)）]*[)）]")
@@ -78,7 +79,7 @@ class Language:
         self.comma = "，" if code == "zh" else ", "
         """Between values that stand on a line without words."""
         self._calendar = calendar
-        self._catalogue = catalogue(code).reworded(FOR_STAFF)
+        self._catalogue = catalogue(code).reworded(FOR_STAFF, TRADE_WORDS)
         self._translations, self._confirmed = self._catalogue.words, self._catalogue.confirmed
 
     # --- words ------------------------------------------------------------------------------
@@ -104,6 +105,7 @@ class Language:
         if not self.is_translated:
             name, colon, fault = said.partition(": ")
             said = FIELD_NAMES.get(name, name) + colon + fault if colon else said
+        said = _with_one_stop(said)
         return self._with_direction(_calm(said if said == english else self.stops(said)))
 
     def _with_fields(self, said: str) -> str:
@@ -129,9 +131,7 @@ class Language:
 
     def said(self, line: str) -> str:
         """A line of an answer, in which only the words are ours; a warning with its English."""
-        said = in_words(without_hidden_id(line), self)
-        if "?. " in said:  # an error that is a question, before its hint
-            said = said.replace("?. ", "? ")
+        said = _with_one_stop(in_words(without_hidden_id(line), self))
         return beside(said, line) if self.code != "en" and severity_of(line) else said
 
     def sentence(self, english: str) -> str:
@@ -316,6 +316,11 @@ class Language:
         names = "amount at coded day digits moment number short spelled staff_name"
         for name in names.split():
             yield name, getattr(self, name)
+
+
+def _with_one_stop(text: str) -> str:
+    """An error gets a full stop before its hint, also if it ends in a mark of its own."""
+    return _DOUBLED_STOP.sub("", text) if "." in text else text
 
 
 def _calm(said: str) -> str:

@@ -54,6 +54,22 @@ LABELS: Final[Mapping[str, str]] = {
     "womb": "fundal height",
 }
 """What forms call an argument whose own name says too little. Errors may still name it."""
+TRADE_WORDS: Final[Mapping[str, str]] = {
+    "Pressure, upper": "Systolic BP",
+    "Pressure, lower": "Diastolic BP",
+    "Upper arm, round": "Arm circumference (MUAC)",
+    "Height of the womb": "Fundal height",
+    "Baby's heart": "Fetal heart rate",
+    "Long-term sugar, HbA1c": "HbA1c",
+    "Feels sick": "Nausea",
+    "Sees badly": "Poor or blurred vision",
+    "Vomits much": "Severe vomiting",
+    "Seen or told": "Sign or symptom",
+    "Usual questions. Your county has not confirmed them.": (
+        "These are the program’s default questions. Nobody has confirmed them for this clinic."
+    ),
+}
+"""What English pages call words that cannot change, since records store them."""
 FOR_STAFF: Final[Mapping[str, str]] = {
     "the node failed to answer": "This computer could not answer",
     "the county can make one, using the USB drive with its master key: `p2pmed laptops key`": (
@@ -66,7 +82,6 @@ FOR_STAFF: Final[Mapping[str, str]] = {
     "plug the stick in, open it once, and see with `df -h` where it is": (
         "plug a USB drive in, open it once, and try again"
     ),
-    "its table says nothing. Ask": "no rule covers this medicine, so look it up",
     "Ask: has any medicine ever made you ill?": "Ask about allergies to medicines.",
     "not an age": "the age is not understood",
     "the passphrase does not open this keystore": "the passphrase is wrong",
@@ -730,7 +745,8 @@ FOR_STAFF: Final[Mapping[str, str]] = {
         "records saved here cannot be confirmed: this computer is in the computer group of {0}"
     ),
     "the recovered mesh has not reached the county: no hand-over is final yet": (
-        "the county has not heard of the recovered computer group yet, so no hand-over is confirmed"
+        "transfers are not confirmed until this clinic has connected to the county since its "
+        "computers were restored"
     ),
     "the mesh was recovered without this computer: {0}": (
         "the computer group was recovered without this computer: {0}"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from inspect import unwrap
 from itertools import pairwise
@@ -42,6 +42,61 @@ FOR_PROGRAMS: Final = frozenset(
 )
 """Forms that take or show FHIR, JSON or keys. Staff have pages for this work, so these too are
 found only by an administrator who searches for them."""
+FOR_ADMINISTRATORS: Final = frozenset(
+    {
+        *("patient.list", "patient.read_summary"),
+        *("attach.drop", "attach.list", "chart.asked", "chart.find", "chart.latest", "codes.rows"),
+        *("codes.wording", "card.release", "card.request", "card.requests", "closure.plan"),
+        *("closure.withhold", "courier.pack", "courier.road", "courier.take", "erase.list"),
+        *("epcis.events", "epcis.expected", "epcis.place", "find.record", "import.ties"),
+        *("medicines.book", "medicines.save-rules", "medicines.load-rules", "pages.show"),
+        *("patient.exposed", "prescription.facts", "drugs.record", "drugs.records", "forms.show"),
+        *("discrepancies.decided", "sums.work", "trials.protocol", "card.reissue"),
+    }
+)
+"""Forms of upkeep, and those that only list for a program what a page shows. Only an
+administrator's search finds them."""
+DONE_ON: Final = {
+    "/today": "visits.today visits.due visits.once visits.twice visits.answer visits.leave "
+    "visits.settle facility.show",
+    "/p/{handle}": "chart.show visits.withdraw",
+    "/p/{handle}/end": "episodes.cure episodes.change episodes.birth episodes.loss episodes.death",
+    "/p/{handle}/vaccines": "vaccines.show vaccines.reaction vaccines.paper vaccines.elsewhere "
+    "vaccines.skip vaccines.undo",
+    "/vaccines": "vaccines.events vaccines.vials vaccines.close vaccines.evening vaccines.due "
+    "vaccines.day",
+    "/p/{handle}/certificate": "certificate.fit certificate.vaccinated certificate.born "
+    "certificate.died",
+    "/p/{handle}/readers": "patient.readers",
+    "/p/{handle}/readings": "monitoring.withdraw monitoring.correct monitoring.plan",
+    "/monitoring": "monitoring.alarms monitoring.alarmed",
+    "/messages": "messages.status messages.exchange messages.due messages.unsorted messages.sort",
+    "/p/{handle}/messages": "messages.stop messages.show",
+    "/emergencies": "emergency.asked emergency.list",
+    "/refer": "refer.accept refer.close refer.list",
+    "/appointments": "appointment.done appointment.missed appointment.count appointment.free "
+    "appointment.list appointment.cancel",
+    "/consult": "consult.list",
+    "/teaching": "teaching.revoke teaching.publish",
+    "/p/{handle}/traditional": "traditional.list traditional.formula traditional.check",
+    "/theatre": "surgery.show",
+    "/phones": "phone.lists",
+    "/gaps": "gaps.show gaps.withdraw",
+    "/dispense": "prescription.show prescription.hold prescription.release prescription.undo "
+    "prescription.close prescription.list",
+    "/stock": "stock.book drugs.alerts drugs.expiring drugs.order",
+    "/stock/receive": "drugs.receive drugs.redate",
+    "/tables": "stock.opening stock.delivery stock.stocktake tables.list tables.undo",
+    "/cashier": "cashier.unpaid cashier.bill",
+    "/p/{handle}/insurance": "scheme.cover",
+    "/reports": "reports.save",
+    "/outcomes": "outcomes.due",
+    "/trials": "trials.list",
+    "/updates": "update.see",
+}
+"""By page: the operations that it does beside those that ``Site.add`` names for it."""
+_ON_PAGE: Final = "operation on a page"
+"""In place of a tab's function: it has an operation's words, and a page's address."""
 _TITLE: Final = re.compile(r'{% block title %}{{ _\("([^"]+)"\)')
 _SAID: Final = re.compile(r'<(?:button|h[123]|summary|legend)\b[^>]*>{{ _\("([^"%]+)"\)')
 
@@ -54,7 +109,7 @@ def tasks(site: Site[Node], request: web.Request, phrase: str, handle: str = "")
     """
     language, said, found = site.words(request), _said_in(site.folders), []
     for each in _offered(site, handle, has_words=bool(phrase)):
-        is_form = each.path.startswith("/acts/")
+        is_form = each.path.startswith("/acts/") or each.function == _ON_PAGE
         own = Tab(each.path, language.told(each.label), about=language.told(each.about))
         address = each.path.partition("?")[0].rpartition("/")[2]
         english = () if is_form else (*said.get(each.label, ()), *said.get(address, ()))
@@ -70,12 +125,44 @@ def tasks(site: Site[Node], request: web.Request, phrase: str, handle: str = "")
             rank, own = 4 + len(phrase) - shared, own._replace(about=text * (text != own.label))
         else:
             continue
-        if ANYONE in each.path:
-            own = own._replace(path="/find")
         found.append(((rank, is_form), own))
     # A form that only its function's words describe comes late; what shares a part of them, last.
     worst = max(2, min((rank for (rank, _), _ in found), default=0))
-    return [tab for (rank, _), tab in sorted(found, key=itemgetter(0)) if rank <= worst]
+    best = (tab for (rank, _), tab in sorted(found, key=itemgetter(0)) if rank <= worst)
+    return _each_page_once(best)
+
+
+def _each_page_once(tabs: Iterable[Tab]) -> list[Tab]:
+    """Keep the first way to each page. One about a patient begins with finding her."""
+    firsts = dict[str, Tab]()
+    for tab in tabs:
+        firsts.setdefault(tab.path, tab._replace(path="/find") if ANYONE in tab.path else tab)
+    return [*firsts.values()]
+
+
+def _pages_by_operation(site: Site[Node], handle: str) -> dict[str, str]:
+    """The address of the page that does each operation, among the pages that the reader has."""
+    tabs = (*site.frame.pages(handle), *(() if handle else site.frame.pages(ANYONE)))
+    offered = {each.path for each in tabs}
+    entrances = {path: _entrance(site, path, handle or ANYONE, offered) for path in site.access}
+    found = dict[str, str]()
+    # The page that a menu has comes before one that lies below it.
+    for path, (_, address) in sorted(entrances.items(), key=lambda each: each[1][0]):
+        access = site.access[path]
+        named = (*access.buttons.values(), access.readers, DONE_ON.get(path, ""))
+        operations = " ".join(each for each in named if isinstance(each, str)).split()
+        found = dict.fromkeys(operations if address else (), address) | found
+    return found
+
+
+def _entrance(site: Site[Node], path: str, handle: str, offered: Container[str]) -> tuple[int, str]:
+    """How many levels above a page its work begins, and where: ``/stock/item`` at ``/stock``."""
+    parts = path.split("/")
+    for steps in range(len(parts) - 1):
+        address = site.own("/".join(parts[: len(parts) - steps])).replace("{handle}", handle)
+        if address in offered:
+            return steps, address
+    return len(parts), ""
 
 
 def _offered(site: Site[Node], handle: str, *, has_words: bool) -> Iterator[Tab]:
@@ -87,17 +174,35 @@ def _offered(site: Site[Node], handle: str, *, has_words: bool) -> Iterator[Tab]
         yield each._replace(about=each.about or helps.get(each.function, ""))
     if has_words and not handle:
         yield from site.frame.pages(ANYONE)
+    pages = _pages_by_operation(site, handle)
     for function in offered if has_words or handle else ():
         for operation in _forms(site, function, is_searched=has_words):
             is_about = not handle or any(map(is_patient, operation.parameters))
             if is_about and roles.intersection(operation.roles):
-                path = f"/acts/{operation.operation}{handle and '?for='}{handle}"
-                yield Tab(path, operation.help, about=function.help)
+                yield from _ways_to(
+                    site, function, operation, pages.get(operation.operation), handle
+                )
+
+
+def _ways_to(
+    site: Site[Node],
+    function: Function,
+    operation: DeclaredOperation,
+    page: str | None,
+    handle: str,
+) -> Iterator[Tab]:
+    """The page that does an operation, or else its form. An administrator is offered both."""
+    if page:
+        yield Tab(page, operation.help, _ON_PAGE, function.help)
+    if not page or site.may(ADMIN_ROLES):
+        path = f"/acts/{operation.operation}{handle and '?for='}{handle}"
+        yield Tab(path, operation.help, about=function.help)
 
 
 def _forms(site: Site, function: Function, *, is_searched: bool) -> list[DeclaredOperation]:
     """The operations of a function whose forms the reader's search finds."""
-    hidden = frozenset() if is_searched and site.may(ADMIN_ROLES) else FOR_PROGRAMS
+    is_for_all = is_searched and site.may(ADMIN_ROLES)
+    hidden = frozenset() if is_for_all else FOR_PROGRAMS | FOR_ADMINISTRATORS
     return [each for each in function.acts() if each.operation not in hidden]
 
 

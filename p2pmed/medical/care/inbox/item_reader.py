@@ -52,6 +52,9 @@ BRIEF_BYTES: Final = 4_096
 WARNING_HEAD: Final = frozenset({"code", "identifiedDateTime", "status"})
 _SENTENCE: Final = re.compile(r"\n|(?<=[。；])|(?<=[.;])\s")
 
+_LINE_OF_KIND: Final = {"Patient": say("The personal details have changed")}
+"""In place of a line that would be only the patient's name."""
+
 
 class Received:
     """One patient's opened records, and the items among them."""
@@ -378,7 +381,7 @@ class Received:
             size = sum(len(each.resource or b"") for each in shown)
             text = await self._node.desk.by_size(size, self._correction, found)
         else:
-            text = line
+            text = _LINE_OF_KIND.get(item.kind, line)
         is_complete &= not await self.unrecorded_death([item.id])  # its button is in the inbox
         return Headline(id=found.id, text=text, gravity=found.gravity, is_complete=is_complete)
 

@@ -107,9 +107,15 @@ class SentChanges:
                 yield replace(each, before=before, was_sent=True)
         for fate in self.notices:
             if fate.outcome is not EntryOutcome.AWAITED or fate.cause not in own.members:
-                yield self._notice(fate, seen)
+                yield self._notice(fate, seen, self._newest(fate.record, own))
 
-    def _notice(self, fate: Fate, seen: Container[str]) -> Found:
+    def _newest(self, sent: bytes, held: Versions) -> bytes:
+        """The last version of a record that has come here."""
+        replaced = {old for new, old in held.replaces.items() if new in held.members}
+        versions = (name for name in held.members if self.versions[name] == sent)
+        return next((name for name in versions if name not in replaced), sent)
+
+    def _notice(self, fate: Fate, seen: Container[str], newest: bytes) -> Found:
         # Its cause may be an item too, before or later, and that is seen by itself.
         mark = labelled_digest("inbox notice", fate.record + fate.cause + fate.outcome.encode())
         is_awaited, cause = fate.outcome is EntryOutcome.AWAITED, self._node.find(fate.cause)
@@ -118,7 +124,7 @@ class SentChanges:
             change=_CHANGES.get(fate.outcome, Change.CORRECTED),
             gravity=InboxUrgency.TREATMENT,
             record=self._referral,
-            before=fate.record if is_awaited and not fate.line else b"",
+            before=newest if is_awaited and not fate.line else b"",
             written_ms=cause.envelope.hlc >> 16 if cause else self._node.desk.now_ms(),
             covers=(mark,),
             seen=mark.hex() in seen,

@@ -383,11 +383,17 @@ class Inbox:
                 pass
 
     async def with_changes(self, patients: Iterable[bytes]) -> set[bytes]:
-        """Those whose referral to this place has an entry that was changed after it was sent."""
-        if not self._node.sessions.unlocked:
+        """These patients' referrals to this place of which an entry changed after it was sent."""
+        node = self._node
+        if not node.sessions.unlocked:
             return set()
-        await self._node.views.refresh(CHANGES)
-        return set(await self._changed(patients))
+        await node.views.refresh(CHANGES)
+        return {
+            referral
+            for patient in await self._changed(patients)
+            for referral in node.opener.lent_records.received(patient)
+            if SentChanges(node, patient, referral)
+        }
 
     async def _changed(self, came: Iterable[bytes]) -> dict[bytes, list[bytes]]:
         """By patient whose referral here has changed since, what her items depend on."""

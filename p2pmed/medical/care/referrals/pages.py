@@ -186,7 +186,7 @@ async def _listed(site: Site, some: Iterable[Referral], *, came: bool) -> list[L
                 place=place,
                 is_answered=answers[each.id] > 0,
                 delivery=node.referrals._delivery(each),
-                has_changed=each.patient in changed,
+                has_changed=each.id in changed,
                 ending=ending_of(node, each),
             )
         )

@@ -194,6 +194,15 @@ class VialDesk:
             until=minute_text(body.until),
         )
 
+    def _spelt_as_booked(self, item: str, lot: str) -> list[tuple[str, str]]:
+        """Each stock item that ``item`` may mean, with the lot as the book spells it."""
+        vaccine, named = self.vaccine_in(item), [item]
+        if vaccine and item == vaccine.code:
+            items = (each.item for each in stock_items(self._desk.state()))
+            named += [each for each in items if self.vaccine_in(each) == vaccine]
+        lots = BookLots(self._desk)
+        return [(each, lots.known(each, lot) or lot) for each in named]
+
     def lot_doubts(self, item: str, lot: str, day: int) -> Iterator[str]:
         """Reasons not to use a vaccine lot here.
 
@@ -201,13 +210,7 @@ class VialDesk:
         """
         desk, vaccine = self._desk, self.vaccine_in(item)
         state, place = desk.state(), store_place(desk)
-        named = [item]
-        if vaccine and item == vaccine.code:
-            named += [
-                each.item for each in stock_items(state) if self.vaccine_in(each.item) == vaccine
-            ]
-        lots = BookLots(desk)
-        goods = [(each, lots.known(each, lot) or lot) for each in named]
+        goods = self._spelt_as_booked(item, lot)
         if vaccine and held_by_event(state, vaccine.code, lot, facility_of(place)):
             yield error_text(say("Lot {0} is held here: somebody fell ill after it.", lot))
         elif held := next(filter(None, (is_held(desk, *each, place) for each in goods)), ""):

@@ -23,6 +23,7 @@ from p2pmed.medical.care.visits.measurements.growth import GrowthTables
 from p2pmed.medical.care.visits.measurements.number_checks import (
     Before,
     MeasuredValue,
+    compare_pressures,
     read_numbers,
 )
 from p2pmed.medical.care.visits.resources import VisitSubject
@@ -237,4 +238,7 @@ def corrected_readings(
     fresh = read_typed(node, impossible, now, sure=True)
     fresh += read_typed(node, {**given, **same}, now, sure=sure)
     meals = {each.name: each.meal for each in stored}
-    return [*{e.name: replace(e, meal=meals.get(e.name)) for e in (*stored, *fresh)}.values()]
+    readings = {e.name: replace(e, meal=meals.get(e.name)) for e in (*stored, *fresh)}
+    if not sure and len(given.keys() & {"upper", "lower"}) == 1:  # it must fit the stored other
+        compare_pressures(readings)
+    return [*readings.values()]

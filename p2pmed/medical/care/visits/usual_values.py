@@ -149,8 +149,8 @@ class Usual(Value, kw_only=True):
         if self.confirmed_by:
             return f"Values of {self.version}, confirmed by {self.confirmed_by}."
         return (
-            "The danger signs and limits on this form are the program’s defaults. Your "
-            "county has not confirmed them."
+            "The danger signs and limits on this form are the program’s defaults. Nobody "
+            "has confirmed them for this clinic."
         )
 
     def measurement(self, name: str) -> Measurement:

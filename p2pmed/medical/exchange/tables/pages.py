@@ -257,7 +257,8 @@ async def _shown(site: Site, request: web.Request, work: _Work) -> web.StreamRes
         called=partial(called, action),
         endings=["xlsx", "csv"] if OptionalExtra.SHEETS.is_installed else ["csv"],
     )
-    work.undoing = work.undoing if is_busy else None  # it is asked once
     if is_busy:
         page.headers["Refresh"] = "1"
+    else:
+        work.undoing = None  # it is asked once
     return page

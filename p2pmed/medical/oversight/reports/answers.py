@@ -228,6 +228,8 @@ class Report(PatientsAnswer, Redacted, kw_only=True):
     """The facility's computers whose part of the period may not have come."""
     gaps: tuple[NewsGap, ...] = ()
     """The times in the period for which a lost or restored computer's entries may be missing."""
+    vaccines_left_out: tuple[str, ...] = ()
+    """The vaccines of the schedule that have no row, in a report that counts others."""
 
     def _implied_reasons(self) -> tuple[Incomplete, ...]:
         return self.not_counted.reasons()

@@ -275,6 +275,7 @@ class Reports:
             absent=node.desk.asking.silent_since(
                 place, node.desk.days.begins_ms((period.last - DAY_ZERO).days + 1)
             ),
+            vaccines_left_out=tally.vaccines_left_out(definition, vaccines),
             not_deducted=named(kept_back, node.medicines.rows()) if keeps_stock else (),
             signed=_signature(row, before) if row else None,
             changed=changed,

@@ -81,6 +81,15 @@ class Count:
         )
 
 
+def vaccines_left_out(definition: ReportDefine, vaccines: Sequence[Vaccine]) -> tuple[str, ...]:
+    """Name the schedule's vaccines that no row counts, unless the report counts no doses at all."""
+    rows = [line for line in definition.lines if line.count == "doses"]
+    if not rows or not all(line.codes for line in rows):
+        return ()
+    codes = {code for line in rows for code in line.codes}
+    return tuple(each.name for each in vaccines if each.code not in codes)
+
+
 def counted(
     definition: ReportDefine, period: Period, history: History, vaccines: Sequence[Vaccine]
 ) -> Iterator[tuple[str, Event]]:

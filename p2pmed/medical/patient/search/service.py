@@ -7,6 +7,7 @@ counted and not named. Implements ``spec/search.md``, clauses 18 to 20.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from datetime import date
 from functools import partial
@@ -187,7 +188,10 @@ class Search:
         if found.patients or found.closed or is_identity:
             return found
         may_be_date = not (birth or text.strip().isdigit())
-        if may_be_date and (born := typed_date(text, node.desk.days.calendar, clinic_today(node))):
+        written = _year_first(text)
+        if may_be_date and (
+            born := typed_date(written, node.desk.days.calendar, clinic_today(node))
+        ):
             return await search(birth=born)
         return await search(name=text) if has_letters else found  # a name may have digits
 
@@ -510,3 +514,11 @@ def _number_note(text: str) -> str:
     looks = len(plain) == RESIDENT_ID_CHARS and plain[:-1].isdigit()
     fault = resident_id_fault(plain) if looks else ""
     return f"identifier: {fault}" if fault else ""
+
+
+def _year_first(text: str) -> str:
+    """Rewrite a date such as 12/2/1975, which may be two days: a search looks for both."""
+    found = re.fullmatch(r"(\d\d?)[./-](\d\d?)[./-](\d{4})", text.strip())
+    if found is None or max(int(found[1]), int(found[2])) > 12:
+        return text
+    return f"{found[3]}-{found[2]}-{found[1]}"

@@ -133,6 +133,7 @@ if TYPE_CHECKING:  # what other functions may import
         REASON,
         REASON_AND_SECOND,
         Against,
+        BarredLot,
         CheckedMedicine,
         Giving,
         quoted,
@@ -148,7 +149,6 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.medicines.ingredients import portion_text
     from p2pmed.medical.supply.medicines.joined_medicines import apart, must_be_one
     from p2pmed.medical.supply.medicines.lots.booking_numbers import BOOKING, booking_of
-    from p2pmed.medical.supply.medicines.lots.counter_lots import BarredLot
     from p2pmed.medical.supply.medicines.matching import (
         ProductFinder,
         must_be_of_its_form,

@@ -48,6 +48,10 @@ class Against(Conflict):
         """The message without its heading."""
 
 
+class BarredLot(Against):
+    """A lot that nobody may be given; another lot of the medicine may be."""
+
+
 class Amounts(Redacted, kw_only=True):
     """What an order comes to; 0 or ``None`` where it does not say."""
 

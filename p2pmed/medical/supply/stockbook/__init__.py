@@ -112,7 +112,6 @@ if TYPE_CHECKING:  # what other functions may import
         norms_under,
         stock_norm_value,
     )
-    from p2pmed.medical.supply.stockbook.opening_stock import standing_entries
     from p2pmed.medical.supply.stockbook.orders import Orders
     from p2pmed.medical.supply.stockbook.own_packs import (
         items_used_here,
@@ -203,7 +202,6 @@ if TYPE_CHECKING:  # what other functions may import
         find_end,
         find_goods,
     )
-    from p2pmed.medical.supply.stockbook.twins import twin_lots
     from p2pmed.medical.supply.stockbook.undeducted_medicines import (
         SUPPLIED,
         copy_recorded,
@@ -211,7 +209,12 @@ if TYPE_CHECKING:  # what other functions may import
         supplied_row,
         times_by_item,
     )
-    from p2pmed.medical.supply.stockbook.undo_results import UndoResult, UndoResults, note_counted
+    from p2pmed.medical.supply.stockbook.undoing import (
+        UndoResult,
+        UndoResults,
+        note_counted,
+        standing_entries,
+    )
     from p2pmed.medical.supply.stockbook.usable import (
         NO_STOCK,
         in_store,
@@ -401,7 +404,6 @@ __all__ = [
     "supplied_row",
     "times_by_item",
     "to_undo",
-    "twin_lots",
     "unbooked",
     "unbooked_moves",
     "usable_stock",

@@ -42,6 +42,13 @@ def _with_volume(text: str) -> UnitsInBox | None:
     return None
 
 
+def _in_strips(text: str, row: Medicine | None) -> UnitsInBox | None:
+    if not (found := _STRIPS.fullmatch(text.strip())) or not has_strips(row):
+        return None
+    count, size = int(found[1]), int(found[2])
+    return UnitsInBox(count * size, strip=size if min(count, size) > 1 else 0)
+
+
 def has_strips(row: Medicine | None) -> bool:
     """Whether ``3x10`` of a medicine means three strips of ten, as suppliers write it."""
     return row is not None and row.unit in (MedicineUnit.TABLET, MedicineUnit.CAPSULE)
@@ -53,7 +60,7 @@ async def name_strips(desk: Desk, code: str, lot: str, contents: UnitsInBox) -> 
     if item is None or not contents.strip:
         return
     packs = Unit("strip", "strips", contents.strip), Unit("box", "boxes", contents.units)
-    for body in pack_entries(desk, {(code, lot): packs}):
+    for body in pack_entries(desk, {(code, lot): packs[:1]}, is_count=True):
         await submit_stock_body(desk, body)
     if contents.strip != own_size(desk, code, "strip"):
         await submit_stock_body(desk, with_packs(item, packs))
@@ -64,11 +71,8 @@ def read_box(desk: Desk, text: str, row: Medicine | None, *, is_box: bool) -> Un
     liquid = row.code if row and row.unit is MedicineUnit.ML else ""
     if liquid and (written := _with_volume(text)):
         return written
-    if is_box and not liquid and (strips := _STRIPS.fullmatch(text.strip())):
-        count, each = int(strips[1]), int(strips[2])
-        return UnitsInBox(
-            count * each, strip=each if min(count, each) > 1 and has_strips(row) else 0
-        )
+    if in_strips := _in_strips(text, row):
+        return in_strips
     if (size := whole_number(text or "0", "pack")) is None:
         raise Invalid(say("{0}: not a whole number", "pack"), code="not-a-number")
     if liquid and is_box and 0 < size <= VIALS_MAX and size != own_size(desk, liquid, "box"):

@@ -34,14 +34,13 @@ from p2pmed.medical.supply.stockbook.quantities import stock_quantity_text
 from p2pmed.medical.supply.stockbook.queries import lot_expiry_day
 from p2pmed.medical.supply.stockbook.reasons import OPENING_STOCK, MovementReason, usual_reason
 from p2pmed.medical.supply.stockbook.rules import (
-    STOCK_BOOK_TABLE,
-    BookRow,
     MovementEnd,
     MovementEndKind,
     StockMove,
     StockUndo,
 )
 from p2pmed.medical.supply.stockbook.table_lines import StockTableLine, StockTableLines, stock_sheet
+from p2pmed.medical.supply.stockbook.undoing import standing_entries
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
 from p2pmed.sentences import say, say_check
 from p2pmed.values import Value
@@ -247,12 +246,6 @@ class OpeningStock:
             warnings=(*plan.apart, *(say_check("CAREFUL: {0}", e) for e in plan.changed)),
             shortened=tuple(each.name for each in new if "…" in each.name),
         )
-
-
-def standing_entries(desk: Desk, load: Load) -> dict[bytes, BookRow]:
-    """The entries of the book that a stock table has written, and that are not undone."""
-    rows = ((each, STOCK_BOOK_TABLE.get(desk.state(), each)) for each in written_by(desk, load))
-    return {each: row for each, row in rows if row and not row.undone}
 
 
 async def undo_load(desk: Desk, load: Load) -> None:

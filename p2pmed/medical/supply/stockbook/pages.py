@@ -37,6 +37,7 @@ from p2pmed.medical.supply.stockbook import MovementReason, stock_items
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY, Lying, Moved, Step
 from p2pmed.medical.supply.stockbook.current_shelf import lots_at, shelves_now, unbooked_moves
 from p2pmed.medical.supply.stockbook.double_deliveries import answer_twice, entered_twice
+from p2pmed.medical.supply.stockbook.doubts import join_twins, twin_lots
 from p2pmed.medical.supply.stockbook.far_counts import ask_about_shortage
 from p2pmed.medical.supply.stockbook.flows import measures, medicine_changes
 from p2pmed.medical.supply.stockbook.formatters import end_name, late_move, lost_deductions, moved
@@ -67,8 +68,7 @@ from p2pmed.medical.supply.stockbook.stock_answers import not_counted_at
 from p2pmed.medical.supply.stockbook.stock_lookup import end_text, find_end
 from p2pmed.medical.supply.stockbook.stock_value import stock_value
 from p2pmed.medical.supply.stockbook.table import StockLine, stock_table
-from p2pmed.medical.supply.stockbook.twins import join_twins, twin_lots
-from p2pmed.medical.supply.stockbook.undo_results import UndoResults
+from p2pmed.medical.supply.stockbook.undoing import UndoResults
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.hashing import labelled_digest

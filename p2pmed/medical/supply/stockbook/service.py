@@ -49,7 +49,6 @@ from p2pmed.medical.supply.stockbook.counts import timed
 from p2pmed.medical.supply.stockbook.current_shelf import lots_at
 from p2pmed.medical.supply.stockbook.double_deliveries import warnings_of
 from p2pmed.medical.supply.stockbook.far_counts import SureOfCount, ask_if_far
-from p2pmed.medical.supply.stockbook.line_undo import line_undo
 from p2pmed.medical.supply.stockbook.lost_deductions import may_lack_deductions
 from p2pmed.medical.supply.stockbook.lot_allocation import moves_per_donation
 from p2pmed.medical.supply.stockbook.monthly_tables import MonthlyTables
@@ -63,7 +62,7 @@ from p2pmed.medical.supply.stockbook.movement_entry import (
     in_dated_lot,
     record,
 )
-from p2pmed.medical.supply.stockbook.opening_stock import OpeningStock, standing_entries, undo_load
+from p2pmed.medical.supply.stockbook.opening_stock import OpeningStock, undo_load
 from p2pmed.medical.supply.stockbook.own_packs import items_used_here
 from p2pmed.medical.supply.stockbook.packs import (
     ask_for_first_size,
@@ -116,7 +115,13 @@ from p2pmed.medical.supply.stockbook.stock_lookup import (
     reason_for,
     refuse_hibcc,
 )
-from p2pmed.medical.supply.stockbook.undo_results import UndoResult, UndoResults, note_counted
+from p2pmed.medical.supply.stockbook.undoing import (
+    UndoResult,
+    UndoResults,
+    line_undo,
+    note_counted,
+    standing_entries,
+)
 from p2pmed.medical.supply.stockbook.unnumbered_goods import by_expiry, spread
 from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic

@@ -13,11 +13,12 @@ from typing import Final, TypeAlias
 from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.sheet_files import csv_of
+from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.pages.form_page import TypedFormFields
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import ButtonResult, StoreroomForm, button_result
 from p2pmed.medical.supply.medicines import product_of
-from p2pmed.medical.supply.medicines.formulary import fitting, unlisted
+from p2pmed.medical.supply.medicines.formulary import as_item, fitting, medicines_at, unlisted
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import formatters
 from p2pmed.medical.supply.stockbook.box_contents import name_strips, name_vials, read_box
@@ -135,19 +136,13 @@ async def count_all(site: Site, typed: StoreroomForm) -> ButtonResult:
             raise Conflict("the stock changed while you counted: count the shelf again")
         sure = typed[f"sure {name}"] == typed[name]
         reason, book = shortage_reason(typed[f"why {name}"]), amounts.get((code, lot), 0)
-        item = stock_item_at(desk, code)
-        item = item and item_meant(desk, item, typed[name], [lot])
-        there = read_quantity(typed[name], item) if item else book
-        if not sure:  # beside its line, since the table's one question would hold all lines back
-            ask_if_far(item, there, book, reason or MovementReason.COUNT)
-        if reason is None:
-            ask_about_shortage(item, there, book)
-        if len(names) <= COUNTED_SINGLY_MAX or (code, lot) in boxed or reason or not item:
+        there, why = _checked_count(desk, (code, lot), typed[name], book, reason, sure=sure)
+        if len(names) <= COUNTED_SINGLY_MAX or (code, lot) in boxed or why != MovementReason.COUNT:
             answer = await site.node.stock.count(
                 code,
                 typed[name],
                 lot=lot or NO_NUMBER,
-                reason=reason if reason and there < book else MovementReason.COUNT,
+                reason=why,
                 with_packs=True,
                 sure=sure,
             )
@@ -158,6 +153,33 @@ async def count_all(site: Site, typed: StoreroomForm) -> ButtonResult:
 
     result = await _with_table(site, typed, {(e,): partial(count, e) for e in names}, table)
     return _with_agreeing(result, len(agreeing))
+
+
+def _checked_count(
+    desk: Desk,
+    goods: tuple[str, str],
+    text: str,
+    book: int,
+    reason: MovementReason | None,
+    *,
+    sure: bool,
+) -> tuple[int, MovementReason]:
+    """Read a line's number, and the reason to store. Raises ``Conflict`` with a question.
+
+    It is asked beside its line, since a table's one question would hold all lines back.
+    """
+    code, lot = goods
+    if (item := stock_item_at(desk, code)) is None:  # it may have come only in scanned boxes
+        row = medicines_at(desk.state(), own_place(desk)).get(code)
+        item = row and as_item(row)
+    item = item and item_meant(desk, item, text, [lot])
+    there = read_quantity(text, item)
+    why = reason if reason and there < book else MovementReason.COUNT
+    if not sure:
+        ask_if_far(item, there, book, why)
+    if reason is None:
+        ask_about_shortage(item, there, book)
+    return there, why
 
 
 def shortage_reason(picked: str) -> MovementReason | None:

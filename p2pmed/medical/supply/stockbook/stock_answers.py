@@ -15,7 +15,6 @@ from p2pmed.medical.supply.shops import store_of, store_place
 from p2pmed.medical.supply.stockbook import current_shelf
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY, Book, Low, Lying, Step
 from p2pmed.medical.supply.stockbook.current_shelf import Unbooked
-from p2pmed.medical.supply.stockbook.line_undo import has_separate_lines
 from p2pmed.medical.supply.stockbook.lineage import warm_percent
 from p2pmed.medical.supply.stockbook.lot_packs import lot_item
 from p2pmed.medical.supply.stockbook.norms import stock_norm_value
@@ -34,6 +33,7 @@ from p2pmed.medical.supply.stockbook.rules import (
     stock_balance_key,
 )
 from p2pmed.medical.supply.stockbook.stock_lookup import ItemWithLot, end_text
+from p2pmed.medical.supply.stockbook.undoing import has_separate_lines
 from p2pmed.medical.supply.stockbook.usable import (
     LooseLot,
     UsableStock,

@@ -323,7 +323,7 @@ async def test_a_changed_dose_is_not_told_as_a_stop(lone):
         wait(24 * 60)
     async with pages_of(node) as site:
         history = words((await site.get(await site.find("Gao"))).partition('id="log"')[2])
-    assert re.findall("stopped|dose changed", history) == ["stopped", "dose changed"]
+    assert re.findall("stopped|now changed", history) == ["stopped", "now changed"]
 
 
 async def test_a_sign_outlives_the_alarm_that_held_it(lone):

@@ -95,7 +95,7 @@ async def test_giving_and_prescribing_join_the_sheet_of_today(desk):
     assert "Handed out." in desk.page
     sheet = await desk.sheet()
     assert all(each in sheet for each in (AMLODIPINE, METFORMIN, "Zinc 20 mg tablet 10 tablets"))
-    assert (await desk.clinic.get(desk.at)).count("Later treatment") == 1
+    assert (await desk.clinic.get(desk.at)).count("Added after the visit") == 1
 
 
 async def test_nothing_is_saved_of_a_form_whose_only_medicine_or_change_is_held(desk):

@@ -146,7 +146,9 @@ def test_limits_grow_from_the_inside_out():
 
 def test_nobody_is_told_that_the_values_are_confirmed():
     """Until a county says so."""
-    assert usual_clinic_values().note.endswith("defaults. Your county has not confirmed them.")
+    assert usual_clinic_values().note.endswith(
+        "defaults. Nobody has confirmed them for this clinic."
+    )
     assert len(usual_clinic_values().complaints) == 60
 
 

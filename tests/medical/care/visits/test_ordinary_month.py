@@ -337,7 +337,7 @@ async def test_checks_that_are_unknown_for_one_reason_say_it_once(doctor):
         {"allergies": "none", **as_fields([row("Zorbex 5 mg", 1, 1, 3)])}
     )
     folded = checked.partition("What was checked")[2]
-    assert folded.count(": could not be checked.") > 7
+    assert folded.count(": could not be checked") > 7
     assert folded.count("Ask about allergies") == 1, folded
 
 

@@ -138,7 +138,7 @@ async def test_a_sheet_directs_nothing_that_was_changed_or_stopped_since(desk):
     assert re.search(rf"{AMLODIPINE} 28 tablets \S+ Changed since", sheet)
     assert re.search(rf"{ZINC} 28 tablets \S+ Stop taking", sheet)
     assert (sheet.count("once a day"), sheet.count(f"Stop taking: {ZINC} Next")) == (1, 1)
-    assert "Correct it: Later treatment" in words(desk.page)
+    assert "Correct it: Added after the visit" in words(desk.page)
 
 
 async def test_a_ticked_consultation_has_its_own_sheet(desk):

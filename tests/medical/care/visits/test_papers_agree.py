@@ -82,7 +82,7 @@ async def test_a_dose_that_was_supplied_twice_is_shown_changed_once(desk: Desk) 
         await desk.visit(DAILY | {"medicine": AMLODIPINE}, because="lost them")
     await desk.visit(DAILY | {"medicine": AMLODIPINE, "dose": "2", "instead": AMLODIPINE})
     assert len(own_visits(desk.node, await desk.node.charts._open(desk.patient))) == 3
-    assert words(await desk.clinic.get(desk.at)).lower().count("dose changed amlodipine") == 1
+    assert words(await desk.clinic.get(desk.at)).lower().count("now changed amlodipine") == 1
     assert await desk.takes() == [AMLODIPINE]
 
 

@@ -284,6 +284,7 @@ class Days:
             page = await self.pages.get("/stock/count")
             [shown] = re.findall(f'name="shown {line}" value="(\\d+)"', page)
             form = {"act": "count-all", f"shown {line}": shown, line: str(there)}
+            form[f"why {line}"] = "count"
             await desk.send("/stock/count", [*form.items()])
             assert "while you counted" not in words(desk.page)
         self.model.shelf[name], self.model.counted[name] = there, self.model.step

@@ -62,7 +62,7 @@ async def test_a_visit_without_script(served: Any) -> None:
     handle = re.search(r'class="name" href="(/p/[\w-]+)"', today)[1]
     assert patient.hex() not in today
     _, form = await page(client, f"{handle}/visit")
-    assert "defaults. Your county has not confirmed them" in form
+    assert "defaults. Nobody has confirmed them for this clinic" in form
     assert '<a href="/today"' in form  # the bar is the same on every page
     typed = {
         "upper": ["138"],

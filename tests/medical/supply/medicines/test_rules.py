@@ -269,7 +269,9 @@ def test_weak_kidneys_without_a_rule_are_named_as_not_checked():
     """Healthy ones are not."""
     wanted = order("zinc", "oral", 20, 1)
     weak, well = (check_order_safety(wanted, with_egfr(ADULT, e), BOOK).unchecked for e in (59, 60))
-    assert [each for each in weak if each not in well] == ["kidneys: its table says nothing. Ask"]
+    assert [each for each in weak if each not in well] == [
+        "kidneys: no rule covers this medicine, so look it up"
+    ]
 
 
 def test_a_pair_without_a_rule_is_clear_only_if_both_are_complete():

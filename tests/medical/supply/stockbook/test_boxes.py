@@ -123,7 +123,10 @@ async def test_each_way_to_count_leaves_what_was_counted(clinic):
         with pytest.raises(Conflict, match=r"^Lot K1 is in stock both loose"):
             await count
     assert "240 tablets" in words_of(await clinic.get("/stock/count"))
-    await clinic.post("/stock/count", **{"act": "count-all", f"count {code} K1": "235"})
+    await clinic.post(
+        "/stock/count",
+        **{"act": "count-all", f"count {code} K1": "235", f"why count {code} K1": "count"},
+    )
     assert on_shelf(node) == {"K1": (35, 2)}
     assert (await node.stock.count(NAME, "30", with_packs=False)).difference == -5
     loaded = await node.stock.stocktake(f"name,lot,quantity\n{NAME},K1,220\n", with_packs=True)
@@ -150,7 +153,10 @@ async def test_boxes_of_a_scanned_lot_are_counted_at_their_own_size(clinic):
     node, code = clinic.node, clinic.node.medicines.row_of(NAME).code
     await node.stock.receive(NAME, "2 boxes", lot="L1", pack=100)
     await scan_in(clinic, NAME, PRODUCT, "K1", 2, size=20)
-    await clinic.post("/stock/count", **{"act": "count-all", f"count {code} K1": "2 boxes"})
+    await clinic.post(
+        "/stock/count",
+        **{"act": "count-all", f"count {code} K1": "2 boxes", f"why count {code} K1": "count"},
+    )
     assert on_shelf(node) == {"K1": (0, 2), "L1": (200, 0)}
 
 

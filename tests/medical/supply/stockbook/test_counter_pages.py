@@ -103,7 +103,7 @@ async def test_a_count_far_from_the_book_is_shown_first(node, pages):
     for lot, many in (("A", "2000"), ("B", "300"), ("C", "50")):
         await node.stock.receive(ZINC, many, lot=lot)
     name = f"count {node.medicines.row_of(ZINC).code} "
-    typed = {f"{name}A": "20000", f"{name}B": "290", f"{name}C": "50"}
+    typed = {f"{name}A": "20000", f"{name}B": "290", f"{name}C": "50", f"why {name}B": "lost"}
     page = (await press(pages, "/stock/count", "count-all", **typed))[1]
     assert (stock_of(node, ZINC), "the stock book has 2000" in words_of(page)) == (2340, True)
     assert "agree with the stock book: 1" in words_of(page)
@@ -111,7 +111,7 @@ async def test_a_count_far_from_the_book_is_shown_first(node, pages):
     await press(pages, "/stock/count", "count-all", page, **{f"sure {name}A": "20000"})
     assert stock_of(node, ZINC) == 20340
     path = f"/stock/item?code={name.split()[1]}"
-    page = (await press(pages, path, "count", quantity="3"))[1]
+    page = (await press(pages, path, "count", quantity="3", why="count"))[1]
     assert stock_of(node, ZINC) == 20340
     await press(pages, path, "count", page)
     assert stock_of(node, ZINC) == 343

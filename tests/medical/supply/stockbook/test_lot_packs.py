@@ -174,6 +174,7 @@ async def test_a_prescription_names_its_lot_and_is_filled_in_boxes(node):
 async def test_a_count_names_its_lot_and_an_unread_one_saves_nothing(node):
     await node.cashier.sell(lines=(f"{NAME}:2:1",), currency="USD")
     counts = {f"count {CODE} A": "9 boxes 22", f"count {CODE} B": "4 boxes"}
+    counts[f"why count {CODE} B"] = "count"
     async with pages_of(node) as pages:
         page = (await pages.post("/stock/count", act="count-all", **counts))[2]
         await node.cashier.sell(lines=(f"{NAME}:2:1",), currency="USD")

@@ -12,9 +12,8 @@ from p2pmed.medical.supply.stockbook import (
     StockMove,
     StockMovement,
     UnfitLot,
-    twin_lots,
 )
-from p2pmed.medical.supply.stockbook.doubts import lots_in_doubt
+from p2pmed.medical.supply.stockbook.doubts import lots_in_doubt, twin_lots
 from p2pmed.medical.supply.typed_lots import normalised_lot, recalled_number
 
 ZINC, FAR = "Zinc 20 mg tablet", "2090-03-31"

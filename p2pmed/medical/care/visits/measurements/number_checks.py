@@ -134,7 +134,7 @@ def read_numbers(
         checked.update(PRESSURES)
     entered = entered_in(given, sure="upper" in checked, bare=bare)
     readings = {name: _judged(each, age, last.get(name)) for name, each in entered.items()}
-    _compare_pressures(readings)
+    compare_pressures(readings)
     if jin and "weight" in entered and not entered["weight"].has_unit:
         readings["weight"] = _with_jin_asked(
             readings["weight"], age, last.get("weight"), _middle_weight(age, is_male=is_male)
@@ -359,7 +359,7 @@ def _swapped(value: Decimal) -> Iterator[Decimal]:
             yield Decimal("".join(chars))
 
 
-def _compare_pressures(readings: dict[str, MeasuredValue]) -> None:
+def compare_pressures(readings: dict[str, MeasuredValue]) -> None:
     """Ask about the two numbers of a pressure that do not fit each other."""
     upper, lower = readings.get("upper"), readings.get("lower")
     if upper is None or lower is None or upper.value is None or lower.value is None:

@@ -149,9 +149,11 @@ def check_pregnancy(rules: Rules, known: PatientFacts) -> Look:
             text = then(harm, "" if known.pregnant else COULD_BE, row.advice)
             found.append(SafetyFinding(level=level, text=text, asks_pregnancy=not known.pregnant))
     rule = _harms_only(rows) or rules.none("pregnancy")
-    gaps = [] if found or rule else [gap("pregnancy", "its table says nothing. Ask")]
+    gaps = (
+        [] if found or rule else [gap("pregnancy", "no rule covers this medicine, so look it up")]
+    )
     fact = say("week {0}", known.weeks) if known.weeks is not None else say("during a pregnancy")
-    fact = fact if known.pregnant else say("whether or not she is pregnant")
+    fact = fact if known.pregnant else say("the result is the same whether or not she is pregnant")
     uncovered = rules.uncovered("pregnancy", RuleKind.PREGNANCY)
     return Look(found, gaps, fact, rule, uncovered, to_check=gaps * known.likely_pregnant)
 
@@ -179,7 +181,7 @@ def check_kidneys(rules: Rules, known: PatientFacts) -> Look:
         if rule := rules.none("kidneys"):
             return Look(fact=rule, rule=rule)
         is_weak = bool(measured and measured.value < WEAK_KIDNEYS)
-        silent = [gap("kidneys", "its table says nothing. Ask")]
+        silent = [gap("kidneys", "no rule covers this medicine, so look it up")]
         is_shown = is_at_risk and not is_local(rules.order)
         return Look(gaps=silent * is_weak, to_check=silent * is_shown)
     found, doubts = _uncoded("egfr", known), _unread("egfr", known)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.functions.desk import Desk
-from p2pmed.medical.supply.medicines.gate import Against, quoted
+from p2pmed.medical.supply.medicines.gate import Against, BarredLot, quoted
 from p2pmed.medical.supply.medicines.tables import FindingLevel
 from p2pmed.sentences import error_text, say, say_as, say_check
 
@@ -62,10 +62,6 @@ def at_hand(
     """How much the store has of the lots from which something would be taken."""
     lying = loose.lying(loose.store, returned, item=item).get(item, {})
     return sum(max(0, lying[name][0]) for name, many in lots if many and name in lying)
-
-
-class BarredLot(Against):
-    """A lot that nobody may be given; another lot of the medicine may be."""
 
 
 def barred(why: str) -> BarredLot:

@@ -1,4 +1,4 @@
-"""What undoing a delivery, a dispensing or a sale does to the shelves.
+"""Undo an entry of the book or one of its lines, and tell what that does to the shelves.
 
 A count that came later stands, so the undo then moves nothing. People are told so first, and the
 lot is listed to be counted again.
@@ -11,7 +11,10 @@ from collections.abc import Container, Iterable, Mapping
 from functools import cached_property
 from typing import Final
 
+from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.desk import Desk
+from p2pmed.functions.importing.loads import Load
+from p2pmed.functions.importing.published_loads import written_by
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.count_rules import LotCount, newest_count
@@ -23,7 +26,14 @@ from p2pmed.medical.supply.stockbook.current_shelf import (
 )
 from p2pmed.medical.supply.stockbook.quantities import stock_quantity_text
 from p2pmed.medical.supply.stockbook.queries import stock_item_of
-from p2pmed.medical.supply.stockbook.rules import BookRow
+from p2pmed.medical.supply.stockbook.reasons import MovementReason
+from p2pmed.medical.supply.stockbook.rules import (
+    STOCK_BOOK_TABLE,
+    BookRow,
+    StockLineUndo,
+    StockUndo,
+)
+from p2pmed.medical.supply.typed_lots import normalised_lot
 from p2pmed.request import running_call
 from p2pmed.sentences import join_sentences, say, say_as
 from p2pmed.values import Value, replace
@@ -104,9 +114,47 @@ class UndoResults:
         return stock_quantity_text(single, self._amounts[goods] + change)
 
 
+def standing_entries(desk: Desk, load: Load) -> dict[bytes, BookRow]:
+    """The entries of the book that a stock table has written, and that are not undone."""
+    rows = ((each, STOCK_BOOK_TABLE.get(desk.state(), each)) for each in written_by(desk, load))
+    return {each: row for each, row in rows if row and not row.undone}
+
+
 def note_counted(desk: Desk, result: UndoResult) -> None:
     """After an undo: list the counted lots to be counted again, and tell the caller."""
     for goods in result.counted:
         ask_for_recount(desk, goods)
     if result.counted and (call := running_call()):
         call.notes["no_match"] = join_sentences(" ", result.lines[: len(result.counted)])
+
+
+def has_separate_lines(desk: Desk, row: BookRow) -> bool:
+    """Whether each lot of an entry can be taken back alone. The two halves of a join cannot."""
+    are_lines = all(
+        each.reason in (MovementReason.RECEIVED, MovementReason.COUNT) for each in row.moves
+    )
+    return are_lines and desk.knows("stock.strike", 1)
+
+
+def line_undo(
+    desk: Desk, entry: bytes, row: BookRow, item: str, lot: str
+) -> StockLineUndo | StockUndo:
+    """The transaction that takes back one lot of an entry.
+
+    Raises ``Invalid`` or ``NotFound`` if none can.
+    """
+    goods = dict.fromkeys((each.item, each.lot) for each in row.moves)
+    number = normalised_lot(lot)
+    lots = [e for code, e in goods if code == item and number in ("", normalised_lot(e))]
+    if not lots:
+        raise NotFound("entry: not found here", field="item")
+    if lot not in lots and len(lots) > 1:
+        raise Invalid.of("lot", "which one? There are {0}", ", ".join(sorted(lots)))
+    # A count also stands for the lots that had no difference, and so no movement.
+    if len(goods) == 1 and row.moves[0].reason != MovementReason.COUNT:
+        return StockUndo(moved=entry, reason="mistake")
+    if has_separate_lines(desk, row):
+        return StockLineUndo(entry, item, lot if lot in lots else lots[0], "mistake")
+    if len(goods) > 1:
+        raise Conflict("you cannot undo a single line of this stock entry: undo the whole entry")
+    return StockUndo(moved=entry, reason="mistake")
