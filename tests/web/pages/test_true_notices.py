@@ -29,6 +29,6 @@ async def test_a_pressure_has_its_usual_name_and_its_numbers_must_fit(clinic):
 
 
 async def test_a_birth_date_is_found_in_either_order(clinic):
-    await clinic.post("/register", name="Khin Oo", sex="male", born="1975-02-12")
+    await clinic.post("/register", name="Khin Oo", sex="male", year="1975", month="2", day="12")
     for typed in ("12/2/1975", "2.12.1975"):
         assert "Khin Oo" in (await clinic.post("/find", who=typed))[2]
