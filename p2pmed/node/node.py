@@ -275,7 +275,8 @@ class Node(Reading, Orders):
         A command is one request in the same way.
         With ``once_key``, a block that has changed something under this key in the last week raises
         ``Conflict`` (code ``repeated``) instead of running again; the code is ``unfinished`` if
-        that block failed half-way. With ``by``, from ``sessions.sign_in``, roles, audit and
+        that block failed half-way, and ``key-reused`` if it ran for another person.
+        With ``by``, from ``sessions.sign_in``, roles, audit and
         authorship follow that person; it raises ``Locked`` once she has left.
         Without ``by`` the device acts, with all rights; so ``by=None`` is refused.
         """

@@ -94,14 +94,16 @@ async def counting_as(node: Node, operation: str) -> AsyncIterator[None]:
 
 
 @asynccontextmanager
-async def only_once(node: Node, name: str, key: str) -> AsyncIterator[None]:
+async def only_once(node: Node, name: str, key: str, person: bytes = b"") -> AsyncIterator[None]:
     """Guard a block with an idempotency key: raise ``Repeated`` if it already took effect.
 
     That is so if a block of this ``name`` has changed something under ``key`` before.
+    If that was for another ``person``, it raises ``Conflict`` with the code ``key-reused``.
     """
     repeats = Repeats(node)
     digest = repeats.digest(name.encode(), key.encode(errors="replace"))
-    async with repeats.first(digest, digest) as attempt, repeats.to_the_end(attempt):
+    sender = repeats.digest(digest, person) if person else digest
+    async with repeats.first(digest, sender) as attempt, repeats.to_the_end(attempt):
         yield
 
 
@@ -118,7 +120,8 @@ async def program_request(
     if is_personal:
         request.require = partial(require_role, node.sessions)
     with python_hints(), nullcontext() if by is ... else _working_for(node, by):
-        async with only_once(node, "request", once_key) if once_key else nullcontext():
+        person = node.sessions.person if is_personal else b""
+        async with only_once(node, "request", once_key, person) if once_key else nullcontext():
             with opening(request), node.desk.noting(None, own):
                 yield notes
             notes.add(own)

@@ -3,7 +3,9 @@
 import asyncio
 import enum
 import inspect
+import json
 import re
+from functools import partial
 from pathlib import Path
 from unittest.mock import patch
 
@@ -12,7 +14,9 @@ from valid_arguments import UNKNOWN, UNKNOWN_PATIENT, valid_arguments
 
 import p2pmed
 from p2pmed import Conflict, Denied, Locked, NotFound, P2pmedError
+from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import AllergyIntolerance, ClinicVisit
+from p2pmed.medical.record.erasure_rules import ShredReason
 from p2pmed.node.functions import all_functions
 from p2pmed.node.node import INTERNAL
 from p2pmed.testing import local_network, run
@@ -207,3 +211,63 @@ def test_the_front_door_has_thirty_names_and_is_enough():
     assert len(taught) <= 30, sorted(taught)
     for path in ("README.md", "examples/web/clinic.py"):
         assert names_in((ROOT / path).read_text()) <= taught
+
+
+async def signed_in(node, name, role):
+    await node.service("staff").add(name, words=WORDS, roles=[role])
+    return await node.sessions.sign_in(WORDS, name)
+
+
+async def outcome(node, who, call, once_key=""):
+    try:
+        async with node.request(by=who, once_key=once_key):
+            await call()
+    except P2pmedError as error:
+        return error.code
+    return "done"
+
+
+@with_a_patient
+async def test_another_persons_key_is_never_called_repeated(node, patient):
+    li, ma = await signed_in(node, "Li", "nurse"), await signed_in(node, "Ma", "nurse")
+    save = partial(node.visits.save, patient, COUGH)
+    assert await outcome(node, li, save, "form-17") == "done"
+    assert await outcome(node, ma, save, "form-17") == "key-reused"
+    assert await outcome(node, ..., save, "form-17") == "key-reused"
+    assert (
+        await outcome(node, await node.sessions.sign_in(WORDS, "Li"), save, "form-17") == "repeated"
+    )
+
+
+@with_a_patient
+async def test_methods_for_programs_refuse_what_their_operations_refuse(node, patient):
+    desk, nurse = await signed_in(node, "Li", "reception"), await signed_in(node, "Ma", "nurse")
+    doctor, admin = (
+        await signed_in(node, "Wu", "prescriber"),
+        await signed_in(node, "Su", "administrator"),
+    )
+    reader = PersonKeys.generate(node.desk.entropy).box_public
+    for grant in (node.consent.grant, node.consent.share):
+        restricted = partial(grant, patient, reader, categories=["hiv_sti"])
+        assert await outcome(node, desk, restricted) == "staff-role"
+        assert await outcome(node, desk, partial(grant, patient, reader)) == "done"
+        assert await outcome(node, nurse, restricted) == "done"
+
+    order = {
+        "resourceType": "MedicationRequest",
+        "status": "active",
+        "intent": "order",
+        "subject": {"reference": f"Patient/{patient.hex()}"},
+        "medicationCodeableConcept": {"text": "Zinc 20 mg"},
+    }
+    async with node.request(by=doctor):
+        ordered = await node.patients.add(json.dumps(order).encode(), patient=patient)
+    for retract in (node.patients.retract, partial(node.patients.take_back, patient)):
+        withdrawing = partial(retract, ordered.id, reason="typing-error")
+        assert await outcome(node, nurse, withdrawing) == "staff-role"
+
+    strangers = [PersonKeys.generate(node.desk.entropy) for _ in range(2)]
+    erase = partial(node.erasure.shred, patient, reason=ShredReason.UNLAWFUL, staff=strangers)
+    assert await outcome(node, nurse, erase) == "staff-role"
+    assert await outcome(node, admin, erase) == "not-enrolled"
+    assert await outcome(node, ..., erase) == "done"

@@ -210,10 +210,19 @@ class Repeats:
 
     @contextlib.asynccontextmanager
     async def first(self, key: bytes, digest: bytes) -> AsyncIterator[Attempt]:
-        """``attempt``, after one that is being served under ``key``. Raises ``Repeated``."""
+        """``attempt``, after one that is being served under ``key``.
+
+        Raises ``Repeated``, or ``Conflict`` if the earlier one had another ``digest``.
+        """
         while running := self.running(key):
             await running[1].wait()
         if before := self.before(key, digest):
+            if not before.is_same:
+                raise Conflict(
+                    "nothing was saved: somebody else has used this key for another request",
+                    hint="give each request a random key",
+                    code="key-reused",
+                )
             saved, has_refused = self._written(key)
             if has_refused or self._node.desk.disk.get(Space.LOCAL, UNFINISHED + key):
                 raise UnfinishedRequest(saved)

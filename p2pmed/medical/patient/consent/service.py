@@ -218,12 +218,15 @@ class Consent:
         ``by`` holds the unlocked keys of the patient or a delegate, whose signature the grant then
         carries; without it, this device alone vouches for it. ``since_epoch`` leaves older records
         closed. ``answers`` is the request that it answers. Raises ``Denied`` if no such key is
-        here.
+        here, or if staff whose role reads no records give a restricted category without a card.
 
         The grant ends with the card, or with the grants, by which this device gives it, and its
         period is cut to theirs. That of the patient's own clinic stands by itself.
         """
         categories, reader = chosen_categories(categories), self._box_key(reader)
+        has_card = by is not None and by.patient == patient
+        if not (has_card or self._node.desk.reads_records()):
+            self._must_be_ordinary(categories)
         draft = self.grant_draft(
             patient,
             reader,
@@ -574,13 +577,10 @@ class Consent:
                 raise Invalid(
                     "who should get access?", hint="name a computer, or a facility as place:PLACE"
                 )
-            chosen = chosen_categories(categories)
-            if is_ordinary_only:
-                self._must_be_ordinary(chosen)
             return await self.grant(
                 patient,
                 reader,
-                categories=chosen,
+                categories=categories,
                 purpose=purpose,
                 until_ms=until_ms,
                 by=unlocked_keys,

@@ -19,7 +19,8 @@ import msgspec
 
 from p2pmed.errors import REQUEST_ERRORS, Denied, Invalid, InvalidTransaction, NotFound
 from p2pmed.functions.argument_types import Patient, People
-from p2pmed.functions.function import Says, act
+from p2pmed.functions.function import Says, act, counts_as_operation
+from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.functions.typed_lookups import find_by_digits, moment_text
@@ -52,6 +53,7 @@ from p2pmed.medical.record.name_erasure import NAMES
 from p2pmed.medical.record.proofs import signed_message
 from p2pmed.medical.record.records import RECORDS, RecordAmend, amendments, record_row
 from p2pmed.mesh.membership import MEMBER_TABLE
+from p2pmed.request import way_in
 from p2pmed.sentences import say, say_instead
 from p2pmed.values import Redacted, replace
 
@@ -266,6 +268,7 @@ class Erasure:
         """List erasures, and the devices that have not confirmed them."""
         return AllErasures(tuple(_row(each) for each in self.known(patient)))
 
+    @counts_as_operation("erase_patient", turn=TurnMode.NONE)
     async def shred(
         self,
         patient: bytes,
@@ -308,7 +311,7 @@ class Erasure:
             reported = shred_digest(patient, self._node.key, reason, named)
             words = tuple(e.countersign(self._node.network, SHRED_PURPOSE, reported) for e in staff)
             body = msgspec.structs.replace(body, words=words)
-            self._node.sessions._device_staff.people.note_unknown([word.signer for word in words])
+            self._check_signers([word.signer for word in words])
         await self._keep_later_changes(patient, chosen, named)
         await quoting.keep_remainders(self._node, patient)
         files = await self._node.attachments.of(patient)
@@ -331,6 +334,16 @@ class Erasure:
                 await self._done_here(receipt.id)
         await self.release_erased()
         return receipt
+
+    def _check_signers(self, keys: list[bytes]) -> None:
+        """Raise ``Denied`` if a person's request brings keys that are not two enrolled people's.
+
+        The device itself could enrol any key, so its calls are only logged.
+        """
+        people = self._node.sessions._device_staff.people
+        if way_in().checks_roles:
+            people.must_be_different(keys)
+        people.note_unknown(keys)
 
     async def release_erased(self) -> None:
         """Internal: write what is held back under an erased name, which destroys its key."""

@@ -466,6 +466,7 @@ class Registration:
         ``answers`` is the dispute that it settles.
         """
         patient = subject_of(self._node, target)
+        await self._must_have_role(patient, [target])
         draft = retraction(self._node, target, patient, reason=reason, answers=answers)
         [receipt] = await self._node.submit_drafts([draft])
         await self._node.hooks.follow_readings([target])
