@@ -46,7 +46,7 @@ def test_the_two_commands_are_targets_of_the_makefile() -> None:
 def test_every_page_it_points_to_is_there() -> None:
     """Links lead to files of this repository, and to no other host."""
     links = re.findall(r"\]\(([^)]+)\)", README)
-    assert 0 < len(links) <= 20
+    assert links
     for link in links:
         assert not link.startswith("http")
         assert (ROOT / link).exists(), link

@@ -51,9 +51,9 @@ def test_the_program_of_the_readme(laptop, tmp_path: Path) -> None:
     program = folder / "program.py"
     program.write_text(readme.partition("```python\n")[2].partition("```")[0], encoding="utf-8")
     said = laptop.run(laptop.python, program, cwd=folder)
-    words, _, rest = said.partition("\n")  # the recovery words differ in each run
-    assert words.startswith("Write down: ")
-    assert f"…\n{rest}```" in readme
+    rest, label, words = said.partition("Write down: ")  # the recovery words differ in each run
+    assert words
+    assert f"```text\n{rest}{label}" in readme
 
 
 async def lacking(home: Path, wanted: list[bytes]) -> list[bytes]:
