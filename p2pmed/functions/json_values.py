@@ -157,7 +157,7 @@ def _several(name: str, origin: Any, inside: Sequence[Any], given: Any) -> Any:
     return tuple(items) if origin is Sequence else origin(items)
 
 
-def _struct(name: str, kind: type, given: Any) -> Any:
+def _struct(name: str, kind: Any, given: Any) -> Any:
     for key in given if isinstance(given, Mapping) else ():
         _refuse_misspelt(key, kind)
     if issubclass(kind, CheckedValue):

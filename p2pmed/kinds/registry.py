@@ -202,6 +202,9 @@ class Registry:
         self.assumed: dict[bytes, Registry] = {}
         """Internal: a guess at rules that could not be rebuilt, by the ledger's name for them.
         It may only execute certified blocks."""
+        self.unfit: set[str] = set()
+        """Internal: an application's types that may give another result here than on other nodes,
+        since one of its classes differs from the ledger's."""
         for kind in next(editions_of(self._all)):
             if (kind.name, kind.version) in self._kinds or kind.body in self._by_body:
                 raise ConfigError(say("transaction type {0} is registered twice", repr(kind.name)))

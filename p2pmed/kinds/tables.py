@@ -20,7 +20,7 @@ import msgspec
 from p2pmed.errors import ConfigError, DecodeError, StorageError
 from p2pmed.ledger.state import Readable, View
 from p2pmed.sentences import say
-from p2pmed.wire import codec
+from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes32, Wire
 
 RowT = TypeVar("RowT", bound=Wire)
@@ -57,6 +57,16 @@ def _declared(name: str) -> bytes:
             hint="give your table a dotted name, such as ward.beds",
         )
     return _PREFIXES[name]
+
+
+def own_table_prefix(key: bytes) -> bytes:
+    """The prefix of the application's table that a state key is in; empty for any other key."""
+    name, slash, _ = key.removeprefix(_OWN).partition(b"/")
+    return _OWN + name + slash if key.startswith(_OWN) and slash and b"." in name else b""
+
+
+class UnfitRowError(StorageError):
+    """A row of an application's table is intact, but another version of its class wrote it."""
 
 
 class Table[RowT: Wire]:
@@ -117,7 +127,9 @@ class Table[RowT: Wire]:
         if row is not None:
             return row
         try:
-            row = codec.decode(raw, self.row)
+            row = (
+                self._read_own(raw) if self.prefix.startswith(_OWN) else codec.decode(raw, self.row)
+            )
         except DecodeError as error:
             raise StorageError(
                 say("a rotten {0} in the state: {1}", self.row.__name__, error)
@@ -126,6 +138,17 @@ class Table[RowT: Wire]:
             self._recent.clear()
         self._recent[raw] = row
         return row
+
+    def _read_own(self, raw: bytes) -> RowT:
+        """An application's row may lack its class's last fields, if they have defaults."""
+        fields = cbor.decode(raw, limit=len(raw))
+        try:
+            return msgspec.convert(fields, self.row, builtin_types=(bytes,))
+        except msgspec.ValidationError:
+            raise UnfitRowError(
+                say("stored rows do not fit the class {0}", self.row.__name__),
+                hint="give rows with other fields a new table",
+            ) from None
 
 
 class NewestWinsRow(Wire):

@@ -20,6 +20,8 @@ from p2pmed.kinds.editions import is_applications
 from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.ledger.state import Readable
 from p2pmed.mesh.machine import kinds_for_edition, rules_name
+from p2pmed.mesh.machines.type_shapes import Shapes, is_stand_in, kinds_in_shape
+from p2pmed.mesh.own_types import is_own_type
 from p2pmed.mesh.posts import POST, TOPICS
 from p2pmed.values import replace
 
@@ -119,13 +121,20 @@ def _agreed_commands(state: Readable) -> dict[str, list[str]]:
 
 
 def rebuilt(
-    own: Registry, rules: bytes, outlines: Iterable[Outline], editions: tuple[int, ...] = ()
+    own: Registry,
+    rules: bytes,
+    outlines: Iterable[Outline],
+    editions: tuple[int, ...] = (),
+    shapes: Shapes = (),
 ) -> Registry | None:
     """The types that the ledger calls ``rules``, if one of ``outlines`` leads to them.
 
-    With ``editions``, only these of p2pmed's own rules are tried.
+    With ``editions``, only these of p2pmed's own rules are tried. With ``shapes``, the
+    application's types are taken as those describe them.
     """
     bases = [each for each in _foundations(own) if not editions or each[0] in editions]
+    if shapes:
+        bases = _in_shape(own, bases, shapes)
     tried: set[Outline] = set()
     for outline in outlines:
         if outline in tried:
@@ -142,6 +151,19 @@ def rebuilt(
         except (*INPUT_ERRORS, TypeError):
             continue  # no class can have such names
     return None
+
+
+def _in_shape(
+    own: Registry, bases: Iterable[tuple[int, list[Kind[Any]]]], shapes: Shapes
+) -> list[tuple[int, list[Kind[Any]]]]:
+    """The ``bases``, each once, with the application's types as the ledger has them."""
+    try:
+        kinds = kinds_in_shape(own, shapes)
+    except (*INPUT_ERRORS, TypeError, ValueError):  # no class can have such fields
+        return []
+    ours = ((edition, [e for e in base if not is_own_type(e)]) for edition, base in bases)
+    once = {(edition, len(base)): base for edition, base in ours}  # with topics, and without
+    return [(edition, [*base, *kinds]) for (edition, _), base in once.items()] if kinds else []
 
 
 def part_named(own: Registry, rules: bytes) -> Registry | None:
@@ -193,8 +215,16 @@ def _widened(own: Registry, rules: Registry, names: tuple[str, ...]) -> Registry
     machines = _machine_kinds(own, tuple((*command, number) for command, number in since.items()))
     has_topics = POST.name in additions(rules) or POST.name.partition(".")[0] in names
     added = additions(own)
-    others = [kind for kind in own if kind.name not in added]
+    others = [_as_kept(kind, rules) for kind in own if kind.name not in added]
     return Registry([*others, *(TOPICS if has_topics else ()), *machines])
+
+
+def _as_kept(kind: Kind[Any], rules: Registry) -> Kind[Any]:
+    """A class that was changed without an edition does not enter the rules along with others."""
+    if not is_own_type(kind) or not any(map(is_stand_in, rules)):
+        return kind
+    kept = rules.find(kind.name, kind.version)
+    return kept if kept and kept.since == kind.since else kind
 
 
 def _foundations(own: Registry) -> Iterator[tuple[int, list[Kind[Any]]]]:

@@ -18,11 +18,18 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.kinds.editions import is_applications
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
+from p2pmed.kinds.tables import UnfitRowError
 from p2pmed.ledger.state import Layer, View
 from p2pmed.ledger.verdict_replay import Replay
 
 REFUSING_ERRORS: Final = (ArithmeticError, LookupError, TypeError, ValueError)
-OWN_ERRORS: Final = (*REFUSING_ERRORS, AttributeError, StopIteration, InvalidTransaction)
+OWN_ERRORS: Final = (
+    *REFUSING_ERRORS,
+    AttributeError,
+    StopIteration,
+    InvalidTransaction,
+    UnfitRowError,
+)
 FAILURES_MAX: Final = 256
 _failures: Final = OrderedDict[bytes, str]()
 """By transaction, for its receipt. No verdict depends on it, so a process's nodes may share it."""

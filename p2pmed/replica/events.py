@@ -415,7 +415,8 @@ class Alarm(Value):
     identity on two machines), ``address`` (shared), ``vote_key_lost``, ``quarantine`` (of a device
     that does not vote until people decide), ``failure`` (of a step), ``other_result`` (of a
     state machine's command), ``overturned`` (the answer to one), ``gave_way`` (a leader that cannot
-    work), ``machine_missing`` (this program lacks a class of its network), ``out_of_step`` (a
+    work), ``machine_missing`` (this program lacks a class of its network), ``type_unfit`` (a
+    transaction type's class differs from the ledger's), ``out_of_step`` (a
     county has missed a village's calls), ``villages`` (little or no room for further
     ledgers), ``time_behind`` (blocks have a time that is days behind the clock)."""
     ids: tuple[bytes, ...]

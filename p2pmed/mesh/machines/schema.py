@@ -126,7 +126,7 @@ def conflict(old: Schema, new: Schema) -> str:
     for name, (takes, gives) in old.commands.items():
         pairs.append((f"{name}()", takes, new.commands[name][0]))
         pairs.append((f"{name}() result", gives, new.commands[name][1]))
-    return next(filter(None, (_conflict(*pair) for pair in pairs)), "")
+    return next(filter(None, (type_conflict(*pair) for pair in pairs)), "")
 
 
 def can_follow(own: bytes, theirs: bytes) -> bool:
@@ -135,7 +135,7 @@ def can_follow(own: bytes, theirs: bytes) -> bool:
     return older.version == newer.version and not conflict(older, newer)
 
 
-def _conflict(where: str, old: Type, new: Type) -> str:
+def type_conflict(where: str, old: Type, new: Type) -> str:
     """Why not every value of ``old`` is one of ``new``."""
     if old == new or "any" in (old.kind, new.kind):
         return ""  # what a value without an annotation holds, only the rows can show
@@ -182,7 +182,7 @@ def _conflict_in_parts(where: str, old: Type, new: Type) -> str:
             return f"`{path}` is missing"
         if named not in (None, at):
             return f"`{path}` has moved"
-        if fault := _conflict(path, was.type, left.pop(at).type):
+        if fault := type_conflict(path, was.type, left.pop(at).type):
             return fault
     added = [part.name or str(at) for at, part in left.items() if not part.has_default]
     return f"`{where}.{added[0]}` is new and has no default" if added else ""

@@ -176,7 +176,7 @@ class News:
                 self.alarms.append(notice)
                 if kind == "gave_way":
                     log.warning("%s: `p2pmed doctor` says why", text)
-                elif kind == "machine_missing":
+                elif kind in ("machine_missing", "type_unfit"):
                     log.warning("%s; all else goes on", text)
                 self._node.neighbours.hear(notice)
                 self._announce(Happening(what="alarm", text=f"{kind} {text}".strip(), ids=ids))

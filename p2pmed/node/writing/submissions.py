@@ -21,6 +21,7 @@ from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.successors import succession_refs
+from p2pmed.node.writing.ledger_types import is_in_rules, must_fit_ledger
 from p2pmed.node.writing.receipt_source import NodeReceiptSource
 from p2pmed.node.writing.repeats import books, noting
 from p2pmed.replica import events
@@ -44,6 +45,8 @@ TRIES: Final = 3
 """The node itself seldom writes in between; after so many times all is signed in one step."""
 ADOPTION_S: Final = 10.0
 """How long an application's new type waits for the ledger, once every validator has it."""
+ANNOUNCEMENT_S: Final = 5.0
+"""How long it waits before that: a validator that was just updated may not have said so yet."""
 
 
 class Submissions:
@@ -66,6 +69,7 @@ class Submissions:
         bodies = [*(each.body for each in drafts if isinstance(each.body, Wire)), said]
         await self._until_adopted(said)
         node.desk.must_know(bodies)
+        must_fit_ledger(node, bodies)
         self._must_not_be_a_reading(bodies)
         for draft in drafts[:-1]:
             if isinstance(draft.body, Wire):
@@ -101,15 +105,19 @@ class Submissions:
         """
         desk, inner = self._node.desk, self._inner
         kind = desk.kind_of(body)
-        if not is_applications(kind) or desk.knows(kind.name, kind.version):
+        if not is_applications(kind) or is_in_rules(self._node, kind):
             return
         from p2pmed.node.joining.obstacles import validators_without
 
         def is_decided() -> bool:
             is_running = not (inner.shell.stopped.done() or inner.halted)
-            return not is_running or desk.knows(kind.name, kind.version)
+            return not is_running or is_in_rules(self._node, kind)
 
-        if not validators_without(inner.core, kind.name, kind.version):
+        def is_announced() -> bool:
+            return is_decided() or not validators_without(inner.core, kind.name, kind.version)
+
+        await inner.changes.until(is_announced, ANNOUNCEMENT_S)
+        if is_announced():
             await inner.changes.until(is_decided, ADOPTION_S)
 
     def _announce(self, drafts: Sequence[Draft], receipts: list[Receipt]) -> None:

@@ -429,7 +429,8 @@ class LocalLedger:
         """Whether other code of the application may explain another result for this block."""
         if self.assumes_rules or self.chain.unexplained == height:
             return True
-        return bool(self._skippable) and not (self._skippable | _RUN_AGAIN).isdisjoint(kinds)
+        varying = self._skippable | self._registry.unfit
+        return bool(varying) and not (varying | _RUN_AGAIN).isdisjoint(kinds)
 
     @property
     def is_astray(self) -> bool:

@@ -13,6 +13,7 @@ have answered that they lack those rules too.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable
 from typing import Final
 
@@ -23,6 +24,8 @@ from p2pmed.ledger.epochs import rules_of
 from p2pmed.ledger.stored_blocks import carried_height
 from p2pmed.mesh import outlines
 from p2pmed.mesh.machine import kinds_for_edition
+from p2pmed.mesh.machines import type_shapes
+from p2pmed.mesh.machines.type_shapes import Shapes, TypeShape
 from p2pmed.mesh.membership import device_names
 from p2pmed.mesh.outlines import Outline
 from p2pmed.mesh.rule_changes import rules_reported
@@ -34,18 +37,21 @@ from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.events import LinkUp
 from p2pmed.replica.ordering.local_ledger import OTHER_RULES, LocalLedger
-from p2pmed.replica.ordering.stored_outlines import store_outline, stored_outline
+from p2pmed.replica.ordering.stored_outlines import store_outline, stored_outline, stored_shapes
 from p2pmed.sentences import say
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.world import Space
 
 OUTLINES: Final = 4
 """The channel version from which on these messages may travel."""
+SHAPES: Final = 8
+"""The same for ``RulesShapes``."""
 AGAIN_MS: Final = 1_000
 REQUESTS_MAX: Final = 10
 """Of one peer that does not answer, before the ledger is called halted."""
 RETRY_MS: Final = 15_000
 """Between asks of a node without rules: a peer may have learnt the rules since."""
+GUESSES_KEPT: Final = 16
 HALTED_PEERS_MAX: Final = 256
 """In a larger mesh, a person decides to leave lost rules."""
 _RELEASED: Final = b"released rules"
@@ -75,12 +81,21 @@ class RulesOutline(Wire, tag=88):
     """If the sender neither knows nor assumes these rules: the height at which it stopped."""
 
 
+class RulesShapes(Wire, tag=100):
+    """The application's other types in the rules. It comes before the ``RulesOutline``."""
+
+    rules: Bytes32
+    commands: Outline
+    shapes: Shapes
+
+
 class RuleOutlines(Component):
     """Remembers outlines, gives them to peers, and resumes the home ledger with one."""
 
     messages = (
         MessageType(RulesRequest, "answer", price=64, since=OUTLINES),
         MessageType(RulesOutline, "take", price=0, since=OUTLINES),
+        MessageType(RulesShapes, "take_shapes", price=0, since=SHAPES),
     )
 
     def __init__(self, basics: NodeBasics, *, scope: SyncScope) -> None:
@@ -103,6 +118,10 @@ class RuleOutlines(Component):
         self._announced: list[str] = []
         self._missing: list[str] = []
         """The machines for which the home ledger has a stand-in."""
+        self._guessed = deque[tuple[bytes, Outline]](maxlen=GUESSES_KEPT)
+        """The rules and outlines for which shapes were guessed in vain: peers answer again."""
+        self._misfit, self._is_misfit_announced = "", True
+        """How a class of this program differs from the ledger's type, if one does."""
         if any(map(is_applications, basics.registry)):
             for rules in basics.registry.editions.values():
                 store_outline(self._disk, rules)
@@ -112,6 +131,26 @@ class RuleOutlines(Component):
         self._note_released(self._ledgers.home)
         if (home := self._without_rules()) and (self._rebuild_alone(home) or self._assume(home)):
             self._ledgers.live_in(home.founding)
+        if home := self._ledgers.home:
+            self._compare_types(home.chain.rules)
+
+    def ledger_shape(self, name: str, version: int) -> TypeShape | None:
+        """An application's type as the home ledger has it; ``None`` if that is not known."""
+        home = self._ledgers.home
+        shapes = stored_shapes(self._disk, home.chain.rules) if home else ()
+        return next((e for e in shapes if (e.name, e.version) == (name, version)), None)
+
+    def _compare_types(self, rules: bytes) -> None:
+        """Note if a class of this program is not the one that these rules have."""
+        shapes = stored_shapes(self._disk, rules)
+        for shape in shapes:
+            kind = type_shapes.declaration_for(self._registry, shape)
+            if kind is None or type_shapes.shape_of(kind) == shape:
+                continue
+            self._registry.unfit.update(each.name for each in shapes)  # they may share tables
+            if not self._misfit and (found := type_shapes.find_misfit(shape, kind)):
+                self._misfit = f"the type {shape.name} does not fit its network: {found.text}"
+                self._is_misfit_announced = False
 
     def _assume(self, home: LocalLedger) -> bool:
         """Follow by assumed rules, if they are those of 0.4.0 and others can decide by them."""
@@ -238,7 +277,7 @@ class RuleOutlines(Component):
     def deadline(self) -> Instant | None:
         """When there is something to try, to ask or to tell."""
         home = self._without_rules()
-        if self._missing != self._announced:
+        if self._missing != self._announced or not self._is_misfit_announced:
             return Instant(0)
         if home is None or self._is_resuming:
             return None
@@ -252,12 +291,7 @@ class RuleOutlines(Component):
         """Try the outlines at hand, ask the peers, or give up."""
         if not effects.due(self.deadline):
             return
-        if self._missing != self._announced:
-            self._announced = self._missing
-            if self._missing:
-                machines = ", ".join(self._announced)
-                text = f"the network runs machines that this program lacks: {machines}"
-                effects.notify(events.Alarm("machine_missing", (), text))
+        self._announce(effects)
         if (home := self._without_rules()) is None or self._is_resuming:
             return
         if home.chain.rules != self._sought:
@@ -272,6 +306,17 @@ class RuleOutlines(Component):
         if not self._requests and home.is_halt_unannounced:
             home.is_halt_unannounced = False
             home.halt(effects, OTHER_RULES)
+
+    def _announce(self, effects: StepEffects) -> None:
+        if self._missing != self._announced:
+            self._announced = self._missing
+            if self._missing:
+                machines = ", ".join(self._announced)
+                text = f"the network runs machines that this program lacks: {machines}"
+                effects.notify(events.Alarm("machine_missing", (), text))
+        if not self._is_misfit_announced:
+            self._is_misfit_announced = True
+            effects.notify(events.Alarm("type_unfit", (), self._misfit))
 
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Ask a new peer too."""
@@ -311,6 +356,8 @@ class RuleOutlines(Component):
         else:
             commands = stored_outline(self._disk, rules).commands
             answer = RulesOutline(rules, commands, self._last_height(rules))
+        if shapes := stored_shapes(self._disk, rules):
+            effects.send(peer, RulesShapes(rules, answer.commands, shapes), control=False)
         effects.send(peer, answer, control=False)
 
     def _last_height(self, rules: bytes) -> int | None:
@@ -323,6 +370,13 @@ class RuleOutlines(Component):
         if home.chain.rules != rules and home.founding.genesis.predecessor:
             return home.founding.genesis.predecessor_height
         return None if home.assumes_rules else home.chain.height
+
+    def take_shapes(self, effects: StepEffects, peer: bytes, answer: RulesShapes) -> None:
+        """Store the shapes if they give the rules that were asked for; ``take`` then uses them."""
+        if self._awaited.get(peer) == answer.rules and not stored_shapes(self._disk, answer.rules):
+            commands = [answer.commands]
+            if found := outlines.rebuilt(self._registry, answer.rules, commands, (), answer.shapes):
+                store_outline(self._disk, found)
 
     def take(self, effects: StepEffects, peer: bytes, answer: RulesOutline) -> None:
         """Rebuild the rules that were asked for, and resume the home ledger if they are its own."""
@@ -354,11 +408,28 @@ class RuleOutlines(Component):
     def _adopt(
         self, rules: bytes, tried: Iterable[Outline], editions: tuple[int, ...] = ()
     ) -> Registry | None:
-        if (found := outlines.rebuilt(self._registry, rules, tried, editions)) is not None:
+        tried = list(tried)
+        found = outlines.rebuilt(self._registry, rules, tried, editions)
+        if found is None and not editions:
+            found = self._with_other_types(rules, tried)
+        if found is not None:
             self._registry.adopt(found)
             self._registry.assumed.pop(rules, None)
             store_outline(self._disk, found)
+            self._compare_types(rules)
         return found
+
+    def _with_other_types(self, rules: bytes, tried: list[Outline]) -> Registry | None:
+        """Rebuild rules in which an application's type has other fields than its class here."""
+        own = self._registry
+        if shapes := stored_shapes(self._disk, rules):
+            return outlines.rebuilt(own, rules, tried, (), shapes)
+        untried = [each for each in tried if (rules, each) not in self._guessed]
+        self._guessed.extend((rules, each) for each in untried)
+        for guess in type_shapes.guessed_shapes(own) if untried else ():
+            if found := outlines.rebuilt(own, rules, untried, type_shapes.GUESSED_EDITIONS, guess):
+                return found
+        return None
 
     def _rebuild_alone(self, home: LocalLedger) -> bool:
         """Try the stored outline and this program's; for 0.4.0's rules, guess from the state."""
