@@ -96,11 +96,11 @@ def _partial_write(
         each.has_fields for each in known.whole.versions if each.value
     ):
         return _write(key, value, Scope.ALL_FIELDS, known)  # no register has what is shown
-    return _write(key, value, Scope.SOME_FIELDS, known, tuple(sorted(changes)))
+    return _write(key, value, Scope.SOME_FIELDS, known, tuple(sorted(map(str.encode, changes))))
 
 
 def _write(
-    key: str, value: bytes, scope: Scope, known: KeyState | None, changed: tuple[str, ...] = ()
+    key: str, value: bytes, scope: Scope, known: KeyState | None, changed: tuple[bytes, ...] = ()
 ) -> KeyWrite:
     return KeyWrite(key, value, scope, changed, _seen(known) if known else ())
 

@@ -63,5 +63,5 @@ def _states_of(entry: Entry, body: MapWrites) -> Iterator[tuple[str, KeyState]]:
         has_fields = write.scope is not Scope.VALUE and bool(write.value)
         is_partial = write.scope is Scope.SOME_FIELDS and split_fields(write.value) is not None
         version = Version(writer, number, entry.envelope.wall, write.value, has_fields)
-        changed = write.changed if is_partial else None
+        changed = [name.decode(errors="replace") for name in write.changed] if is_partial else None
         yield write.key, KeyState.of_write(version, dict(write.seen), changed)

@@ -55,7 +55,8 @@ class KeyWrite(Wire):
     value: Annotated[bytes, msgspec.Meta(max_length=VALUE_BYTES_MAX)]
     """The whole value after the write, as JSON; empty for a deletion."""
     scope: Scope
-    changed: Annotated[tuple[str, ...], msgspec.Meta(max_length=FIELDS_MAX)]
+    changed: Annotated[tuple[bytes, ...], msgspec.Meta(max_length=FIELDS_MAX)]
+    """Names in UTF-8. As text they would be normalised, and no longer be those in ``value``."""
     seen: Annotated[tuple[tuple[Writer, NonNegativeInt], ...], msgspec.Meta(max_length=SEEN_MAX)]
     """Each other writer's last write of this key that the author had."""
 

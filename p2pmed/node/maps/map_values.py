@@ -1,6 +1,7 @@
 """Convert a shared map's keys and values, and refuse those that cannot be stored."""
 
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
@@ -12,6 +13,7 @@ from p2pmed.mesh.maps.fields import join_fields, split_fields
 from p2pmed.mesh.maps.rules import KEY_BYTES_MAX, SEEN_MAX, VALUE_BYTES_MAX
 from p2pmed.node.topics.typed_data import require_json_form
 from p2pmed.sentences import say
+from p2pmed.wire.text import nfc_text
 
 MERGED_BYTES_MAX: Final = SEEN_MAX * VALUE_BYTES_MAX
 """Fields that were written apart can exceed the limit of one write together."""
@@ -89,12 +91,9 @@ def too_large(cause: TooLarge) -> InvalidTransaction:
     return InvalidTransaction.of("value", str(cause), code="too-long")
 
 
-def check_key(argument: str, key: object) -> None:
-    """Raise ``InvalidTransaction`` unless ``key`` is a text that a map can store."""
-    try:
-        is_valid = isinstance(key, str) and len(key.encode()) <= KEY_BYTES_MAX
-    except UnicodeEncodeError:
-        is_valid = False
-    if not is_valid:
-        text = say("a key is a text of up to {0} bytes", KEY_BYTES_MAX)
-        raise InvalidTransaction.of(argument, text)
+def stored_key(argument: str, key: object) -> str:
+    """A key in its one stored spelling. Raises ``InvalidTransaction`` if it cannot be stored."""
+    with suppress(UnicodeEncodeError):
+        if isinstance(key, str) and len((composed := nfc_text(key)).encode()) <= KEY_BYTES_MAX:
+            return composed
+    raise InvalidTransaction.of(argument, say("a key is a text of up to {0} bytes", KEY_BYTES_MAX))

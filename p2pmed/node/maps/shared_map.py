@@ -16,13 +16,14 @@ from p2pmed.mesh.maps.rules import NAME_CHARS_MAX, KeyWrite
 from p2pmed.mesh.membership import device_names
 from p2pmed.node.joining.mesh_settlement import mesh_place
 from p2pmed.node.maps.map_source import MapSource
-from p2pmed.node.maps.map_values import MapValues, check_key, too_large
+from p2pmed.node.maps.map_values import MapValues, stored_key, too_large
 from p2pmed.node.maps.map_watch import MapWatch
 from p2pmed.node.maps.owners import village_places
 from p2pmed.node.maps.results import MapChange, MapConflict, MapPage
 from p2pmed.node.maps.write_queue import WriteQueue
 from p2pmed.replica.county_sync.anchors.followed_mesh import is_following_county
 from p2pmed.sentences import say
+from p2pmed.wire.text import nfc_text
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import OperatorPort
@@ -50,13 +51,13 @@ class SharedMap[V]:
         if place is not None and not self._is_county:
             raise ConfigError("only a county keeps maps by place", hint="leave out `place`")
         is_following = is_following_county(core.scope.roles)
-        self.name = name
+        self.name = nfc_text(name)
         """The map's name."""
         self._node = node
         self._queue = queue
         self._values = MapValues(of)
         self._editor = MapEditor(of)
-        self._source = MapSource(node, name, None if is_following else place)
+        self._source = MapSource(node, self.name, None if is_following else place)
         self._is_read_only = is_following or place is not None
 
     async def get(self, key: str) -> V | None:
@@ -64,7 +65,7 @@ class SharedMap[V]:
 
         Raises ``InvalidTransaction`` (code ``wrong-type``) if the value has another type.
         """
-        check_key("key", key)
+        key = stored_key("key", key)
         state = (await self._source.reader()).key_state(key)
         raw = state.value() if state else b""
         return cast("V", self._values.decode(raw)) if raw else None
@@ -82,14 +83,15 @@ class SharedMap[V]:
         It keeps those with ``start <= key < end``, and of them the first ``limit``. For the next
         page, pass this one's ``next_key`` as ``start``. Raises what ``get`` raises.
         """
-        for argument, text in (("prefix", prefix), ("start", start or ""), ("end", end or "")):
-            check_key(argument, text)
+        prefix = stored_key("prefix", prefix)
+        start = stored_key("start", start or "")
+        end = None if end is None else stored_key("end", end)
         if limit is not None and (type(limit) is not int or limit < 1):
             raise ConfigError("limit is a whole number of at least 1")
         reader = await self._source.reader()
         page = MapPage[V]()
         page.cursor = MapCursor.at(reader.progress).to_bytes()
-        resume_at = self._fill(page, reader, prefix, start or "", end, limit)
+        resume_at = self._fill(page, reader, prefix, start, end, limit)
         while resume_at is not None:
             await asyncio.sleep(0)
             resume_at = self._fill(page, await self._source.reader(), prefix, resume_at, end, limit)
@@ -130,6 +132,7 @@ class SharedMap[V]:
         ``max_mb``, and ``Conflict`` until all devices have a version with maps.
         If the call is cancelled, the write may still be made.
         """
+        key = stored_key("key", key)
         raw = self._values.encode(value)
         return await self._write(
             key, lambda known, shown: self._editor.setting(key, raw, known, shown)
@@ -142,6 +145,7 @@ class SharedMap[V]:
         others changed meanwhile.
         Raises ``NotFound`` if the key has no value, and what ``set`` raises.
         """
+        key = stored_key("key", key)
 
         def edit(known: KeyState | None, shown: bytes) -> KeyWrite:
             if not shown:
@@ -158,10 +162,10 @@ class SharedMap[V]:
 
         Raises what ``set`` raises, but nothing for a key without a value.
         """
+        key = stored_key("key", key)
         return await self._write(key, lambda known, _: self._editor.deleting(key, known))
 
     async def _write(self, key: str, edit: _Edit) -> Receipt:
-        check_key("key", key)
         if self._is_read_only:
             raise Denied("a county only reads a village's maps")
         async with self._queue.turn:
@@ -183,7 +187,7 @@ class SharedMap[V]:
         They stay until a write settles them: ``set`` a conflict's value to choose it, or the
         current value to keep that. ``read`` and ``watch`` say which keys have any.
         """
-        check_key("key", key)
+        key = stored_key("key", key)
         reader = await self._source.reader()
         state = reader.key_state(key)
         found = []
@@ -210,7 +214,7 @@ class SharedMap[V]:
         key may come again.
         Raises ``Compacted`` if the reader saw writes that this node no longer has.
         """
-        check_key("prefix", prefix)
+        prefix = stored_key("prefix", prefix)
         if after is None:
             cursor = MapCursor.at(self._source.progress_now())
         else:

@@ -115,5 +115,5 @@ class WriteQueue:
 
 def _size_of(write: KeyWrite) -> int:
     """At least the bytes that a write takes in its transaction."""
-    texts = sum(len(each.encode()) + 3 for each in (write.key, *write.changed))
+    texts = sum(len(each) + 3 for each in (write.key.encode(), *write.changed))
     return _WRITE_BYTES + texts + len(write.value) + _SEEN_BYTES * len(write.seen)

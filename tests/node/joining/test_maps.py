@@ -370,3 +370,13 @@ async def test_a_value_of_another_type_is_an_error_that_names_no_value(lone):
     assert "Wang" not in repr(raised.value)
     await lone.map("typed", Strict).set("Wang", Strict(2))
     assert await lone.map("typed").get("Wang") == {"count": 2, "tags": []}
+
+
+async def test_keys_have_one_spelling_and_values_keep_theirs(lone):
+    apart, composed = "Nguye\u0302\u0303n", "Nguy\u1ec5n"
+    names = lone.map(apart, dict[str, str])
+    await names.set(apart, {apart: "a"})
+    await names.set(apart, {apart: apart, composed: "c"})
+    assert await names.get(apart) == {apart: apart, composed: "c"}
+    await names.set(composed, {composed: "c"})
+    assert await lone.map(composed).read(apart) == {composed: {composed: "c"}}
