@@ -32,6 +32,13 @@ class Retention(Value, kw_only=True):
     max_mb: int | None = None
     """The size of the database from which messages and commands are refused."""
 
+    may_have_fewer_keepers: bool = False
+    """Whether a mesh with fewer validators than ``keepers`` deletes too; ``join`` sets it."""
+
+    def keepers_among(self, validator_count: int) -> int:
+        """How many validators keep an entry, in a mesh that has so many now."""
+        return min(self.keepers, validator_count) if self.may_have_fewer_keepers else self.keepers
+
     @property
     def expiry_days(self) -> int | None:
         """The age from which an entry may be on no node any more; ``None`` if keepers have all."""

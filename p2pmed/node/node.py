@@ -206,6 +206,7 @@ class Node(Reading, Orders):
 
         With ``at_halt`` it raises ``Unavailable`` as soon as the ledger halts. That is the
         default under ``join``, but not under ``open_node``: a halted clinic goes on recording.
+        A program that waits here is meant to stay, so its device keeps its vote when it closes.
         """
         await self.inner.ended(at_halt)
 
@@ -618,6 +619,7 @@ async def open_node(
             idle_s=idle_s,
         )  # not `commands`: a caller that serves this home's socket itself serves no adopted one
         alike = partial(open_node, **hosting, **chosen.of_every_network())
+        node.inner.own_vote.is_allowed = chosen.vote
         node.inner.adoptions = Adoptions(node, passphrase, alike)
         if app is not None:
             node.inner.shell.links.attach(app)

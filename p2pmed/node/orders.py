@@ -188,8 +188,9 @@ class Orders(Protocol):
         deleted, and the result is an estimate. If the call is cancelled, pruning continues. Raises
         ``Conflict`` if there is no ledger, or a pass is under way.
         """
-        rules = self.inner.shell.config.retention
+        rules, home = self.inner.shell.config.retention, self.inner.core.home
+        keepers = rules.keepers_among(len(home.epoch.validators) if home else 0)
         reply = await self.inner.ask(
-            lambda request: node_events.Prune(request, rules.days, rules.keepers, dry)
+            lambda request: node_events.Prune(request, rules.days, keepers, dry)
         )
         return reply.count, reply.size

@@ -310,7 +310,7 @@ def test_a_village_by_commands(newcomer: Newcomer) -> None:
     mu = newcomer.terminal()
     printed = mu.run("\n".join(script))
     must_show("start/by-commands.md", "mesh status", printed)
-    assert "Mu and Tam (bft, 2 seats, quorum 2" in printed
+    assert "Mu and Tam (bft, 2 validators; tolerates 0 stopped" in printed
     assert printed.count("Encounter") == 3, "at Mu, at Tam after the grant, and after the kill"
     assert "final" in printed
 

@@ -71,7 +71,7 @@ def _waits(name: str, count: int) -> Mapping[str, tuple[str, str]]:
     """All that a mesh can wait for."""
     return {
         "quorum": (
-            say("nothing becomes final until {0} more of the seats are in sight", count),
+            say("nothing becomes final until {0} more of the validators are reachable", count),
             say("switch them on, or bring them near: `p2pmed peers`"),
         ),
         "recovery": (
@@ -204,12 +204,13 @@ def status(answer: Mapping[str, Any]) -> list[str]:
     """Seats and learners, and all that is unusual."""
     if answer["ledger"] is None:
         return [say("this node lives in no ledger yet"), *_program_lines(answer)]
+    count = len(answer["seats"])
     head = say(
-        "{0} ({1}, {2}, quorum {3}, at most {4} faulty), epoch {5}, height {6}",
+        "{0} ({1}, {2}; tolerates {3} stopped, {4} dishonest), epoch {5}, height {6}",
         answer["name"],
         answer["engine"],
-        say_count(len(answer["seats"]), "seat"),
-        answer["quorum"],
+        say_count(count, "validator"),
+        max(0, count - answer["quorum"]),
         answer["liars"],
         answer["epoch"],
         answer["height"],

@@ -53,6 +53,7 @@ from p2pmed.node.home.config import read_config, with_own_part
 from p2pmed.node.hosting.bundled import REPORT_HEALTH
 from p2pmed.node.joining.mesh_settlement import keep_settled
 from p2pmed.node.joining.obstacles import has_quorum
+from p2pmed.node.joining.own_vote import DECLINED
 from p2pmed.node.status.mesh_status import mesh_status
 from p2pmed.node.status.rival_successors import rival_successors
 from p2pmed.node.status.status_types import MeshStatus
@@ -67,6 +68,7 @@ from p2pmed.sentences import say
 from p2pmed.storage.files import replace_file
 from p2pmed.storage.home import HomeFile, read_home
 from p2pmed.wire.typed_codes import is_same_code, read_hex
+from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
@@ -407,6 +409,8 @@ class Meshes:
                 hint="leave it running near a member, and join again",
             ) from None
         home = self._home()  # a successor, perhaps
+        self._node.desk.disk.stage(Space.LOCAL, DECLINED, None)
+        self._node.inner.own_vote.is_staying = True  # a vote that was asked for is not given back
         body = MeshJoin(height=home.chain.height, digest=home.chain.head_digest)
         return Joined(receipt=await self._node.submit(body), ledger=home.ledger)
 
@@ -420,6 +424,7 @@ class Meshes:
     @act(ADMIN_ROLES, example="--wait 10", words=words.moved, refusal=words.moved)
     async def leave(self) -> Receipt:
         """Stop being a validator."""
+        self._node.desk.disk.stage(Space.LOCAL, DECLINED, b"1")
         return await self._node.submit(MeshLeave(epoch=self._home().epoch.number))
 
     async def hand_over(self, to: bytes | None = None) -> bool:

@@ -37,7 +37,8 @@ class NetworkOptions(TypedDict, total=False):
 
     machines: Iterable[type[Machine[Any]]]
     engine: Literal["bft", "raft"] | None
-    seats: int
+    seats: int | None
+    vote: bool
     topics: bool
     keep_days: int
     max_mb: int
@@ -64,7 +65,8 @@ class Options(Value):
 
     machines: Iterable[type[Machine[Any]]] = ()
     engine: Literal["bft", "raft"] | None = None
-    seats: int = 1
+    seats: int | None = None
+    vote: bool = True
     topics: bool = False
     keep_days: int = KEEP_DAYS
     max_mb: int = MAX_MB
@@ -74,7 +76,8 @@ class Options(Value):
 
     def __post_init__(self) -> None:
         force_setattr(self, "machines", tuple(self.machines))
-        _check_range("seats", self.seats, VALIDATORS_MAX)
+        if self.seats is not None:
+            _check_range("seats", self.seats, VALIDATORS_MAX)
         _check_range("keep_days", self.keep_days, DAYS_MAX)
         _check_range("max_mb", self.max_mb, MB_MAX)
         if self.engine not in (None, "bft", "raft"):
@@ -89,16 +92,15 @@ class Options(Value):
     ) -> tuple[Config, list[Kind[Any]]]:
         """The node's settings, and the transaction types of its machines and topics."""
         config = self._reachable(config or read_config(home.read(HomeFile.CONFIG)))
-        validators = _wanted_validator_count(home.path, self.seats)
+        is_invited = _store_seats(home.path, self.seats, vote=self.vote)
         kinds = [kind for each in self.machines for kind in each.kinds()]
         kinds += TOPICS if medicine and _has_topics(home.path, wanted=self.topics) else ()
         is_chosen = self.topics or (self.keep_days, self.max_mb) != (KEEP_DAYS, MAX_MB)
         # A folder that `init` made deletes nothing unless it is asked to.
-        if kinds or is_chosen or (validators and not medicine):
+        if kinds or is_chosen or (is_invited and not medicine):
             expiring = [*kinds, MAP_WRITE, *(() if medicine else TOPICS)]
             given = config.retention
-            keepers = validators or given.keepers
-            kept = retention(given, expiring, self.keep_days, keepers, medicine=medicine)
+            kept = retention(given, expiring, self.keep_days, medicine=medicine)
             config = replace(config, retention=replace(kept, max_mb=self.max_mb))
         return config, kinds
 
@@ -131,26 +133,24 @@ def _has_topics(home: Path, *, wanted: bool) -> bool:
     return (home / HAS_TOPICS).exists()
 
 
-def _wanted_validator_count(home: Path, validator_count: int) -> int | None:
-    """Store ``validator_count`` if it is above 1, and return the folder's number; ``None`` if it
-    has none."""
+def _store_seats(home: Path, seats: int | None, *, vote: bool) -> bool:
+    """Let the folder remember ``seats``, if given. Returns whether it was invited or paired."""
     village = mesh_settlement.own_village(home)
-    if village is None and validator_count > 1:
+    if village is None and (seats not in (None, 1) or not vote):
         raise ConfigError(
-            "`seats` is for a folder that was invited or paired",
+            "`seats` and `vote` are for a folder that was invited or paired",
             hint="add validators with `p2pmed mesh add`, or open the folder once with join()",
         )
-    if village is not None and validator_count not in (1, village.seats):
-        village = replace(village, seats=int(validator_count))
+    if village is not None and seats is not None and seats != village.seats:
+        village = replace(village, seats=int(seats))
         replace_file(home / mesh_settlement.FILE, codec.encode(village))
-    return village.seats if village else None
+    return village is not None
 
 
 def retention(
     given: Retention,
     kinds: Collection[Kind[Any]],
     keep_days: int,
-    validator_count: int,
     *,
     medicine: bool,
 ) -> Retention:
@@ -158,6 +158,9 @@ def retention(
     own = {kind.name: keep_days for kind in kinds}
     if POSTS.name in own:
         own[POSTS.name] = given.days.get(POST.name, keep_days)
-    keepers = min(given.keepers, validator_count) if kinds else given.keepers
     needs_keepers = medicine or not given.days.keys() <= own.keys()
-    return Retention(days=own | dict(given.days), keepers=keepers if needs_keepers else 0)
+    return Retention(
+        days=own | dict(given.days),
+        keepers=given.keepers if needs_keepers else 0,
+        may_have_fewer_keepers=bool(kinds),
+    )

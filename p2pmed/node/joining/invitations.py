@@ -44,7 +44,13 @@ from p2pmed.node.home.setup import (
 )
 from p2pmed.node.joining import issuing_keys, recent_keys
 from p2pmed.node.joining.issuing_keys import own_credential
-from p2pmed.node.joining.mesh_settlement import ANYBODY, Village, belong, own_village
+from p2pmed.node.joining.mesh_settlement import (
+    ANYBODY,
+    NO_SEATS_GIVEN,
+    Village,
+    belong,
+    own_village,
+)
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.sentences import say
 from p2pmed.storage.files import (
@@ -337,8 +343,8 @@ def newcomer_home(
 
 
 def village_at(place: str, founder: bytes) -> Village:
-    """The mesh of a place, with one seat."""
-    return Village(place.rpartition("/")[2] or "mesh", founder, 1)
+    """The mesh of a place, with no number of seats given."""
+    return Village(place.rpartition("/")[2] or "mesh", founder, NO_SEATS_GIVEN)
 
 
 def discard(home: Path) -> None:

@@ -64,7 +64,8 @@ async def join(
     invitation: str | None = None,
     *machines: type[Machine[Any]],
     engine: Literal["bft", "raft"] | None = None,
-    seats: int = 1,
+    seats: int | None = None,
+    vote: bool = True,
     passphrase: str | None = None,
     name: str = "",
     admission: str = "",
@@ -86,8 +87,10 @@ async def join(
     need no peer and no invitation. ``machines`` are the same ``Machine`` classes on every node, and
     ``topics`` gives a medical folder topics for good. The founder picks the consensus ``engine``
     (default ``"bft"``).
-    Up to ``seats`` members become validators; without an invitation, 1 keeps the
-    folder's last number. Messages and commands are deleted after ``keep_days``, and new ones are
+    Up to ``seats`` members become validators, and the folder remembers that number. Without one,
+    a new network that runs a machine gets three, and any other has one. A device with
+    ``vote=False`` is not among them.
+    Messages and commands are deleted after ``keep_days``, and new ones are
     refused while the database has ``max_mb`` megabytes.
 
     A medical folder is a clinic of its own. To make it a further laptop of another clinic, pass
@@ -108,7 +111,9 @@ async def join(
     home = Path(folder)
     invited = _invited(home, invitation)
     _check_admission(admission, invited)
-    options = Options(machines, engine, seats, topics, keep_days, max_mb, port, peers, loopback)
+    options = Options(
+        machines, engine, seats, vote, topics, keep_days, max_mb, port, peers, loopback
+    )
     with key_stretching.once(recent_keys.take(home)) as forget_stretched:
         village = await in_thread(_prepare, home, invited, name, passphrase, seats)
         try:
@@ -222,7 +227,11 @@ async def _rules_rebuilt(node: Node) -> None:
 
 
 def _prepare(
-    home: Path, invited: Invitation | None, name: str, passphrase: str | None, validator_count: int
+    home: Path,
+    invited: Invitation | None,
+    name: str,
+    passphrase: str | None,
+    validator_count: int | None,
 ) -> Village:
     """Make the home if there is none, and return its village."""
     if invited is not None:
@@ -238,7 +247,7 @@ def _prepare(
             else "choose another folder",
         )
     village = known or _village_of(own, invited)
-    if invited is not None or validator_count > 1:
+    if validator_count is not None:
         village = Village(village.name, village.founder, int(validator_count))
     if village != known:
         replace_file(home / mesh_settlement.FILE, codec.encode(village))

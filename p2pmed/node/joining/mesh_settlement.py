@@ -10,6 +10,7 @@ merge        in a village without a founder, it meets another of the village's l
 fill a seat  the ledger has fewer seats than the village wants, and enough followers are in sight
 ===========  ====================================================================================
 
+A village without a given number of seats wants three if it runs a machine (see ``own_vote.py``).
 Successors are followed by the core (``replica/membership/succession.py``).
 ``spec/invitations.md``.
 """
@@ -20,13 +21,14 @@ import asyncio
 import math
 from collections.abc import Sequence
 from contextlib import suppress
+from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
 from p2pmed.errors import REQUEST_ERRORS, DiskFull
-from p2pmed.identity.credentials import issuers_in
+from p2pmed.identity.credentials import issuers_in, place_covers
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.epochs import next_epoch_of
 from p2pmed.ledger.genesis import FoundingProof
@@ -34,11 +36,12 @@ from p2pmed.mesh.county import absorbing_ledger, open_ledger
 from p2pmed.mesh.elections import is_crowded
 from p2pmed.mesh.ledger_merge import MeshAdmit, MeshClose, awaited_merges
 from p2pmed.mesh.machine import kinds_for_edition
-from p2pmed.mesh.membership import INVITATION, member
+from p2pmed.mesh.membership import INVITATION, MEMBER_TABLE, member
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave
 from p2pmed.mesh.seats import STANDING, refused_validator, validator_keys
 from p2pmed.node.admin import merges
 from p2pmed.node.home.config import Config, read_config, write_config
+from p2pmed.node.joining.own_vote import DECLINED, OFFERED, WITHDRAWN
 from p2pmed.node.machines.merge_types import OfferedTypes
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 from p2pmed.replica.events import RequestRules
@@ -76,9 +79,14 @@ YIELD_S: Final = 10.0
 """How much longer a device waits if one with a smaller key is in sight, which should found."""
 AGAIN_S: Final = 30.0
 """Before a request that was refused is made again."""
-OFFERED: Final = b"offered"
-WITHDRAWN: Final = b"withdrawn"
-"""Values of the row ``VALIDATOR_OFFER``; a device that withdrew by itself offers itself again."""
+NO_SEATS_GIVEN: Final = 0
+"""In place of a village's ``seats``: one validator, or ``DEFAULT_SEATS`` if it runs a machine."""
+DEFAULT_SEATS: Final = 3
+"""The fewest that outlive any one of them, under either engine."""
+DEFAULT_SINCE: Final = 14
+"""A mesh that was founded under an earlier edition keeps its validators."""
+ARRIVAL_S: Final = 3.0
+"""A device that has been there for less is not made a validator by default."""
 
 Request = MeshJoin | MeshLeave | MeshChange | MeshAdmit | MeshClose
 
@@ -152,6 +160,16 @@ def invited_place(chain: Sequence[bytes], known: Member) -> str:
     return above[-1].place if above and above[-1].name == INVITATION else known.place
 
 
+def has_three_devices(node: NodePort) -> bool:
+    """Whether this node's mesh has at least three members that are not revoked, on or off."""
+    core = node.inner.core
+    place, is_county = mesh_place(core, core.identity.chain)
+    members = (known for _, known in MEMBER_TABLE.scan(node.final_state()) if not known.revoked)
+    alike = (each for each in members if COUNTY_ROLES.isdisjoint(each.roles) != is_county)
+    own = (each for each in alike if place_covers(place, each.place))
+    return len(list(islice(own, DEFAULT_SEATS))) == DEFAULT_SEATS
+
+
 def is_refused(node: NodePort) -> bool:
     """Whether the only peers in reach have refused this device's credential."""
     inner = node.inner
@@ -163,7 +181,8 @@ async def keep_settled(node: OperatorPort) -> None:
     if village := own_village(node.sessions.folder):
         settler = Settler(node, village)
         await settler.arrive()
-        if village.seats > 1 or village.founder == ANYBODY:
+        has_work = village.seats > 1 or village.founder == ANYBODY
+        if has_work or settler.may_use_default or not node.inner.own_vote.is_allowed:
             await settler.tend()
 
 
@@ -176,6 +195,13 @@ class Settler:
         self._now = asyncio.get_running_loop().time
         self._changes = node.inner.changes
         self._own = self._village_of(self._core.identity.chain)
+        _, is_county = self._own
+        has_machine = any(each.endswith(".calls.group") for each in self._core.registry.skippable)
+        self.may_use_default = village.seats == NO_SEATS_GIVEN and has_machine and not is_county
+        """Whether this device is one that brings a new mesh to ``DEFAULT_SEATS`` validators."""
+        self._vote = node.inner.own_vote
+        self._second = b""
+        """The validator that this one has added by default, until there is a third."""
         self._types = OfferedTypes()
         self._is_ours: dict[bytes, bool] = {}
         self._hindered_since = math.inf
@@ -376,7 +402,7 @@ class Settler:
         """Offer this follower for a free seat, unless it was removed and has not joined again."""
         core, me, state = self._core, self._node.key, home.chain.state
         if offer := STANDING.get(state, me):
-            is_due = not self._has_followed(me, home) if offer.willing else self._noted == WITHDRAWN
+            is_due = not self._has_followed(me, home) if offer.willing else self._may_return(home)
             if not is_due:
                 return None
         is_current = home.chain.height >= core.chains.height(home.ledger)
@@ -384,6 +410,34 @@ class Settler:
             self._note_offer(self._noted or OFFERED)
             return MeshJoin(height=home.chain.height, digest=home.chain.head_digest)
         return None
+
+    def _may_return(self, home: LocalLedger) -> bool:
+        """Whether a device that has left the validators, or was removed, offers itself again."""
+        # A passing script removes the other newcomer too (``own_vote.py``).
+        is_needed = self._uses_default(home) and len(home.epoch.validators) == 1
+        return self._noted == WITHDRAWN or is_needed
+
+    def _default_offer(self, home: LocalLedger) -> Request | None:
+        """Offer this follower once it has run for a while, and there are enough devices."""
+        node, vote = self._node, self._vote
+        if node.desk.disk.get(Space.LOCAL, DECLINED):
+            return None
+        has_arrived = self._changes.is_past(vote.opened_at + ARRIVAL_S)
+        offer = self._offer(home) if has_arrived and has_three_devices(node) else None
+        # An offer of an earlier run stands if that was killed. A person's is not noted.
+        is_standing = self._noted and refused_validator(home.chain.state, node.key) is None
+        if (offer or is_standing) and not vote.earlier_validators:
+            vote.earlier_validators = frozenset(validator_keys(home.epoch))
+        return offer
+
+    def _resignation(self, home: LocalLedger) -> Request | None:
+        """Give up the vote or the offer of a device that was opened with ``vote=False``."""
+        me, validators = self._node.key, validator_keys(home.epoch)
+        is_willing = refused_validator(home.chain.state, me) is None
+        if me not in validators and not is_willing:
+            return None
+        self._note_offer(WITHDRAWN)
+        return MeshLeave(epoch=home.epoch.number)
 
     def _withdrawal(self, home: LocalLedger) -> Request | None:
         """Take a needless offer back where there are so many that the mesh would elect more."""
@@ -402,28 +456,63 @@ class Settler:
         if value != self._noted:
             self._node.desk.disk.stage(Space.LOCAL, VALIDATOR_OFFER, value)
 
+    def _uses_default(self, home: LocalLedger) -> bool:
+        if not self.may_use_default:
+            return False
+        elders = [ledger for ledger, _ in self._core.ledgers.succession.elders(home.founding)]
+        first = (self._core.chains.founding(elders[-1]) if elders else None) or home.founding
+        rules = kinds_for_edition(self._core.registry, first.genesis.rules)
+        return rules is None or rules.edition >= DEFAULT_SINCE
+
     def _validators(self, home: LocalLedger) -> Request | None:
         """A follower offers itself for a free seat, and the seats take it in."""
         me, validators = self._node.key, validator_keys(home.epoch)
-        if me not in validators:
-            return (
-                self._offer(home)
-                if len(validators) < self._village.seats
-                else self._withdrawal(home)
-            )
-        self._note_offer(None)
-        return self._addition(home) if len(validators) < self._village.seats else None
+        is_default = self._uses_default(home)
+        wanted = DEFAULT_SEATS if is_default else self._village.seats
+        if not self._vote.is_allowed and validators != [me]:
+            return self._resignation(home)
+        if me in validators:
+            self._note_offer(None)
+            return self._filling(home, wanted, is_default=is_default)
+        if len(validators) >= wanted:
+            return self._withdrawal(home)
+        return self._default_offer(home) if is_default else self._offer(home)
 
-    def _addition(self, home: LocalLedger) -> Request | None:
+    def _filling(self, home: LocalLedger, wanted: int, *, is_default: bool) -> Request | None:
+        """A validator's next step towards ``wanted`` validators."""
+        validators = validator_keys(home.epoch)
+        if len(validators) >= wanted:
+            self._second = b""
+            return None
+        addition = self._addition(home, wanted)
+        if is_default and len(validators) == 1:
+            self._second = addition.add[0] if addition else b""
+        elif addition is None and self._second in validators:
+            # The third has gone meanwhile, and two validators are worse than one.
+            return MeshChange(epoch=home.epoch.number, add=(), remove=(self._second,), liars=0)
+        return addition
+
+    def _is_candidate(self, device: bytes, home: LocalLedger) -> bool:
+        """Whether a connected follower may be added now."""
+        if refused_validator(home.chain.state, device) or not self._has_followed(device, home):
+            return False
+        if not self._uses_default(home):
+            return True
+        # Its offer may be of an earlier run, and this run a short one.
+        link = self._node.inner.shell.links.view(device)
+        return link is not None and self._changes.is_past(
+            self._now() + ARRIVAL_S - link.up_ms / 1e3
+        )
+
+    def _addition(self, home: LocalLedger, wanted: int) -> MeshChange | None:
         """A validator's request to seat the next willing follower."""
-        core, state, validators = self._core, home.chain.state, validator_keys(home.epoch)
+        core, validators = self._core, validator_keys(home.epoch)
         # Raft adds one at a time, and the second must not be a laptop that is only passing: a lone
         # validator takes the longest connected. Several must all choose alike.
         linked = list(core.links) if len(validators) == 1 else sorted(core.links)
-        near = [key for key in linked if key not in validators and self._has_followed(key, home)]
-        willing = [key for key in near if refused_validator(state, key) is None]
+        willing = [key for key in linked if key not in validators and self._is_candidate(key, home)]
         # Two validators stop when either is away, so a lone one waits until it can become three.
-        if len(willing) < (2 if len(validators) == 1 and self._village.seats > 2 else 1):
+        if len(willing) < (2 if len(validators) == 1 and wanted > 2 else 1):
             return None
         faulty = len(validators) // 3 if home.founding.genesis.engine == "bft" else 0
         return MeshChange(epoch=home.epoch.number, add=(willing[0],), remove=(), liars=faulty)

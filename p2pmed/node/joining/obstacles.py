@@ -147,6 +147,12 @@ def _own_obstacle(node: OperatorPort, home: LocalLedger) -> str:
     return ""
 
 
+def _unreachable(names: str, quorum: int, count: int) -> str:
+    if count == 1:
+        return f"the only validator, {names}, is unreachable"
+    return f"a quorum needs {quorum} of {count} validators, and these are unreachable: {names}"
+
+
 def ledger_obstacle(node: OperatorPort, unfit: str = "") -> str:
     """The cause and the way out; empty if nothing is known to be wrong.
 
@@ -181,10 +187,7 @@ def ledger_obstacle(node: OperatorPort, unfit: str = "") -> str:
                 "members refuse this device: if it was revoked, or its invitation was closed "
                 "before they knew it, join with a new folder and an open invitation"
             )
-        return (
-            f"a quorum needs {quorum} of {len(validators)} seats, and these are out of reach: "
-            f"{names_of(node, away)}"
-        )
+        return _unreachable(names_of(node, away), quorum, len(validators))
     stopped = core.component(RuleOutlines).halted_validators(node.inner.world.clock.now())
     if len(validators) - len(away) - len(stopped) < quorum:
         return (

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.aio.waiters import Waiters
 from p2pmed.errors import Closed, CorruptRow, Unavailable
+from p2pmed.node.joining.own_vote import OwnVote
 from p2pmed.node.lifecycle.news import News
 from p2pmed.node.lifecycle.shell import Shell
 from p2pmed.replica import events as node_events
@@ -45,6 +46,7 @@ class Inner:
         self.news = News(node, self.waiters)
         self.ends_at_halt = False
         """The default of ``Node.ended``."""
+        self.own_vote = OwnVote()
         self._desk = node.desk
         self._requests = 0
         self._replies: dict[int, asyncio.Future[node_events.Reply]] = {}
@@ -106,6 +108,7 @@ class Inner:
     async def ended(self, at_halt: bool | None) -> None:
         """See ``Node.ended``."""
         self.changes.must_be_own_loop()
+        self.own_vote.is_staying = True
         stopped = self.shell.stopped
         while (self.ends_at_halt if at_halt is None else at_halt) and not stopped.done():
             self.refuse_if_halted()

@@ -16,7 +16,9 @@ from p2pmed.node.admin.own_ledger import keep_own_ledger
 from p2pmed.node.application import Task
 from p2pmed.node.home.retention import keep_pruning
 from p2pmed.node.hosting.applications import log_failure
+from p2pmed.node.joining.own_vote import give_back_vote
 from p2pmed.node.status.old_programs import clear_outdated_list
+from p2pmed.node.status.validator_findings import log_validator_findings
 from p2pmed.replica.county_sync.anchors.followed_mesh import is_following_county
 from p2pmed.storage.row_repair import MARK
 
@@ -37,6 +39,7 @@ async def running(
         await stack.enter_async_context(node.inner.shell.run(listen=listen, network=network))
         if network:
             await leave_lost_rules(node)
+            stack.push_async_callback(give_back_vote, node)  # after the tasks, which offer it
         tasks = [*(_tasks(node) if network else ()), node.sessions._watch]
         await stack.enter_async_context(_in_background(node, tasks))
         for application in node.applications:
@@ -67,6 +70,7 @@ def _tasks(node: Node) -> Iterator[Task]:
         from p2pmed.node.machines.upkeep import tend
 
         yield partial(tend, node, list(node.call_queues.values()))
+        yield partial(log_validator_findings, node)
     groups = (each for each in node.inner.core.registry.skippable if each.endswith(".calls.group"))
     for name in sorted(each.partition(".")[0] for each in groups if node.has_medicine):
         from p2pmed.node.machines.county_rows import keep_in_step

@@ -63,7 +63,8 @@ LEASE_USED: Final = 0.9
 """The part of a lease that its holder uses: clocks drift, and cancelling takes time."""
 RELEASE_S: Final = 2.0
 NO_CAUSE: Final = (
-    "enough seats are in reach, but they have not decided; `p2pmed doctor` on each may tell why"
+    "enough validators are in reach, but they have not decided; "
+    "`p2pmed doctor` on each may tell why"
 )
 
 

@@ -22,6 +22,7 @@ from p2pmed.node.status.lost_files import lost_file_findings
 from p2pmed.node.status.old_programs import program_findings
 from p2pmed.node.status.rival_successors import rival_findings
 from p2pmed.node.status.single_copies import single_copy_findings
+from p2pmed.node.status.validator_findings import validator_finding
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
 from p2pmed.replica.maintenance.damage import wanted_rows
@@ -163,7 +164,6 @@ class Findings:
 
 def _waits(node: NodePort) -> Iterator[NodeFinding]:
     """What the home ledger waits for. Another place's validators are not to be waited for."""
-    from p2pmed.node.admin.mesh_formatters import waits_reported
     from p2pmed.node.status.mesh_status import mesh_status
 
     core = node.inner.core
@@ -183,6 +183,17 @@ def _waits(node: NodePort) -> Iterator[NodeFinding]:
     status, lost = mesh_status(node), unrevoked_predecessor(node)
     if lost and {each["device"] for each in status["seats"]} <= {lost.hex(), node.key.hex()}:
         return  # a lost laptop cannot be switched on, and ``not_successor`` names the steps
+    yield from _reported_waits(node, status)
+
+
+def _reported_waits(node: NodePort, status: dict[str, Any]) -> Iterator[NodeFinding]:
+    from p2pmed.node.admin.mesh_formatters import waits_reported
+
+    needs_recovery = any(each["what"] == "recovery" for each in status["waits"])
+    if not needs_recovery and (finding := validator_finding(node)):
+        yield finding
+        if finding.code == "mesh_waits":  # it says more than the general words about the quorum
+            status["waits"] = [each for each in status["waits"] if each["what"] != "quorum"]
     for says, do in waits_reported(status, node.desk.titled):
         yield NodeFinding("mesh", "mesh_waits", "warn", says, do)
 

@@ -333,7 +333,7 @@ async def test_the_database_is_bounded_and_expiry_makes_room(tmp_path: Path, day
 
 def test_on_a_medical_node_old_messages_stay_on_their_keepers() -> None:
     """Its logs also hold records, which other ledgers can fetch only from a log without gaps."""
-    kept = options.retention(p2pmed.Config().retention, [POST], 30, 4, medicine=True)
+    kept = options.retention(p2pmed.Config().retention, [POST], 30, medicine=True)
     assert (kept.keepers, kept.expiry_days) == (2, None)
 
 

@@ -508,7 +508,9 @@ async def test_a_lease_has_one_holder_and_ends_without_a_quorum(tmp_path):
         assert (rows, rows.may_be_stale) == ({"n": 1}, True)
         with pytest.raises(TimeoutError) as late:
             await asyncio.wait_for(a.add("n"), 0.01)
-        assert "2 of 2 seats, and these are out of reach: b" in late.value.__cause__.__notes__[0]
+        assert (
+            "2 of 2 validators, and these are unreachable: b" in late.value.__cause__.__notes__[0]
+        )
 
 
 async def test_a_lease_too_short_for_the_network_says_so(tmp_path, monkeypatch, caplog):

@@ -150,7 +150,7 @@ async def test_a_follower_of_one_validator_has_a_quorum_while_it_is_served(tmp_p
         net.nodes["b"] = unknown
         await store.add("n")
         assert (node.status().peers, node.status().has_quorum) == (1, True)
-        assert "out of reach" not in store.waiting_for()
+        assert "unreachable" not in store.waiting_for()
         assert "mesh_waits" not in [each.code for each in node.findings.now()]
         await net.stop("b")
         monkeypatch.setattr(reach, "STALLED_MS", 0)
@@ -174,7 +174,7 @@ async def test_a_node_that_is_cut_off_loses_its_quorum_before_its_links(tmp_path
             await until(lambda: not node.status().has_quorum, "the loss of the quorum")
             assert node.status().peers == 1
             assert sum(seat.here for seat in node.mesh.status().seats) == 1
-            assert "out of reach: b" in store.waiting_for()
+            assert "unreachable: b" in store.waiting_for()
         await until(lambda: node.status().has_quorum, "the quorum")
         with monkeypatch.context() as homeless:
             homeless.setattr(node.inner.core.ledgers, "home", None)

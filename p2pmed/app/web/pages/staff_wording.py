@@ -93,7 +93,7 @@ FOR_STAFF: Final[Mapping[str, str]] = {
     "{0} is a live vaccine, and the record says that she may be pregnant.": (
         "{0} is a live vaccine, and she is or may be pregnant."
     ),
-    "nothing becomes final until {0} more of the seats are in sight": (
+    "nothing becomes final until {0} more of the validators are reachable": (
         "your work is saved here, and is confirmed once {0} more of the computers can be reached"
     ),
     "switch them on, or bring them near: `p2pmed peers`": (
