@@ -358,28 +358,34 @@ class Node(Reading, Orders):
     # --- topics, maps and state machines --------------------------------------------------------
 
     @overload
-    def topic(self, name: str, *, live: Literal[False] = False) -> Topic[bytes]: ...
+    def topic(
+        self, name: str, *, live: Literal[False] = False, keep_days: int | None = None
+    ) -> Topic[bytes]: ...
     @overload
-    def topic(self, name: str, of: type[T], *, live: Literal[False] = False) -> Topic[T]: ...
+    def topic(
+        self, name: str, of: type[T], *, live: Literal[False] = False, keep_days: int | None = None
+    ) -> Topic[T]: ...
     @overload
     def topic(self, name: str, *, live: Literal[True]) -> LiveTopic[bytes]: ...
     @overload
     def topic(self, name: str, of: type[T], *, live: Literal[True]) -> LiveTopic[T]: ...
     def topic(
-        self, name: str, of: Any = bytes, *, live: bool = False
+        self, name: str, of: Any = bytes, *, live: bool = False, keep_days: int | None = None
     ) -> Topic[Any] | LiveTopic[Any]:
         """A stream of bytes, or of values of the type ``of``, such as a dataclass.
 
-        Every member stores its messages. A ``live`` topic's reach only the members in reach now,
-        and are not stored.
+        Every member stores its messages: those published here for ``keep_days``, by default the
+        node's. A ``live`` topic's messages reach only the members in reach now, and are not stored.
         Raises ``ConfigError`` if this node has no stored topics, or the type no JSON form.
         """
         from p2pmed.node.topics.live_topic import LiveTopic
         from p2pmed.node.topics.topic import Topic
 
+        if live and keep_days is not None:
+            raise ConfigError("a live topic stores nothing", hint="leave out `keep_days`")
         if live:
             return LiveTopic(self, name, of)
-        return Topic(self, name, self._allowance, self._outbox, of)
+        return Topic(self, name, self._allowance, self._outbox, of, keep_days)
 
     @overload
     def map(self, name: str, *, place: str | None = None) -> SharedMap[Any]: ...

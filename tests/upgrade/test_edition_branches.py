@@ -167,7 +167,7 @@ def test_rebuilt_rules_have_the_topics_of_their_edition():
 
 def test_assumed_rules_are_those_of_edition_7():
     assumed = outlines.assumed(Registry([*kinds(), *TOPICS]), EmptyState())
-    assert assumed.rules_hash == Registry([*registry_of(7), *TOPICS]).rules_hash
+    assert assumed.rules_hash == Registry([*registry_of(7), *TOPICS[:2]]).rules_hash
 
 
 def test_a_villages_parcel_lists_single_entries_from_edition_13():

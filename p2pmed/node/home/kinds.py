@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.errors import ConfigError
 from p2pmed.kinds.registry import Kind
 from p2pmed.mesh.kinds import mesh_kinds
-from p2pmed.mesh.posts import POST, POSTS
+from p2pmed.mesh.posts import POST_KINDS
 from p2pmed.node.hosting import bundled, bundled_applications
 from p2pmed.sentences import say
 from p2pmed.storage.files import NO_MEDICINE
@@ -35,7 +35,7 @@ def has_medicine(home: Path) -> bool:
 def built_in_kinds(*, medicine: bool) -> tuple[Kind[Any], ...]:
     """p2pmed's own types: the mesh's, and either the medical ones or those of topics."""
     if not medicine:
-        return (*mesh_kinds(), POST, POSTS)
+        return (*mesh_kinds(), *POST_KINDS)
     return tuple(bundled_applications.medicine().kinds())
 
 

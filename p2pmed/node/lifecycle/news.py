@@ -279,6 +279,8 @@ class Unread:
         """What may be here now."""
         self.deleted = 0
         """How many entries were passed over because they had been deleted; may be reset."""
+        self.first_deleted: dict[LogKey, int] = {}
+        """By log, the seq of the first of those; to be reset with ``deleted``."""
         if cursor is None:
             for log_key, (start, end) in core.gaps.holes.items():
                 self._owe(log_key, start, end)
@@ -424,6 +426,7 @@ class Unread:
                 self._owed.setdefault(log_key, []).append((each, each + 1))
             elif not self._core.gaps.awaits(log_key, each):
                 self.deleted += 1
+                self.first_deleted.setdefault(log_key, each)
         self._owe(log_key, before, seq)
 
     def _owe(self, log_key: LogKey, start: int, end: int) -> None:

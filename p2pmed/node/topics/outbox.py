@@ -13,7 +13,15 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.aio.task_ends import cause_of_end, error_for_callers
 from p2pmed.errors import Conflict
 from p2pmed.functions.receipts import Receipt
-from p2pmed.mesh.posts import GROUP_POSTS_MAX, MESSAGE_BYTES_MAX, POST, POSTS, Post, Posts
+from p2pmed.mesh.posts import (
+    GROUP_POSTS_MAX,
+    MESSAGE_BYTES_MAX,
+    POST,
+    POSTS,
+    KeptPosts,
+    Post,
+    Posts,
+)
 from p2pmed.node.joining.obstacles import names_of, validators_without
 from p2pmed.node.topics.allowance import Allowance
 from p2pmed.node.writing.receipt_source import NodeReceiptSource
@@ -29,9 +37,21 @@ RULES_S: Final = 30.0
 
 class _Waiting(Redacted):
     topic: str
+    keep_days: int | None
     actor: bytes
     data: bytes
     stored: asyncio.Future[Receipt]
+
+    @property
+    def heading(self) -> tuple[str, int | None, bytes]:
+        """What the messages of one transaction have in common."""
+        return self.topic, self.keep_days, self.actor
+
+
+def _body_of(first: _Waiting, data: tuple[bytes, ...]) -> Post | Posts | KeptPosts:
+    if first.keep_days is not None:
+        return KeptPosts(first.topic, first.keep_days, data)
+    return Posts(first.topic, data) if len(data) > 1 else Post(first.topic, first.data)
 
 
 class Outbox:
@@ -44,12 +64,12 @@ class Outbox:
         self._sending: list[_Waiting] = []
         self._sender: asyncio.Task[None] | None = None
 
-    def put(self, topic: str, data: bytes) -> asyncio.Future[Receipt]:
+    def put(self, topic: str, data: bytes, keep_days: int | None = None) -> asyncio.Future[Receipt]:
         """Queue a message; it is dropped if the future is cancelled before its group leaves."""
         self._node.inner.refuse_if_stopped()
         self._node.inner.changes.must_be_own_loop()
         stored: asyncio.Future[Receipt] = self._loop.create_future()
-        self._waiting.append(_Waiting(topic, self._node.sessions._actor, data, stored))
+        self._waiting.append(_Waiting(topic, keep_days, self._node.sessions._actor, data, stored))
         if self._sender is None:
             self._start_sender()
         return stored
@@ -102,7 +122,7 @@ class Outbox:
         most = GROUP_POSTS_MAX if is_running and node.desk.knows(POSTS.name, 1) else 1
         for each in waiting[1:]:
             size += len(each.data)
-            is_alike = (each.topic, each.actor) == (group[0].topic, group[0].actor)
+            is_alike = each.heading == group[0].heading
             if not is_alike or size > MESSAGE_BYTES_MAX or len(group) == most:
                 yield group
                 group, size = [], len(each.data)
@@ -111,7 +131,7 @@ class Outbox:
 
     async def _send(self, group: list[_Waiting]) -> None:
         first, data = group[0], tuple(each.data for each in group)
-        body = Posts(first.topic, data) if len(data) > 1 else Post(first.topic, first.data)
+        body = _body_of(first, data)
         pending = ((at, e.stored) for at, e in enumerate(group) if not e.stored.done())
         try:
             self._require_topics()

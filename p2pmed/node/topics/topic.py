@@ -7,23 +7,28 @@ for the next one, so after a crash a message may come again, and none is missed.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Iterator
+from collections.abc import AsyncGenerator, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.streams import resumable
 from p2pmed.errors import ConfigError
 from p2pmed.functions.checked_values import require_text
 from p2pmed.functions.receipts import Receipt
+from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.ledger.transaction import Entry
+from p2pmed.kinds.retention import DAYS_MAX
+from p2pmed.ledger.transaction import Entry, LogKey
+from p2pmed.mesh.ledger_merge import admitted_ledgers
 from p2pmed.mesh.machines.history import Compacted
 from p2pmed.mesh.posts import (
     MESSAGE_BYTES_MAX,
     POST,
     POSTS,
+    KeptPosts,
     Post,
     Posts,
     message_id,
+    shortest_keep_days,
 )
 from p2pmed.node.lifecycle.news import BEGINNING, Unread, read_cursor
 from p2pmed.node.topics.allowance import Allowance
@@ -31,12 +36,14 @@ from p2pmed.node.topics.message import Message, topic_name, with_type
 from p2pmed.node.topics.outbox import Outbox
 from p2pmed.node.topics.typed_data import TypedData
 from p2pmed.replica.maintenance.snapshots import Snapshots
+from p2pmed.sentences import say
 from p2pmed.wire import cbor
 from p2pmed.wire.hashing import labelled_digest
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import OperatorPort
+    from p2pmed.replica.ordering.local_ledger import LocalLedger
 
 
 CURSOR: Final = b"topics."
@@ -60,12 +67,15 @@ class Topic[T]:
         allowance: Allowance,
         outbox: Outbox | None = None,
         of: Any = bytes,
+        keep_days: int | None = None,
     ) -> None:
         if node.inner.core.registry.find(POST.name, POST.version) is None:
             raise ConfigError(
                 "this medical node has no topics", hint="pass topics=True to join() on every node"
             )
-        self._node = node
+        if keep_days is not None and not (type(keep_days) is int and 1 <= keep_days <= DAYS_MAX):
+            raise ConfigError(say("{0} is a number from 1 to {1}", "keep_days", DAYS_MAX))
+        self._node, self._keep_days = node, keep_days
         self._outbox = outbox or Outbox(node, allowance)
         self._typed = TypedData(of, MESSAGE_BYTES_MAX)
         self.name = topic_name(name)
@@ -76,7 +86,7 @@ class Topic[T]:
         Raises ``InvalidTransaction`` for another type or beyond 64 KiB, ``DiskFull`` beyond
         ``join``'s ``max_mb``, and what ``Node.submit`` raises.
         """
-        return await self._outbox.put(self.name, self._typed.encode(data))
+        return await self._outbox.put(self.name, self._typed.encode(data), self._keep_days)
 
     def subscribe(self, reader: str = "") -> AsyncGenerator[Message[T]]:
         """Iterate over messages, this node's own included, until the node closes.
@@ -132,7 +142,8 @@ class Topic[T]:
         desk = self._node.desk
         async for _ in desk.paced(unread.skip_until((POST.name, POSTS.name)), SLICE):
             pass
-        deleted, unread.deleted = unread.deleted, 0
+        deleted = unread.deleted and self._may_have_expired(unread.first_deleted)
+        unread.deleted, unread.first_deleted = 0, {}
         self._save(row, unread)
         warned, now = self._node.inner.news.warned_readers, desk.now_ms()
         if deleted and not is_new and (not row or abs(now - warned.get(row, 0)) > ONE_GAP_MS):
@@ -142,6 +153,30 @@ class Topic[T]:
                 "messages may have expired before this reader came to them",
                 hint="subscribe again, to go on with those that are left",
             )
+
+    def _may_have_expired(self, deleted: Mapping[LogKey, int]) -> bool:
+        """Whether entries from these places on may have been this topic's.
+
+        They were not if only a topic with a lower ``keep_days`` could have lost them by now.
+        """
+        core, retention = self._node.inner.core, self._node.inner.shell.config.retention
+        home, usual_days = core.home, retention.days.get(POST.name)
+        if home is None or core.is_placing or usual_days is None:
+            return True
+        state, expiry = home.chain.state, core.component(Snapshots).expiry
+        days = min(self._keep_days or usual_days, shortest_keep_days(state, self.name))
+        if days <= min(usual_days, shortest_keep_days(state)):
+            return True
+        blocks = [home.chain.block_of(log_key, seq) for log_key, seq in deleted.items()]
+        return any(block is None or expiry.is_older(block, days) for block in blocks) or (
+            self._has_changed_ledger(home, days)
+        )
+
+    def _has_changed_ledger(self, home: LocalLedger, days: int) -> bool:
+        """Whether a merge, or a recovery within ``days``, may have given entries newer blocks."""
+        genesis = home.founding.genesis
+        is_recent = genesis.created > self._node.desk.now_ms() - days * DAY_MS
+        return bool(genesis.predecessor and is_recent) or bool(admitted_ledgers(home.chain.state))
 
     def _save(self, row: bytes, unread: Unread) -> None:
         disk = self._node.desk.disk
@@ -163,7 +198,7 @@ class Topic[T]:
         """The topic's messages in a transaction; asking for the next one moves the cursor."""
         node, disk = self._node, self._node.desk.disk
         body = node.body(entry) if entry.kind in (POST.name, POSTS.name) else None
-        if not isinstance(body, Post | Posts) or body.topic != self.name:
+        if not isinstance(body, Post | Posts | KeptPosts) or body.topic != self.name:
             return
         if node.receipt(entry.id).verdict.code == Rejection.AUTHOR_REVOKED:
             return

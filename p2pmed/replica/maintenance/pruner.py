@@ -39,6 +39,7 @@ from p2pmed.ledger.thin_blocks import spare_proofs
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import BATCH_ENTRIES_MAX, BLOCK_CONTENT_BYTES_MAX
 from p2pmed.mesh.discrepancies import open_discrepancies
+from p2pmed.mesh.posts import KEPT_POSTS, KeptPosts, shortest_keep_days
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.replica import events
 from p2pmed.replica.basics import NodeBasics
@@ -79,10 +80,18 @@ class Expiry:
 
     def has_block_passed(self, stored: StoredBlock | None) -> bool:
         """Whether the entries of this block may have expired."""
-        if self.days is None or stored is None:
+        home = self._ledgers.home
+        if self.days is None or stored is None or home is None:
             return False
-        expired_ms = self._ledgers.time.wall_ms() - self.days * DAY_MS
-        return block_time_ms(stored) <= max(expired_ms, self.purged_ms)
+        days = self.days
+        if not home.halted:  # its state may be half replaced by a snapshot
+            days = min(days, shortest_keep_days(home.chain.state))
+        return self.is_older(stored, days) or block_time_ms(stored) <= self.purged_ms
+
+    def is_older(self, stored: StoredBlock | None, days: int) -> bool:
+        """Whether this block was made at least so many days ago."""
+        then_ms = self._ledgers.time.wall_ms() - days * DAY_MS
+        return stored is not None and block_time_ms(stored) <= then_ms
 
     def has_entry_passed(self, log_key: LogKey, seq: int) -> bool:
         """Whether the entry in this place may have expired."""
@@ -107,6 +116,10 @@ class _Pass(MutableStruct):
     """Of blocks, by their ledger and height."""
     count: int = 0
     size: int = 0
+
+
+def _fewest_days(work: _Pass) -> int:
+    return min(work.command.keep.values(), default=0)
 
 
 class Pruning(Component):
@@ -233,7 +246,7 @@ class Pruning(Component):
             return
         assert work.log_key is not None
         stop = min(end, work.next_seq + BATCH_ENTRIES_MAX)
-        shortest = min(work.command.keep.values(), default=0) * DAY_MS
+        shortest = min(shortest_keep_days(home.chain.state), _fewest_days(work)) * DAY_MS
         entries = (
             () if work.log_key.frozen else self._logs.entries(work.log_key.key, work.next_seq, stop)
         )
@@ -277,7 +290,7 @@ class Pruning(Component):
         return work.now_ms - work.times[place]
 
     def _is_due(self, entry: Entry, age_ms: int, work: _Pass, home: LocalLedger) -> bool:
-        days = work.command.keep.get(entry.kind)
+        days = self._keep_days(entry, work)
         if days is None or age_ms < days * DAY_MS or entry.id in work.disputed:
             return False
         if self._was_written_within(entry, days, work):
@@ -287,6 +300,14 @@ class Pruning(Component):
         if self._must_keep(self._registry.body(entry)):
             return False
         return not self._anchoring.watches or self._anchoring.is_anchored(entry)
+
+    def _keep_days(self, entry: Entry, work: _Pass) -> int | None:
+        """The days of its type, or of its topic if that has its own; ``None`` if it stays."""
+        days = work.command.keep.get(entry.kind)
+        if days is None or entry.kind != KEPT_POSTS.name:
+            return days
+        body = self._registry.body(entry)
+        return body.keep_days if isinstance(body, KeptPosts) else days
 
     def _was_written_within(self, entry: Entry, days: int, work: _Pass) -> bool:
         """Whether its author's clock makes it younger than that. A purge goes by blocks alone."""

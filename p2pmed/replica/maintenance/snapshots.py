@@ -246,8 +246,11 @@ class Snapshots(Component):
         self._fed_looked = effects.now
         is_new_county = home.chain.height < NEWCOMER_BLOCKS and is_following_county(self._roles())
         patience_ms = NEW_COUNTY_STARVED_MS if is_new_county else STARVED_MS
-        is_starved = self._has_machines and effects.now - since >= patience_ms
-        return is_starved or self.expiry.has_block_passed(home.proven.following())
+        following = home.proven.following()
+        # A purge deletes early, and so does a topic whose own ``keep_days`` is not known here yet.
+        may_be_early = self._has_machines or self.expiry.is_older(following, 1)
+        is_starved = may_be_early and effects.now - since >= patience_ms
+        return is_starved or self.expiry.has_block_passed(following)
 
     def look(self, effects: StepEffects) -> None:
         """Peers told their heights: begin with a snapshot if this node is far behind."""
