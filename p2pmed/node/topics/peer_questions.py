@@ -143,8 +143,9 @@ def _check_limit(name: str, value: object, most: int) -> None:
 def _refusal(outcome: int, request: PeerRequest) -> P2pmedError:
     match outcome:
         case wire.UNKNOWN:
-            text = say("that peer does not answer {0}", repr(request.name))
-            return NotFound(text, code="not-answered")
+            return NotFound(
+                say("that peer does not answer {0}", repr(request.name)), code="not-answered"
+            )
         case wire.BUSY:
             return Unavailable("that peer is answering too many questions", code="busy")
         case wire.TOO_LARGE:
