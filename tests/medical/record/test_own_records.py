@@ -2,6 +2,7 @@
 
 import asyncio
 import html
+import json
 import logging
 import re
 from contextlib import aclosing
@@ -161,6 +162,30 @@ async def test_a_visit_saves_keeps_redates_moves_and_withdraws_its_records(opene
     [moved] = [each for each in await node.patients.timeline(right) if each.kind == "Encounter"]
     await node.visits.withdraw(moved.id, reason="never-happened")
     assert await having(node) == set()
+
+
+async def test_a_command_reads_and_corrects_a_visit_that_has_one(opened_at, ask):
+    node = await opened_at("Mu")
+    value = Risk("high", due=date(2090, 1, 2))
+    saved = await node.visits.save(await woman(node), ClinicVisit(note="Well"), records=value)
+    answer = await ask(node, "visits.read", record=saved.receipt.id.hex())
+    [record] = json.loads(json.dumps(answer))["records"]
+    assert record["typed"] == record["fields"] == to_json(value)
+    changed = json.dumps(answer["visit"] | {"note": "Better"})
+    await ask(node, "visits.amend", record=answer["record"], visit=changed)
+    assert len(await having(node, level="high")) == 1
+
+
+async def test_a_record_follows_its_visit_into_a_later_restriction(opened_at):
+    node = await opened_at("Mu")
+    patient = await woman(node)
+    visit = ClinicVisit(diagnoses=(VisitDiagnosis("Gout"),))
+    saved = await node.visits.save(patient, visit, records=Risk("high"))
+    visit = ClinicVisit(diagnoses=(VisitDiagnosis("Depression"),))
+    await node.visits.amend(saved.receipt.id, visit)
+    newest = await node.charts.newest(patient, Risk)
+    assert (newest.typed, newest.restricted) == (Risk("high"), True)
+    assert node.patients._category_of(node.find(newest.record)) is Category.MENTAL_HEALTH
 
 
 async def test_words_and_a_restricted_visit_restrict_a_record(opened_at):

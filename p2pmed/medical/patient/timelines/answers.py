@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
 from p2pmed.functions.desk import Device, OwnRecord
 from p2pmed.functions.hooks import Withdrawal
+from p2pmed.functions.json_values import to_json
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.fhir.application_records import RESOURCE_TYPE, record_type_name
 from p2pmed.medical.fhir.category import Category
@@ -104,8 +105,11 @@ class TimelineItem(Redacted, kw_only=True):
         """For ``to_json``: FHIR is given as text, and not in hex as other bytes are."""
         resource = self.resource and self.resource.decode("utf-8", "replace")
         texts = {"resource": resource or None, "open_part": self.open_part.decode()}
-        own = {"record_type": name, "fields": self.fields} if (name := self.record_type) else {}
-        return asdict(self) | texts | {"typed": self.typed} | own
+        if not self.record_type:
+            return asdict(self) | texts | {"typed": self.typed}
+        # Commands and HTTP convert no dataclass.
+        own = {"record_type": self.record_type, "fields": self.fields, "typed": to_json(self.typed)}
+        return asdict(self) | texts | own
 
 
 class RecordRow(Redacted, kw_only=True):
