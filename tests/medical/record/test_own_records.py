@@ -171,7 +171,7 @@ async def test_a_command_reads_and_corrects_a_visit_that_has_one(opened_at, ask)
     answer = await ask(node, "visits.read", record=saved.receipt.id.hex())
     [record] = json.loads(json.dumps(answer))["records"]
     assert record["typed"] == record["fields"] == to_json(value)
-    changed = json.dumps(answer["visit"] | {"note": "Better"})
+    changed = answer["visit"] | {"note": "Better"}
     await ask(node, "visits.amend", record=answer["record"], visit=changed)
     assert len(await having(node, level="high")) == 1
 
