@@ -294,7 +294,7 @@ class CorruptRow(StorageError):
 
     def __init__(self, space: str, key: bytes) -> None:
         super().__init__(
-            f"a row of {space} is rotten: its checksum does not match",
+            f"a row of {space} is corrupt: its checksum does not match",
             hint="let this computer run beside the others: entries are fetched again; else restore "
             "a backup",
         )

@@ -72,6 +72,19 @@ def test_help_can_be_shown_for_every_public_name(name: str) -> None:
     assert faults == {}
 
 
+@pytest.mark.parametrize("name", PUBLIC)
+def test_help_finds_every_export_of_a_fresh_import(name: str) -> None:
+    """``help`` and completion go by ``dir``, which must not wait for a name's first use."""
+    script = f"import {name} as module; assert set(module.__all__) <= set(dir(module))"
+    subprocess.run([sys.executable, "-c", script], check=True)
+
+
+def test_devices_staff_and_drives_are_typed_attributes_of_a_node() -> None:
+    types = (Path(medical.__file__).parent / "node_types.py").read_text("utf-8")
+    for name in ("devices", "staff", "drives"):
+        assert f"        {name}: {name.title()}\n" in types
+
+
 @pytest.mark.parametrize("name", sorted(set(PUBLIC) - {"p2pmed.functions"}))
 def test_importing_loads_nothing_heavy(name: str) -> None:
     """``import p2pmed`` costs no network, crypto or database package; they load with a node."""

@@ -3,6 +3,9 @@
     FOLDER=... INVITATION=... P2PMED_PASSPHRASE=... uvicorn clinic:app
 
 Running this file with the same variables starts the same server.
+A further laptop of the clinic also sets ADMISSION, to the text that `POST /admissions` gives on
+one that runs already. A spare for a lost laptop sets RECOVERY_WORDS, so write down what
+`p2pmed recovery words` shows on each.
 It uses only what docs/library/start.md teaches. Staff choose their passphrases with
 `p2pmed staff add NAME --role nurse --given off`.
 Before real patients come, serve it over TLS and encrypt the disk: the table is in the clear.
@@ -69,14 +72,17 @@ def replace_patient(db: sqlite3.Connection, event: PatientChanged) -> None:
 async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, Any]]:
     """Run the node and the feed as long as the server."""
     folder = os.environ["FOLDER"]
-    passphrase = os.environ["P2PMED_PASSPHRASE"]
+    joining = p2pmed.join(
+        folder,
+        os.environ["INVITATION"],
+        passphrase=os.environ["P2PMED_PASSPHRASE"],
+        admission=os.environ.get("ADMISSION", ""),
+        recovery_words=os.environ.get("RECOVERY_WORDS", ""),
+    )
     with closing(sqlite3.connect(f"{folder}.sqlite")) as db:
         db.row_factory = sqlite3.Row
         db.executescript(SCHEMA)
-        async with (
-            p2pmed.join(folder, os.environ["INVITATION"], passphrase=passphrase) as node,
-            asyncio.TaskGroup() as tasks,
-        ):
+        async with joining as node, asyncio.TaskGroup() as tasks:
             feed = tasks.create_task(keep_table(node, db))
             yield {"node": node, "db": db, "people": {}}
             feed.cancel()
@@ -115,6 +121,12 @@ async def unlock(request: Request, name: Text, passphrase: Text) -> Any:
     token = secrets.token_hex()
     request.state.people[token] = who
     return {"token": token}
+
+
+@app.post("/admissions")
+async def admit_a_laptop(node: Node) -> Any:
+    """For an administrator: a text that lets one further laptop join, within 15 minutes."""
+    return to_json(await node.facility.new_admission())
 
 
 @app.get("/patients")
@@ -163,7 +175,7 @@ async def rate_risk(node: Node, patient: str, risk: Risk) -> Any:
 
 @app.get("/high-risk")
 async def high_risk(node: Node) -> Any:
-    """List the women whose newest rating is high."""
+    """List the women whose newest rating is high; ``is_complete`` says if any may be missing."""
     return to_json(await node.charts.find_newest(Risk, where={"level": "high"}))
 
 

@@ -12,3 +12,7 @@ if TYPE_CHECKING:
 __all__ = ["Member", "Progress", "Ready", "Recovery", "public_key"]
 if not TYPE_CHECKING:  # or type checkers would accept every misspelt name
     __getattr__ = lazy_exports(globals())
+
+
+def __dir__() -> list[str]:
+    return sorted(__all__)

@@ -49,3 +49,7 @@ __all__ = [
 ]
 if not TYPE_CHECKING:  # or type checkers would accept every misspelt name
     __getattr__ = lazy_exports(globals())
+
+
+def __dir__() -> list[str]:
+    return sorted(__all__)

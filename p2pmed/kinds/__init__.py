@@ -45,3 +45,7 @@ __all__ = [
 ]
 if not TYPE_CHECKING:
     __getattr__ = lazy_exports(globals())
+
+
+def __dir__() -> list[str]:
+    return sorted(__all__)

@@ -1,8 +1,8 @@
-"""What transactions mean: types, rules and rejections, one module per family.
+"""The values, results and transaction types of p2pmed's medical features.
 
-Rule: importing this package loads nothing but this file; a name loads its family when first
-asked for. ``kinds()`` is the set that every node registers, and what the entry point group
-``p2pmed.transactions`` names; an embedding application adds its own kinds beside it.
+A clinic's program mostly needs ``ClinicVisit``, the typed records such as ``Observation``, and
+``record_type`` for records of its own. The operations are attributes of a node: ``node.patients``.
+Each name is imported when it is first used. ``kinds()`` lists the medical transaction types.
 """
 
 from __future__ import annotations
@@ -383,6 +383,10 @@ __all__ = [
 ]
 if not TYPE_CHECKING:  # or type checkers would accept every misspelt name
     __getattr__ = lazy_exports(globals())
+
+
+def __dir__() -> list[str]:
+    return sorted(__all__)
 
 
 def medical_registry() -> Registry:

@@ -88,11 +88,13 @@ async def test_the_front_door_joins_and_works_for_a_person(tmp_path, monkeypatch
         await eval(code, names)
 
     async def work(node):
-        await node.service("staff").add("Li", words=words, roles=["nurse"])
+        await node.staff.add("Li", words=words, roles=["nurse"])
         patient, _ = await node.patients.register(family="Wang", birth_date="1975-03-04")
         await run(personal, node=node, passphrase=words, patient=patient, visit=visit)
         event = await anext(node.patients.changes())
         writers.update(each.written_by for each in event.records if each.visit)
+        for items in (await node.patients.timeline(patient), await node.timelines.of(patient)):
+            assert {each.written_by for each in items if each.kind == "Encounter"} == {"Li"}
 
     joining, _, personal = FRAGMENTS["start"]
     page = (Path(__file__).parents[2] / "docs/library/start.md").read_text(encoding="utf-8")

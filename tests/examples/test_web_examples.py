@@ -72,7 +72,7 @@ def test_the_clinic_takes_visits_and_keeps_its_table(example, tmp_path, monkeypa
     with TestClient(example("clinic").app) as client:
         node = client.app_state["node"]
         for name, role in (("Li", "nurse"), ("Zhao", "reception")):
-            client.portal.call(partial(node.service("staff").add, name, words=words, roles=[role]))
+            client.portal.call(partial(node.staff.add, name, words=words, roles=[role]))
         assert client.get("/patients").status_code == 401
         stranger = client.post("/unlock", json={"name": "Nobody", "passphrase": words})
         assert (stranger.status_code, "Zhao" in stranger.text) == (423, False)

@@ -655,7 +655,13 @@ class Story:
             folder = world.network.folder / "kits"
             stolen.site.kit = await county.node.kits.replace_laptop(stolen.site.name, folder, CLERK)
         else:
-            await world.do(county, "general.revoke", device=stolen.key, reason="key_compromised")
+            await world.do(
+                county,
+                "general.revoke",
+                device=stolen.key,
+                reason="key_compromised",
+                keep_none=True,
+            )
         self.revoked.add(stolen.name)
         await world.spread()
 

@@ -69,7 +69,7 @@ def test_a_row_moved_to_another_key_is_rotten(connection: sqlite3.Connection) ->
     """The checksum covers key and space: a value under the wrong key is not believed."""
     write_batch(Batch(1, {Space.PEER: {b"a": b"1"}}, 2), connection)
     connection.execute("UPDATE fresh SET key = ? WHERE key = ?", (b"b", b"a"))
-    with pytest.raises(StorageError, match="a row of PEER is rotten"):
+    with pytest.raises(StorageError, match="a row of PEER is corrupt"):
         DatabaseReader(connection).get(Space.PEER, b"b")
 
 

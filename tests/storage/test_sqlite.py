@@ -383,10 +383,10 @@ async def test_a_rotten_row_is_an_error_and_the_others_are_read(tmp_path: Path) 
         path.write_bytes(raw)
         async with open_disk(path, create=False) as disk:
             assert disk.get(space, b"good") == b"fine words"
-            with pytest.raises(StorageError, match=f"a row of {space.name} is rotten") as caught:
+            with pytest.raises(StorageError, match=f"a row of {space.name} is corrupt") as caught:
                 disk.get(space, b"rots")
             assert "CANARY" not in str(caught.value)
-            with pytest.raises(StorageError, match="rotten"):
+            with pytest.raises(StorageError, match="corrupt"):
                 disk.scan(space, b"", b"z", limit=9)
             disk.stage(space, b"rots", b"healed")
             await disk.commit()

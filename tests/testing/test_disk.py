@@ -106,9 +106,9 @@ def test_rot_is_read_as_an_error_until_rewritten() -> None:
     disk.stage(Space.BLOCK, b"b", b"2")
     disk.commit()
     disk.rot(Space.BLOCK, b"a")
-    with pytest.raises(StorageError, match="rotten"):
+    with pytest.raises(StorageError, match="corrupt"):
         disk.get(Space.BLOCK, b"a")
-    with pytest.raises(StorageError, match="rotten"):
+    with pytest.raises(StorageError, match="corrupt"):
         disk.scan(Space.BLOCK, b"", b"z", limit=9)
     assert disk.get(Space.BLOCK, b"b") == b"2"
     disk.stage(Space.BLOCK, b"a", b"3")

@@ -109,11 +109,11 @@ async def holdings_of(node: NodePort, device: bytes) -> Holdings:
 def _validator_line(validator: Mapping[str, Any]) -> str:
     mesh, others, quorum = validator["mesh"], validator["others"], validator["quorum"]
     if not others:
-        return say("it has the only seat of the mesh {0}, which ends with it", mesh)
+        return say("it is the only validator of the mesh {0}, which ends with it", mesh)
     if others < quorum:
-        return say_check("CAREFUL: the mesh {0} has no quorum without its seat", mesh)
+        return say_check("CAREFUL: the mesh {0} has no quorum without this validator", mesh)
     return say(
-        "it has a seat in the mesh {0}, which needs {1} of the other {2}", mesh, quorum, others
+        "it is a validator of the mesh {0}, which needs {1} of the other {2}", mesh, quorum, others
     )
 
 

@@ -138,7 +138,7 @@ class Source:
         elif checksum(Space(space), key, value) != expected:
             self._findings.add(
                 place_name(Space(space), key),
-                "the row is rotten: its checksum does not fit",
+                "the row is corrupt: its checksum does not fit",
                 do=DO_FETCH if space in (Space.ENTRY, Space.BLOCK) else DO_ROW,
                 at=(Space(space), key),
             )

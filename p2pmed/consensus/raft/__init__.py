@@ -12,3 +12,7 @@ if TYPE_CHECKING:
 __all__ = ["RaftEngine"]
 if not TYPE_CHECKING:
     __getattr__ = lazy_exports(globals())
+
+
+def __dir__() -> list[str]:
+    return sorted(__all__)

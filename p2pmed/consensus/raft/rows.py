@@ -88,7 +88,7 @@ def load(records: Mapping[bytes, bytes], epoch: int) -> Memory:
             if key[:_HEAD_BYTES] == _key(epoch, _ENTRY)
         )
     except DecodeError as error:
-        raise StorageError(f"a consensus row is rotten: {error}") from None
+        raise StorageError(f"a consensus row is corrupt: {error}") from None
     first = (floor.index if floor else 0) + 1
     if [slot.index for slot in slots] != list(range(first, first + len(slots))):
         raise StorageError("the consensus log has a hole")

@@ -336,7 +336,7 @@ def test_a_row_that_is_rotten_or_missing_stops_the_start() -> None:
     keys = sorted(rows)
     with pytest.raises(StorageError, match="hole"):
         Core(3, rows={k: v for k, v in rows.items() if k != keys[2]})
-    with pytest.raises(StorageError, match="rotten"):
+    with pytest.raises(StorageError, match="corrupt"):
         Core(3, rows={**rows, keys[0]: b"\x00"})
 
 

@@ -266,7 +266,7 @@ def test_rot_in_any_space(home: Path, rows: Rows, space: Space) -> None:
         connection.commit()
     report = told(audit_home(home))
     assert f"{space.name}:" in report
-    assert "rotten" in report
+    assert "corrupt" in report
 
 
 @pytest.mark.parametrize("share", [0.3, 0.6, 0.95])

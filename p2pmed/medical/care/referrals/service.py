@@ -20,6 +20,7 @@ from p2pmed.functions.argument_types import Day
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result
 from p2pmed.functions.partly_saved import note_saved_so_far
+from p2pmed.functions.program_arguments import wrong_type
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ALL_STAFF, CARE
@@ -840,7 +841,7 @@ class Referrals:
         must_be_whole(entry)
         if is_own_value(result):
             result = own_record_fhir(self._node.desk, result, entry.envelope.subject)
-        raw = result if isinstance(result, bytes) else result.to_fhir()
+        raw = _fhir_of(result)
         resource = await in_thread_if_large(len(raw), read_resource, raw)
         if resource.type == "MedicationRequest":
             self._node.desk.require("prescription.issue")
@@ -993,3 +994,12 @@ class Referrals:
             }
             for each in several
         ]
+
+
+def _fhir_of(result: Any) -> bytes:
+    """The FHIR JSON of a result that a caller has given. Raises ``InvalidArgument``."""
+    if isinstance(result, bytes):
+        return result
+    if not hasattr(result, "to_fhir"):
+        raise wrong_type("result", say("a typed record or FHIR JSON as bytes is needed"), result)
+    return bytes(result.to_fhir())

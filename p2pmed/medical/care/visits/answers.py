@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from datetime import date
 from typing import ClassVar
 
 from p2pmed.functions.answers import Written
@@ -286,7 +287,7 @@ class DuePatient(Person, kw_only=True):
 
     record: bytes
     """The Appointment."""
-    day: str
+    day: date
     """The planned day."""
     late: int
     """Days since then; 0 until it has passed."""

@@ -548,7 +548,7 @@ class Registration:
         if as_of_ms is None:
             is_whole = len(node.linking.person(patient)) == 1
             items = await node.charts._with_statuses(patient, items, is_whole=is_whole)
-        return [each for each in items if "/" not in each.kind]
+        return node.timelines.with_writers([each for each in items if "/" not in each.kind])
 
     def follow(
         self, kind: type[T], *, cursor: bytes | str | None = None

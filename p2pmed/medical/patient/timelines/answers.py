@@ -73,6 +73,8 @@ class TimelineItem(Redacted, kw_only=True):
     """The key of the staff member who wrote it; empty if the device ``author`` did by itself."""
     standing: Standing | None = None
     """Whether it holds today. ``None`` if it is closed, and in a timeline as of an earlier time."""
+    written_by: str = ""
+    """The name of its ``actor``; empty unless that is one of this clinic's staff."""
 
     @property
     def is_restricted(self) -> bool:

@@ -246,7 +246,14 @@ class Timelines:
         )
         if not items:
             self._node.desk.refuse_unknown(patient)
-        return items
+        return self.with_writers(items)
+
+    def with_writers(self, items: Sequence[TimelineItem]) -> list[TimelineItem]:
+        """Internal: give items their ``written_by``. Names can change, so no cache has them."""
+        if not any(each.actor for each in items):
+            return [*items]
+        names = self._node.sessions._device_staff.names()
+        return [replace(e, written_by=names[e.actor]) if e.actor in names else e for e in items]
 
     async def held_items(
         self,

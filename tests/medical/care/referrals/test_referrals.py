@@ -13,6 +13,7 @@ from p2pmed.errors import (
     Conflict,
     Denied,
     Invalid,
+    InvalidArgument,
     InvalidTransaction,
     NotFound,
 )
@@ -205,6 +206,10 @@ async def test_results_come_back_to_the_village_and_to_nobody_else(
     await meet(village, county, other)
     referral = told.receipt.id
     await county.referrals.accept(referral)
+    for wrong in ("HbA1c 8.2 %", {"resourceType": "Observation"}, None):
+        with pytest.raises(InvalidArgument) as refused:
+            await county.referrals.return_result(referral, wrong)
+        assert refused.value.code == "wrong-type"
     await county.referrals.return_result(referral, lab(patient, HBA1C, "8.2"))
     await meet(village, county, other)
     (result,) = await village.referrals._results(patient)

@@ -208,7 +208,7 @@ async def test_of_two_dates_that_were_corrected_apart_the_earlier_holds(
     for node in (desk, laptop):
         assert (await node.visits.read(record)).visit.next_visit == earlier
         due = await node.visits.due(end=today + timedelta(60))
-        assert [each.day for each in due.patients] == [str(earlier)]
+        assert [each.day for each in due.patients] == [earlier]
         assert (await node.visits._agenda.awaited([patient])).day == node.desk.days.this_day() + 2
 
 

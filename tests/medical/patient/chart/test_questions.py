@@ -162,7 +162,7 @@ class Story:
             if each.kind == "Appointment" and each.standing.state in ("current", "not-begun")
         }
         due = await pages(self.node.visits.due, "patients", start, end)
-        assert [(each.day, each.record) for each in due] == sorted(
+        assert [(str(each.day), each.record) for each in due] == sorted(
             each for each in expected if str(start) <= each[0] <= str(end)
         )
         overdue = {each.record for each in await pages(self.node.visits.due, "patients")}

@@ -193,7 +193,7 @@ class DayLists:
             DuePatient(
                 **asdict(people[each.patient]),
                 record=each.record,
-                day=each.day,
+                day=DAY_ZERO + timedelta(day_number_of(each.day) or today),
                 late=max(today - (day_number_of(each.day) or today), 0),
             )
             for [each] in page.groups

@@ -137,14 +137,12 @@ class CurrentRecords:
             versions = (each.id for each in items if each.kind == "Encounter")
             others = (each for each in versions if origins.event.get(each, each) != each)
             statuses |= dict.fromkeys(others, chart.Standing("ended", ""))
-        names = node.sessions._device_staff.names() if any(each.actor for each in items) else {}
         return tuple(
             CurrentRecord(
                 **asdict(replace(each, standing=status_today(node.state(), each, day, statuses))),
                 visit=visits.get(each.id, b""),
-                written_by=names.get(each.actor, ""),
             )
-            for each in items
+            for each in node.timelines.with_writers(items)
         )
 
     def _is_incomplete(self, patient: bytes, items: Iterable[TimelineItem]) -> bool:

@@ -18,8 +18,6 @@ class CurrentRecord(TimelineItem, kw_only=True, dict=True):
     """Whether it holds today."""
     visit: bytes
     """The id that saving its visit gave, also after corrections; empty if it belongs to none."""
-    written_by: str
-    """The name of its ``actor``; empty unless that is one of this clinic's staff."""
 
     @property
     def typed(self) -> Clinical | Fact | OwnRecord | None:
