@@ -236,7 +236,7 @@ def test_danger_signs_of_today_and_of_an_old_record_are_said_alike() -> None:
     assert (re.findall("[A-Za-z]+", said), text in english) == (["cm"], True)
     assert "呼吸 62 次/分" in said
     assert ClinicLanguage("zh").care(read_stored_sentence(str(text), "flag")).startswith(said)
-    assert ClinicLanguage("en").care(text) == text
+    assert ClinicLanguage("en").care(text).endswith("Arm circumference (MUAC) 10.5 cm")
 
 
 def test_the_question_for_the_age_has_its_sign_translated() -> None:

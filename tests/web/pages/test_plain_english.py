@@ -166,7 +166,7 @@ def test_every_reworded_sentence_is_translated(code):
 
 
 async def test_a_nurses_search_leads_to_the_page_that_does_the_job(clinic):
-    assert {each for some in DONE_ON.values() for each in some.split()} <= OPERATIONS
+    assert {each for some in DONE_ON.values() for each in some} <= OPERATIONS
     await sign_in(clinic, StaffRole.NURSE)
     for look, page in (("record a stock count", "/stock"), ("open a vial", "/vaccines")):
         found = (await clinic.post("/acts", look=look))[2].partition("<main")[2]

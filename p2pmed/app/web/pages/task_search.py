@@ -56,43 +56,68 @@ FOR_ADMINISTRATORS: Final = frozenset(
 )
 """Forms of upkeep, and those that only list for a program what a page shows. Only an
 administrator's search finds them."""
-DONE_ON: Final = {
-    "/today": "visits.today visits.due visits.once visits.twice visits.answer visits.leave "
-    "visits.settle facility.show",
-    "/p/{handle}": "chart.show visits.withdraw",
-    "/p/{handle}/end": "episodes.cure episodes.change episodes.birth episodes.loss episodes.death",
-    "/p/{handle}/vaccines": "vaccines.show vaccines.reaction vaccines.paper vaccines.elsewhere "
-    "vaccines.skip vaccines.undo",
-    "/vaccines": "vaccines.events vaccines.vials vaccines.close vaccines.evening vaccines.due "
-    "vaccines.day",
-    "/p/{handle}/certificate": "certificate.fit certificate.vaccinated certificate.born "
-    "certificate.died",
-    "/p/{handle}/readers": "patient.readers",
-    "/p/{handle}/readings": "monitoring.withdraw monitoring.correct monitoring.plan",
-    "/monitoring": "monitoring.alarms monitoring.alarmed",
-    "/messages": "messages.status messages.exchange messages.due messages.unsorted messages.sort",
-    "/p/{handle}/messages": "messages.stop messages.show",
-    "/emergencies": "emergency.asked emergency.list",
-    "/refer": "refer.accept refer.close refer.list",
-    "/appointments": "appointment.done appointment.missed appointment.count appointment.free "
-    "appointment.list appointment.cancel",
-    "/consult": "consult.list",
-    "/teaching": "teaching.revoke teaching.publish",
-    "/p/{handle}/traditional": "traditional.list traditional.formula traditional.check",
-    "/theatre": "surgery.show",
-    "/phones": "phone.lists",
-    "/gaps": "gaps.show gaps.withdraw",
-    "/dispense": "prescription.show prescription.hold prescription.release prescription.undo "
-    "prescription.close prescription.list",
-    "/stock": "stock.book drugs.alerts drugs.expiring drugs.order",
-    "/stock/receive": "drugs.receive drugs.redate",
-    "/tables": "stock.opening stock.delivery stock.stocktake tables.list tables.undo",
-    "/cashier": "cashier.unpaid cashier.bill",
-    "/p/{handle}/insurance": "scheme.cover",
-    "/reports": "reports.save",
-    "/outcomes": "outcomes.due",
-    "/trials": "trials.list",
-    "/updates": "update.see",
+DONE_ON: Final[Mapping[str, tuple[str, ...]]] = {
+    "/today": (
+        *("visits.today", "visits.due", "visits.once"),
+        *("visits.twice", "visits.answer", "visits.leave"),
+        *("visits.settle", "facility.show"),
+    ),
+    "/p/{handle}": ("chart.show", "visits.withdraw"),
+    "/p/{handle}/end": (
+        *("episodes.cure", "episodes.change", "episodes.birth"),
+        *("episodes.loss", "episodes.death"),
+    ),
+    "/p/{handle}/vaccines": (
+        *("vaccines.show", "vaccines.reaction", "vaccines.paper"),
+        *("vaccines.elsewhere", "vaccines.skip", "vaccines.undo"),
+    ),
+    "/vaccines": (
+        *("vaccines.events", "vaccines.vials", "vaccines.close"),
+        *("vaccines.evening", "vaccines.due", "vaccines.day"),
+    ),
+    "/p/{handle}/certificate": (
+        *("certificate.fit", "certificate.vaccinated", "certificate.born"),
+        "certificate.died",
+    ),
+    "/p/{handle}/readers": ("patient.readers",),
+    "/p/{handle}/readings": ("monitoring.withdraw", "monitoring.correct", "monitoring.plan"),
+    "/monitoring": ("monitoring.alarms", "monitoring.alarmed"),
+    "/messages": (
+        *("messages.status", "messages.exchange", "messages.due"),
+        *("messages.unsorted", "messages.sort"),
+    ),
+    "/p/{handle}/messages": ("messages.stop", "messages.show"),
+    "/emergencies": ("emergency.asked", "emergency.list"),
+    "/refer": ("refer.accept", "refer.close", "refer.list"),
+    "/appointments": (
+        *("appointment.done", "appointment.missed", "appointment.count"),
+        *("appointment.free", "appointment.list", "appointment.cancel"),
+    ),
+    "/consult": ("consult.list",),
+    "/teaching": ("teaching.revoke", "teaching.publish"),
+    "/p/{handle}/traditional": ("traditional.list", "traditional.formula", "traditional.check"),
+    "/theatre": ("surgery.show",),
+    "/phones": ("phone.lists",),
+    "/gaps": ("gaps.show", "gaps.withdraw"),
+    "/dispense": (
+        *("prescription.show", "prescription.hold", "prescription.release"),
+        *("prescription.undo", "prescription.close", "prescription.list"),
+    ),
+    "/stock": (
+        *("stock.book", "drugs.alerts", "drugs.expiring"),
+        "drugs.order",
+    ),
+    "/stock/receive": ("drugs.receive", "drugs.redate"),
+    "/tables": (
+        *("stock.opening", "stock.delivery", "stock.stocktake"),
+        *("tables.list", "tables.undo"),
+    ),
+    "/cashier": ("cashier.unpaid", "cashier.bill"),
+    "/p/{handle}/insurance": ("scheme.cover",),
+    "/reports": ("reports.save",),
+    "/outcomes": ("outcomes.due",),
+    "/trials": ("trials.list",),
+    "/updates": ("update.see",),
 }
 """By page: the operations that it does beside those that ``Site.add`` names for it."""
 _ON_PAGE: Final = "operation on a page"
@@ -149,7 +174,7 @@ def _pages_by_operation(site: Site[Node], handle: str) -> dict[str, str]:
     # The page that a menu has comes before one that lies below it.
     for path, (_, address) in sorted(entrances.items(), key=lambda each: each[1][0]):
         access = site.access[path]
-        named = (*access.buttons.values(), access.readers, DONE_ON.get(path, ""))
+        named = (*access.buttons.values(), access.readers, *DONE_ON.get(path, ()))
         operations = " ".join(each for each in named if isinstance(each, str)).split()
         found = dict.fromkeys(operations if address else (), address) | found
     return found

@@ -171,7 +171,7 @@ def _checked_count(
     code, lot = goods
     if (item := stock_item_at(desk, code)) is None:  # it may have come only in scanned boxes
         row = medicines_at(desk.state(), own_place(desk)).get(code)
-        item = row and as_item(row)
+        item = as_item(row) if row else None
     item = item and item_meant(desk, item, text, [lot])
     there = read_quantity(text, item)
     why = reason if reason and there < book else MovementReason.COUNT

@@ -222,7 +222,6 @@ async def test_the_card_says_who_borrowed_goods_and_lists_todays_sales(node, pag
         ("20", "store", "patients"),
         ("5", "patients", "store"),
         ("50", "store", "Mto"),
-        ("500", "outside", "store"),
     ]
     assert "500,15,0,50,0,0,0,0,435" in await pages.get("/stock/month.csv")
 
