@@ -373,7 +373,7 @@ def test_four_practice_sites(newcomer: Newcomer) -> None:
     sites = {name: terminals[name].start(commands[name]) for name in SITES}
     for name in SITES:
         open_site(terminals[name], sites[name])
-    terminals["pharmacy"].ask_until("p2pmed mesh status", "3 seats")
+    terminals["pharmacy"].ask_until("p2pmed mesh status", "3 validators")
     terminals["county"].ask_until("p2pmed mesh villages", "county executed")
     patient = terminals["clinic"].run("p2pmed patient list").split()[0]
 

@@ -410,7 +410,7 @@ class Meshes:
             ) from None
         home = self._home()  # a successor, perhaps
         self._node.desk.disk.stage(Space.LOCAL, DECLINED, None)
-        self._node.inner.own_vote.is_staying = True  # a vote that was asked for is not given back
+        self._node.inner.own_vote.forget_offer()  # a vote that was asked for is not given back
         body = MeshJoin(height=home.chain.height, digest=home.chain.head_digest)
         return Joined(receipt=await self._node.submit(body), ledger=home.ledger)
 

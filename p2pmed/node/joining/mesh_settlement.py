@@ -180,6 +180,8 @@ async def keep_settled(node: OperatorPort) -> None:
     """Background task: get into the village's mesh, and keep that whole."""
     if village := own_village(node.sessions.folder):
         settler = Settler(node, village)
+        if village.seats != NO_SEATS_GIVEN and node.inner.own_vote.earlier_validators:
+            node.inner.own_vote.forget_offer()  # ``seats`` has been given since
         await settler.arrive()
         has_work = village.seats > 1 or village.founder == ANYBODY
         if has_work or settler.may_use_default or not node.inner.own_vote.is_allowed:
@@ -424,10 +426,8 @@ class Settler:
             return None
         has_arrived = self._changes.is_past(vote.opened_at + ARRIVAL_S)
         offer = self._offer(home) if has_arrived and has_three_devices(node) else None
-        # An offer of an earlier run stands if that was killed. A person's is not noted.
-        is_standing = self._noted and refused_validator(home.chain.state, node.key) is None
-        if (offer or is_standing) and not vote.earlier_validators:
-            vote.earlier_validators = frozenset(validator_keys(home.epoch))
+        if offer:
+            vote.note_offer(validator_keys(home.epoch))
         return offer
 
     def _resignation(self, home: LocalLedger) -> Request | None:
@@ -469,6 +469,7 @@ class Settler:
         me, validators = self._node.key, validator_keys(home.epoch)
         is_default = self._uses_default(home)
         wanted = DEFAULT_SEATS if is_default else self._village.seats
+        self._vote.keep_if_staying()
         if not self._vote.is_allowed and validators != [me]:
             return self._resignation(home)
         if me in validators:

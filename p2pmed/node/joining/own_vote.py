@@ -10,8 +10,10 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from contextlib import suppress
+from functools import partial
+from itertools import batched
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
@@ -21,7 +23,7 @@ from p2pmed.mesh.seats import refused_validator, validator_keys
 from p2pmed.node.joining.obstacles import absent_validators
 from p2pmed.quorum.certificate import quorum_size
 from p2pmed.replica.membership.reconfiguration import VALIDATOR_OFFER
-from p2pmed.world import Space
+from p2pmed.world import Disk, Space
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import OperatorPort
@@ -34,6 +36,8 @@ WITHDRAWN: Final = b"withdrawn"
 """Values of the row ``VALIDATOR_OFFER``; a device that withdrew by itself offers itself again."""
 DECLINED: Final = b"vote declined"
 """Row of ``Space.LOCAL``: the last of ``mesh.leave`` and ``mesh.join`` here was ``leave``."""
+_EARLIER_VALIDATORS: Final = b"earlier validators"
+"""Row of ``Space.LOCAL``: their keys (32 each)."""
 STAYING_S: Final = 3_600.0
 """A program that has run for so long is no passing script."""
 GIVE_BACK_S: Final = 20.0
@@ -42,49 +46,74 @@ REFUSED_PAUSE_S: Final = 0.2
 
 
 class OwnVote:
-    """What one run of a node knows about its own vote."""
+    """What a node knows about its own vote."""
 
-    def __init__(self) -> None:
+    def __init__(self, disk: Disk) -> None:
+        self._disk = disk
         self._now = asyncio.get_running_loop().time
         self.opened_at = self._now()
         self.is_allowed = True
         """The option ``vote``."""
         self.is_staying = False
         """Whether the program has waited in ``Node.ended``, as servers and stations do."""
-        self.earlier_validators: frozenset[bytes] = frozenset()
-        """Those that the mesh had when this device offered itself by default; else empty."""
 
     @property
-    def is_borrowed(self) -> bool:
-        """Whether closing the node now must take back its offer, and the vote that came of it."""
-        is_passing = not self.is_staying and self._now() - self.opened_at < STAYING_S
-        return is_passing and bool(self.earlier_validators)
+    def earlier_validators(self) -> set[bytes]:
+        """Those that the mesh had when a passing program offered this device; else empty."""
+        keys = self._disk.get(Space.LOCAL, _EARLIER_VALIDATORS) or b""
+        return {bytes(key) for key in batched(keys, 32, strict=True)}
+
+    @property
+    def _is_passing(self) -> bool:
+        return not self.is_staying and self._now() - self.opened_at < STAYING_S
+
+    def note_offer(self, validators: Sequence[bytes]) -> None:
+        """Stage the validators to restore, so that a later run does it if this one cannot."""
+        if self._is_passing:
+            self._disk.stage(Space.LOCAL, _EARLIER_VALIDATORS, b"".join(validators))
+
+    def forget_offer(self) -> None:
+        """Stage that there is nothing to give back."""
+        self._disk.stage(Space.LOCAL, _EARLIER_VALIDATORS, None)
+
+    def keep_if_staying(self) -> None:
+        """Make the vote this device's own, if its program has shown that it stays."""
+        if not self._is_passing and self.earlier_validators:
+            self.forget_offer()
 
 
 async def give_back_vote(node: OperatorPort) -> None:
     """Before a passing program closes: leave the validators as they were before it came."""
-    if not node.inner.own_vote.is_borrowed:
-        return
+    vote = node.inner.own_vote
     try:
         with suppress(P2pmedError), node.sessions.unattended():  # such as a node that has stopped
+            node.inner.refuse_if_stopped()
+            if not vote.earlier_validators:
+                return
+            vote.keep_if_staying()
             async with asyncio.timeout(GIVE_BACK_S):
                 await _withdraw(node)
+            await node.desk.flush()
     except TimeoutError:
         log.warning("this device closes while it may still be a validator: see `p2pmed doctor`")
 
 
 async def _withdraw(node: OperatorPort) -> None:
     """Its last request follows its offer in the log, so nobody adds it after it has gone."""
-    while (home := node.inner.core.home) and (request := _next_request(node, home)):
+    inner, vote = node.inner, node.inner.own_vote
+    while vote.earlier_validators and (request := _next_request(node)):
         node.desk.disk.stage(Space.LOCAL, VALIDATOR_OFFER, WITHDRAWN)
         is_applied = (await (await node.submit(request)).decided()).verdict.applied
         # A block of the new validators shows that they no longer need this one.
-        await node.inner.until(lambda: not _is_changing(node))
-        is_out = not _is_validator(node) and refused_validator(node.final_state(), node.key)
-        if is_out:
-            return
-        if not is_applied:
-            await asyncio.sleep(REFUSED_PAUSE_S)
+        await inner.until(lambda: not _is_changing(node))
+        if not _is_validator(node) and refused_validator(node.final_state(), node.key):
+            vote.forget_offer()
+        elif not is_applied:  # as for a vote key that is on its way
+            await inner.until(partial(_has_other_request, node, request), REFUSED_PAUSE_S)
+
+
+def _has_other_request(node: OperatorPort, refused: MeshLeave | MeshChange) -> bool:
+    return _next_request(node) != refused
 
 
 def _is_changing(node: OperatorPort) -> bool:
@@ -96,25 +125,35 @@ def _is_validator(node: OperatorPort) -> bool:
     return home is not None and node.key in validator_keys(home.epoch)
 
 
-def _next_request(node: OperatorPort, home: LocalLedger) -> MeshLeave | MeshChange | None:
-    """The next step back; ``None`` if there is no quorum for it, or would be none after it."""
-    away, are_too_few = absent_validators(node)
-    if are_too_few or home.halted:
+def _next_request(node: OperatorPort) -> MeshLeave | MeshChange | None:
+    """The next step back; ``None`` if there is no quorum for it."""
+    home = node.inner.core.home
+    if home is None or home.halted:
         return None
-    validators, leave = validator_keys(home.epoch), MeshLeave(epoch=home.epoch.number)
-    if node.key not in validators:
-        return leave
-    others = [each for each in validators if each != node.key]
-    earlier = [each for each in others if each in node.inner.own_vote.earlier_validators] or others
+    away, are_too_few = absent_validators(node)
+    if are_too_few:
+        return None
+    if _is_validator(node):
+        return _validators_request(node, home, away)
+    return MeshLeave(epoch=home.epoch.number)
+
+
+def _validators_request(
+    node: OperatorPort, home: LocalLedger, away: list[bytes]
+) -> MeshLeave | MeshChange | None:
+    """Remove the other newcomer, or leave; ``None`` if no quorum would remain."""
+    others = set(validator_keys(home.epoch)) - {node.key}
+    earlier = others & node.inner.own_vote.earlier_validators or others
     if not _is_quorum_here(earlier, away):
         return None  # one of them may be lost for good, and then the mesh needs this vote
     # Two validators stop when either is away, so the other newcomer goes too, unless a further
     # device can take this one's place.
-    later = [each for each in others if each not in earlier]
-    removed = [each for each in later if each in away or not _has_candidate(node, home)]
+    removed = others - earlier
+    if _has_candidate(node, home):
+        removed &= set(away)
     if not removed:
-        return leave
-    return MeshChange(epoch=home.epoch.number, add=(), remove=(removed[0],), liars=0)
+        return MeshLeave(epoch=home.epoch.number)
+    return MeshChange(epoch=home.epoch.number, add=(), remove=(min(removed),), liars=0)
 
 
 def _is_quorum_here(validators: Collection[bytes], away: Collection[bytes]) -> bool:

@@ -46,7 +46,7 @@ class Inner:
         self.news = News(node, self.waiters)
         self.ends_at_halt = False
         """The default of ``Node.ended``."""
-        self.own_vote = OwnVote()
+        self.own_vote = OwnVote(world.disk)
         self._desk = node.desk
         self._requests = 0
         self._replies: dict[int, asyncio.Future[node_events.Reply]] = {}

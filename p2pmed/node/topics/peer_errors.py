@@ -4,18 +4,28 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed import errors
-from p2pmed.errors import DecodeError, P2pmedError
+from p2pmed.errors import (
+    INPUT_ERRORS,
+    CommandFailed,
+    ConfigError,
+    DecodeError,
+    Denied,
+    InUse,
+    InvalidArgument,
+    InvalidTransaction,
+    Locked,
+    P2pmedError,
+    Unavailable,
+)
 from p2pmed.replica.network.peer_questions import REFUSAL_CHARS_MAX, Refusal
 from p2pmed.wire import codec
 
-SENT_ERRORS: Final = (*errors.INPUT_ERRORS, errors.Denied, errors.Locked, errors.Unavailable)
+SENT_ERRORS: Final = (*INPUT_ERRORS, Denied, Locked, Unavailable)
 """Those that refuse a request. A ``Closed`` or ``DiskFull`` would look like the asker's own."""
 
+_SUBCLASSES: Final = (CommandFailed, ConfigError, InUse, InvalidArgument, InvalidTransaction)
 _CLASSES: Final[dict[str, type[P2pmedError]]] = {
-    name: each
-    for name, each in vars(errors).items()
-    if isinstance(each, type) and issubclass(each, SENT_ERRORS)
+    each.__name__: each for each in (*SENT_ERRORS, *_SUBCLASSES)
 }
 
 

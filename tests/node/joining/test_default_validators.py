@@ -125,6 +125,19 @@ async def test_scripts_that_close_at_any_moment_leave_the_server_its_quorum(tmp_
             assert (await net.call("a"), net.validators()) == (count, "a")
 
 
+@simulated
+async def test_the_next_run_of_a_killed_script_gives_its_vote_back(tmp_path):
+    async with Devices(tmp_path) as net:
+        await net.open("a", "b", "c")
+        await asyncio.sleep(SETTLED_S)
+        for name in "bc":
+            await net.kill(name)
+        await net.open("b")
+        assert (await net.call("b"), net.validators()) == (1, "abc")
+        await net.stop("b")
+        assert (await net.call("a"), net.validators()) == (2, "a")
+
+
 @pytest.mark.parametrize("sign", ["ended", "time"])
 @simulated
 async def test_stations_that_closed_in_order_go_on_without_the_first(tmp_path, sign, monkeypatch):
