@@ -28,7 +28,8 @@ from p2pmed.errors import (
     OutOfReach,
     P2pmedError,
 )
-from p2pmed.functions.completeness import Incomplete, PatientsAnswer, with_completeness
+from p2pmed.functions.completeness import PatientsAnswer, with_completeness
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.notes import has_field, with_notes
 from p2pmed.functions.parameters import Says

@@ -8,7 +8,7 @@ from functools import wraps
 from itertools import zip_longest
 from typing import Any, Final
 
-from p2pmed.functions.completeness import Incomplete
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.sentences import (
     LanguageCatalogue,
     Row,

@@ -5,26 +5,11 @@ A service returns a ``PatientsAnswer`` with what it knows itself, such as that a
 """
 
 from collections.abc import Iterable, Mapping
-from enum import StrEnum
 from typing import Any, Self
 
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.values import replace
-
-
-class Incomplete(StrEnum):
-    """A reason why an answer about many patients may leave some out."""
-
-    MORE = "more"
-    """More were found than are listed: ask for the next page, or narrow the search."""
-    LOADING = "loading"
-    """Records are here, and are still being read: ask again shortly."""
-    KEYS_AWAITED = "keys-awaited"
-    """This device waits to be admitted, or for a colleague to share its patients' keys."""
-    RECORDS_AWAITED = "records-awaited"
-    """Entries of a colleague, the county or a lost laptop have not arrived, or may be lost."""
-    NO_ACCESS = "no-access"
-    """This device may not read some patients' records, or parts of them."""
 
 
 class PatientsAnswer(NotedAnswer, kw_only=True):

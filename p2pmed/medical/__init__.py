@@ -13,8 +13,9 @@ from p2pmed.exports import lazy_exports
 
 if TYPE_CHECKING:
     from p2pmed.functions.calendars import Calendar
-    from p2pmed.functions.completeness import Incomplete, PatientsAnswer
+    from p2pmed.functions.completeness import PatientsAnswer
     from p2pmed.functions.desk import OwnRecord
+    from p2pmed.functions.incomplete import Incomplete
     from p2pmed.functions.own_values import replace, reveal
     from p2pmed.identity.persons import Signer
     from p2pmed.identity.revocation import RevocationReason

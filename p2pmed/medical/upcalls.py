@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
     from p2pmed.functions.argument_types import UncheckedCard
-    from p2pmed.functions.completeness import Incomplete
     from p2pmed.functions.hooks import Result
+    from p2pmed.functions.incomplete import Incomplete
     from p2pmed.functions.receipts import Receipt
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.catalogue.medicines import MedicineCodes

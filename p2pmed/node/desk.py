@@ -22,9 +22,9 @@ from p2pmed.aio.write_locks import WriteLocks
 from p2pmed.engine import Entropy
 from p2pmed.errors import REQUEST_ERRORS, ConfigError, Conflict, Invalid, NotFound, OutOfReach
 from p2pmed.functions.clinic_days import ClinicDays
-from p2pmed.functions.completeness import Incomplete
 from p2pmed.functions.desk import Adoptee, Desk, Device
 from p2pmed.functions.hooks import load
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.roles import ADMIN_ROLES, CARE, STOCK_ROLES
 from p2pmed.functions.typed_lookups import PLACE_NOT_HERE
 from p2pmed.identity.credentials import place_covers

@@ -24,8 +24,8 @@ from typing import TYPE_CHECKING, Any
 
 from p2pmed.errors import Locked, P2pmedError
 from p2pmed.functions.calls import HOSTS
-from p2pmed.functions.completeness import Incomplete
 from p2pmed.functions.function import DeclaredOperation, Function, act, mark_of
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.notes import RequestNotes
 from p2pmed.functions.partly_saved import naming_what_is_saved

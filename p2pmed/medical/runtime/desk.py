@@ -8,7 +8,7 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager, cont
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.errors import Invalid, InvalidArgument, Locked
-from p2pmed.functions.completeness import Incomplete
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access import visitor_records

@@ -15,8 +15,9 @@ from p2pmed.functions.argument_types import Day, Patient, Record
 from p2pmed.functions.as_of import AS_OF_OWN_VIEW
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.columns import minute_text
-from p2pmed.functions.completeness import Incomplete, reasons_from
+from p2pmed.functions.completeness import reasons_from
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.functions.completeness import Incomplete
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.gossip.progress import NOTICED_ENTRIES
 from p2pmed.medical.oversight.facility.applicants import is_waiting

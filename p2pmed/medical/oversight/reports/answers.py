@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.as_of import NewsGap
-from p2pmed.functions.completeness import Incomplete, PatientsAnswer, reasons_from
+from p2pmed.functions.completeness import PatientsAnswer, reasons_from
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.catalogue.choices import Meaning

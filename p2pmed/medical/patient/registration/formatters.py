@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from p2pmed.functions.columns import column_lines, death, sex, verdict_lines
-from p2pmed.functions.completeness import Incomplete
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.medical.patient.closing import still_pregnant
 from p2pmed.medical.patient.search import alike
 from p2pmed.sentences import join_sentences, say, say_check, say_code

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import column_lines, death, sex
-from p2pmed.functions.completeness import Incomplete
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.sentences import join_sentences, say, say_check, say_code
 
 

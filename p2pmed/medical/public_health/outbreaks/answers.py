@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.completeness import Incomplete, PatientsAnswer
+from p2pmed.functions.completeness import PatientsAnswer
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.oversight.reports import NotCounted
