@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import ipaddress
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, Final
 
@@ -30,7 +31,12 @@ def machine_interfaces() -> tuple[Interface, ...]:
     found: list[Interface] = []
     with contextlib.suppress(OSError):
         found += filter(None, map(_interface_of, ifaddr.get_adapters()))
-    return tuple(sorted(found)[:INTERFACES_MAX])
+    return tuple(sorted(outer_first(found)[:INTERFACES_MAX]))
+
+
+def outer_first(interfaces: Iterable[Interface]) -> list[Interface]:
+    """Sort them so that a limit drops a machine's own bridges before its cable or Wi-Fi."""
+    return sorted(interfaces, key=lambda link: (link.is_inner_bridge, link))
 
 
 def _addresses_of(
@@ -56,6 +62,7 @@ def _interface_of(adapter: ifaddr.Adapter) -> Interface | None:
         tuple(sorted(str(each.ip) for each in six if each.ip.is_link_local)),
         tuple(sorted({str(each.network) for each in six if not each.ip.is_link_local})),
         _is_point_to_point(adapter.name),
+        _is_inner_bridge(adapter.name),
     )
 
 
@@ -95,6 +102,14 @@ def routed_ipv6(host: str, *, is_public: bool) -> tuple[str, ...]:
 def _is_port(name: str) -> bool:
     """Whether it belongs to a bridge, which is where its neighbours are met (containers, say)."""
     return (CLASS / name / "brport").exists()
+
+
+def _is_inner_bridge(name: str) -> bool:
+    try:
+        ports = [port.name for port in (CLASS / name / "brif").iterdir()]
+    except OSError:  # no bridge, or not Linux
+        return False
+    return not any((CLASS / port / "device").exists() for port in ports)
 
 
 def _is_point_to_point(name: str) -> bool:

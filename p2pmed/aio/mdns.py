@@ -34,6 +34,7 @@ from typing import Final
 from zeroconf import DNSPointer, IPVersion, RecordUpdate, RecordUpdateListener, Zeroconf  # type: ignore[attr-defined]  # DNSPointer is not in __all__
 from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
 
+from p2pmed.aio.interfaces import outer_first
 from p2pmed.discovery.records import SERVICE_TYPE, instance_name, process_of, read_txt, write_txt
 from p2pmed.discovery.sightings import Seen, Sightings
 from p2pmed.discovery.surroundings import Interface
@@ -47,6 +48,8 @@ RETRY_S: Final = 5.0
 """After multicast failed."""
 ANNOUNCE_MS_MIN: Final = 15_000
 ANNOUNCE_MS_MAX: Final = 30_000
+JOINED_MAX: Final = 16
+"""Interfaces. Linux lets a socket join on 20, and new ones are joined before old ones are left."""
 RESOLVE_MS: Final = 3_000
 RESOLVING_MAX: Final = 32
 """Questions under way for services whose records did not all come at once."""
@@ -104,7 +107,7 @@ class Mdns:
 
     def follow(self, interfaces: Sequence[Interface]) -> None:
         """Announce and listen on these from now on; returns at once."""
-        self._wanted = tuple(link for link in interfaces if link.ipv4)
+        self._wanted = tuple(outer_first(link for link in interfaces if link.ipv4)[:JOINED_MAX])
         self._moved.set()
 
     async def run(self) -> None:
@@ -163,7 +166,7 @@ class Mdns:
         """Those on which the package does send. Raises ``OSError`` if there are none."""
         assert self._zeroconf is not None
         senders = {sender.sock_name[0] for sender in self._zeroconf.zeroconf.engine.senders}
-        working = tuple(link for link in interfaces if senders.issuperset(_ipv4([link])))
+        working = tuple(link for link in interfaces if senders.issuperset(_sources([link])))
         if not working:
             raise OSError(errno.ENETUNREACH, "the system refuses it")
         return working
@@ -174,7 +177,7 @@ class Mdns:
         return f"announcing on {', '.join(_ipv4(self._current))}{but}"
 
     async def _open(self, interfaces: tuple[Interface, ...]) -> None:
-        self._zeroconf = AsyncZeroconf(interfaces=_ipv4(interfaces), ip_version=IPVersion.V4Only)
+        self._zeroconf = AsyncZeroconf(interfaces=_sources(interfaces), ip_version=IPVersion.V4Only)
         await self._zeroconf.zeroconf.async_wait_for_start()
         self._listener = _Listener(self._on_pointer)
         self._zeroconf.zeroconf.add_listener(self._listener, None)
@@ -189,7 +192,7 @@ class Mdns:
 
     async def _move(self, interfaces: tuple[Interface, ...]) -> None:
         assert self._zeroconf is not None
-        await self._zeroconf.async_update_interfaces(interfaces=_ipv4(interfaces))
+        await self._zeroconf.async_update_interfaces(interfaces=_sources(interfaces))
         if interfaces != self._published and self._port:
             await (await self._zeroconf.async_update_service(self._info(interfaces)))
         self._published = interfaces
@@ -300,6 +303,14 @@ class _Listener(RecordUpdateListener):
 
 def _ipv4(interfaces: Sequence[Interface]) -> list[str]:
     return [ip for link in interfaces for ip, _ in link.ipv4]
+
+
+def _sources(interfaces: Sequence[Interface]) -> list[str]:
+    """One address of each to send from: the system joins a group once for each interface.
+
+    All addresses are announced. One that a machine gave itself is the last choice.
+    """
+    return [min(_ipv4([link]), key=lambda ip: ip.startswith("169.254.")) for link in interfaces]
 
 
 def _replaced(before: Sequence[Interface], now: Sequence[Interface]) -> bool:

@@ -6,6 +6,8 @@ Rules:
   variable, no cloud's default address, no instance's metadata service. The system's proxy counts
   only for a store outside private networks whose file names none, and a failure then says so.
 * Only "no such object" is an answer about an object. Every other failure is a ``StoreError``.
+* A proxy's page passes with obstore for an empty list, a deletion or an absent object. So absence
+  counts only in S3's own words, and an empty list or a deletion only once the store has said them.
 * Every call blocks. A poor line costs time only: errors are retried for some seconds, a download
   goes on where it was cut and an upload at its last part, and only silence ends a transfer.
 
@@ -17,10 +19,11 @@ from __future__ import annotations
 import asyncio
 import os
 import re
+import secrets
 import threading
 import time
 import tomllib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from datetime import timedelta
@@ -69,6 +72,9 @@ _ADDRESS: Final = re.compile(
     r"(https?://(?:[\w.-]+|\[[0-9a-f:]+\])(?::[0-9]{1,5})?)/(\w[\w.-]*)((?:/\w[\w.-]*)*)/?",
     re.ASCII,
 )
+_ABSENT: Final = re.compile("NoSuchKey|NoSuchVersion")
+_NOT_S3: Final = say("the store's answer is not that of S3")
+_SEE_PROXY: Final = say("check `url`, and whether a proxy answers in the store's place")
 _CAUSES: Final = (
     ("NoSuchBucket", "the store has no such bucket", "make it, or correct `url`"),
     (
@@ -118,7 +124,7 @@ _CAUSES: Final = (
         "look at its disks and its log",
     ),
     ("(?i)connect|sending request", "the store does not answer", "start it, or check the network"),
-    ("", "the store's answer is not that of S3", "check `url`"),
+    ("", _NOT_S3, "check `url`"),
 )
 """What obstore's message contains, the cause, and what to do; the first that fits counts."""
 _NAMES: Final = re.compile(
@@ -251,6 +257,14 @@ class Store:
 
     def each_size(self, folder: str) -> Iterator[tuple[str, int]]:
         """The same one by one, as the server's pages come."""
+        listed = self._listed(folder)
+        if (first := next(listed, None)) is None:
+            self._must_answer_itself(folder)
+            yield from self._listed(folder)
+        else:
+            yield from chain([first], listed)
+
+    def _listed(self, folder: str) -> Iterator[tuple[str, int]]:
         with self._request_errors():
             for page in self._s3.list(f"{folder}/"):
                 yield from (
@@ -259,9 +273,28 @@ class Store:
 
     def folders(self, folder: str) -> list[str]:
         """The names of the folders in ``folder``."""
-        with self._request_errors():
-            found = self._s3.list_with_delimiter(f"{folder}/")["common_prefixes"]
+        if not (found := self._folders(folder)):
+            self._must_answer_itself(folder)
+            found = self._folders(folder)
         return sorted(each.rstrip("/").rpartition("/")[2] for each in found)
+
+    def _folders(self, folder: str) -> Sequence[str]:
+        with self._request_errors():
+            return self._s3.list_with_delimiter(f"{folder}/")["common_prefixes"]
+
+    def _must_answer_itself(self, folder: str) -> None:
+        """Raises ``StoreError`` unless the store says that it lacks an object of a random name."""
+        if not self.lacks(f"{folder}/{secrets.token_hex(16)}"):
+            raise StoreError(_NOT_S3, hint=_SEE_PROXY)
+
+    def lacks(self, name: str) -> bool:
+        """Whether the store itself says that it has no such object. Its bytes are not read."""
+        try:
+            with self._request_errors():
+                self._s3.get(name)
+        except NoSuchObject:
+            return True
+        return False
 
     def read(self, name: str, offset: int, length: int) -> bytes:
         """Bytes of an object, as they are."""
@@ -349,6 +382,8 @@ class Store:
         if not self.only_adds:
             with suppress(NoSuchObject), self._request_errors():
                 self._s3.delete(name)
+            if not self.lacks(name):
+                raise StoreError("the store has not deleted an object", hint=_SEE_PROXY)
 
     def seal(self, name: str, pieces: Iterable[bytes], size: int) -> str:
         """``put``, encrypted. All pieces but the last have ``PIECE_BYTES``."""
@@ -463,7 +498,7 @@ def _request_errors(*, by_proxy: bool) -> Iterator[None]:
         yield
     except (BaseError, OSError) as error:
         said = _NAMES.sub("", str(error))
-        if isinstance(error, FileNotFoundError | NotFoundError) and "NoSuchBucket" not in said:
+        if isinstance(error, FileNotFoundError | NotFoundError) and _ABSENT.search(said):
             raise NoSuchObject("the store has no such object", hint="check `url`") from None
         cause, hint = next((c, h) for sign, c, h in _CAUSES if re.search(sign, said))
         if by_proxy:

@@ -193,12 +193,19 @@ class StoreShelf(Shelf):
             if not self._path(file, PART).exists() or self._is_good(self.store, file, size)
             if self._note(file, size)
         )
-        missing = (file for file, size in self._stored.pairs() if there.get(file) != size)
-        lost = filter(self._is_lost, missing)
+        lost = filter(self._is_lost, self._missing_from(there))
         while some := list(islice(lost, COMPARED_MAX)):
             yield {}, some
         while found := dict(islice(new, COMPARED_MAX)):
             yield found, []
+
+    def _missing_from(self, listed: ByName[int]) -> Iterator[bytes]:
+        """A proxy's page can end a list early, so the store is asked for each file not in it."""
+        for file, size in self._stored.pairs():
+            if listed.get(file) != size and (
+                file in listed or self.store.lacks(self._object(file))
+            ):
+                yield file
 
     def _is_lost(self, file: bytes) -> bool:
         """Note that the store lacks a whole file; whether the disk does too."""

@@ -40,6 +40,8 @@ class Interface(Value, order=True):
     """The networks of its other IPv6 addresses, such as ``2001:db8::/64``."""
     is_line: bool = False
     """Whether it is point-to-point, as a VPN's or a modem's is."""
+    is_inner_bridge: bool = False
+    """Whether it is a bridge without a network card, as containers and virtual machines have."""
 
     @property
     def addresses(self) -> tuple[str, ...]:

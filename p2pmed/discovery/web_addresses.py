@@ -82,3 +82,12 @@ def system_proxy(url: str) -> str:
         return ""
     proxy = getproxies().get(parts.scheme, "")
     return proxy if not proxy or "://" in proxy else f"http://{proxy}"
+
+
+def proxy_for(url: str, configured: str) -> str | None:
+    """The node's ``proxy``, else the environment's; none for an address of a private network."""
+    if is_private(urlsplit(url).hostname or ""):
+        return None
+    if configured:
+        return f"http://{configured.removeprefix('http://')}"
+    return system_proxy(url) or None

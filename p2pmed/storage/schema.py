@@ -43,7 +43,8 @@ CACHE_KIB: Final = 8192
 """Page cache of each of the two connections."""
 SQLITE_OLDEST: Final = (3, 33)
 BUSY_MS: Final = 5_000
-"""Only a backup tool reading the file can make us wait at all."""
+"""How long one statement waits for another program that uses the file."""
+CLOSE_IT: Final = say("close the program that has `node.db` open, such as a database browser")
 
 Migration = Callable[[sqlite3.Connection], None]
 """Brings a database from its version to the next; runs inside the one transaction."""
@@ -131,9 +132,16 @@ def storage_error(error: sqlite3.Error, doing: str, *, written: Path | None = No
     sentence = f"{meaning} ({name}) while {doing}"
     if name in DISK_FULL:
         return DiskFull(sentence, hint="free some space, then start again")
+    if is_locked_out(error):
+        return StorageError(sentence, hint=CLOSE_IT)
     if name.startswith(("SQLITE_CORRUPT", "SQLITE_NOTADB")):
         return DamagedPages(sentence)
     return StorageError(sentence, hint="stop, check the disk, then start again")
+
+
+def is_locked_out(error: sqlite3.Error) -> bool:
+    """Whether a statement failed only because another program holds the database."""
+    return str(getattr(error, "sqlite_errorname", "")).startswith("SQLITE_BUSY")
 
 
 def may_be_disk_full(error: sqlite3.Error) -> bool:

@@ -14,6 +14,7 @@ Rules:
 * **Erased is erased.** SQLite overwrites what is deleted with zeros (``secure_delete``). After
   ``scrub`` the commit also empties the journal and the WAL, so that no older row is in the files.
   Where another program reads the file, a backup for example, that is done once it has finished.
+* **Another program may lock the file.** Commits then wait, and ``is_locked_out`` says so.
 * **Nothing half done.** A cancelled caller leaves its commit running to its end. A commit
   that fails is rolled back and poisons the disk: its rows may or may not be found at the
   next open, they were reported to nobody, and nothing more is written until then.
@@ -28,10 +29,11 @@ Implements ``world.Disk``; ``spec/storage.md``, section 3.
 from __future__ import annotations
 
 import asyncio
+import logging
 import sqlite3
 import sys
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Sequence
 from contextlib import (
     AbstractContextManager,
     ExitStack,
@@ -40,6 +42,7 @@ from contextlib import (
     contextmanager,
     suppress,
 )
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -54,9 +57,19 @@ from p2pmed.storage.memory import Row, StagedMap
 from p2pmed.storage.pace import Pace
 from p2pmed.storage.reader import DatabaseReader
 from p2pmed.storage.row_repair import repair_rows
-from p2pmed.storage.schema import BUSY_MS, may_be_disk_full, prepare, refuse_damage, storage_error
+from p2pmed.storage.schema import (
+    BUSY_MS,
+    CLOSE_IT,
+    is_locked_out,
+    may_be_disk_full,
+    prepare,
+    refuse_damage,
+    storage_error,
+)
 from p2pmed.system.files import FILE_MODE
 from p2pmed.world import Space
+
+log = logging.getLogger("p2pmed.storage")
 
 T = TypeVar("T")
 
@@ -88,6 +101,12 @@ STAGED_BYTES_MAX: Final = 192 * 1024 * 1024
 """Not yet durable. A driver slows down far below; beyond, memory would grow without limit.
 A successor copies a whole state in one commit, of which the log of packed rows may be half."""
 
+LOCK_WAIT_MS: Final = 50
+"""How long one try of a commit waits for another program: it may run on the event loop."""
+OPENING_WAIT_MS: Final = 30_000
+LOCK_AGAIN_S: Final = 0.1
+LOCK_NAMED_S: Final = 3.0
+"""After so long such a wait is logged, and is a finding."""
 FOLD_WAIT_MS: Final = 100
 """How long a commit waits for another program that reads the WAL, before it is folded later."""
 FOLD_AGAIN_S: Final = 1.0
@@ -116,6 +135,8 @@ class SqliteDisk:
         """The ballast is spent or could not be had: refuse new records, keep voting."""
         self.damaged = 0
         """How many damaged rows the check at its opening found and could not correct."""
+        self.is_locked_out = False
+        """Commits have waited for seconds, because another program holds the write lock."""
         self.holds_erased = False
         """Something that a commit erased is still in the WAL, which another connection reads."""
         self.is_awaited: Callable[[], bool] = lambda: False
@@ -342,16 +363,35 @@ class SqliteDisk:
             took = transact(piece.write, connection)
 
         try:
-            if at_once:
-                work(self._raw)
-            else:
-                await on_thread(self._writer, self._raw, work)
+            await self._when_unlocked(work, at_once=at_once)
         except sqlite3.OperationalError as error:
             if not (spend and may_be_disk_full(error) and self.spend_ballast()):
                 raise
-            await on_thread(self._writer, self._raw, work)
+            await self._when_unlocked(work, at_once=False)
         piece.done()
         return took
+
+    async def _when_unlocked(self, work: Callable[[Writer], None], *, at_once: bool) -> None:
+        """Do ``work``, and wait for as long as another program holds the write lock."""
+        began = time.monotonic()
+        while True:
+            try:
+                if at_once:
+                    work(self._raw)
+                else:
+                    await on_thread(self._writer, self._raw, work)
+            except sqlite3.OperationalError as error:
+                is_long = time.monotonic() - began > LOCK_NAMED_S
+                if not is_locked_out(error) or (self._closing and is_long):
+                    raise
+                if is_long and not self.is_locked_out:
+                    self.is_locked_out = True
+                    log.warning("writes wait, for another program holds the database: %s", CLOSE_IT)
+                at_once = False
+                await asyncio.sleep(LOCK_AGAIN_S)
+            else:
+                self.is_locked_out = False
+                return
 
     def _await_rest(self) -> None:
         if self._rest_timer is not None:
@@ -428,7 +468,7 @@ class SqliteDisk:
             try:
                 busy, *_ = connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
             finally:
-                connection.execute(f"PRAGMA busy_timeout = {BUSY_MS}")
+                connection.execute(f"PRAGMA busy_timeout = {LOCK_WAIT_MS}")
             folded.append(not busy)
 
         await on_thread(self._writer, self._raw, fold)
@@ -489,6 +529,7 @@ class SqliteDisk:
             if keep_ballast or not may_be_disk_full(error):
                 raise
         self.low = not (keep_ballast and self._ballast.hold())
+        await self._writer.execute_fetchall(f"PRAGMA busy_timeout = {LOCK_WAIT_MS}")
 
     async def _close(self) -> None:
         """End the running commit, empty the journal and the WAL, close both connections."""
@@ -507,6 +548,7 @@ class SqliteDisk:
                     if self._journal.has_rows and not self.low:
                         await self._write(self._journal.settle(), spend=False)
                     self._rows.close()
+                    await self._writer.execute_fetchall(f"PRAGMA busy_timeout = {BUSY_MS}")
                     await _checkpoint(self._writer)
         finally:
             # On a broken disk the reader closes last: it cannot checkpoint, so that the
@@ -557,6 +599,20 @@ def _ensure_file(path: Path, *, create: bool) -> None:
         path.touch(mode=FILE_MODE, exist_ok=False)
 
 
+async def _prepare_when_unlocked(set_up: Callable[[], Awaitable[object]]) -> None:
+    """At the opening, wait for another program that holds the database; each try takes seconds."""
+    for _ in range(OPENING_WAIT_MS // BUSY_MS):
+        try:
+            await set_up()
+        except sqlite3.OperationalError as error:
+            if not is_locked_out(error):
+                raise
+            log.warning("the start waits, for another program holds the database: %s", CLOSE_IT)
+        else:
+            return
+    await set_up()
+
+
 async def _connect(
     path: Path,
     checkpoint_pages: int,
@@ -578,7 +634,7 @@ async def _connect(
     async def attempt(*, keep_ballast: bool) -> None:
         writer, raw = await open_writer(path)
         try:
-            await on_thread(writer, raw, set_up)
+            await _prepare_when_unlocked(partial(on_thread, writer, raw, set_up))
             with ExitStack() as failing:
                 reader = failing.enter_context(closing(open_reader(path)))
                 disk = SqliteDisk(writer, raw, reader, path, checkpoint_pages, limits)

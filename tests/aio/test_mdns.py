@@ -10,11 +10,13 @@ import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 
+import ifaddr
 import pytest
 from zeroconf import IPVersion
 from zeroconf._utils import net
 from zeroconf.asyncio import AsyncServiceInfo, AsyncZeroconf
 
+from p2pmed.aio import interfaces
 from p2pmed.aio import mdns as module
 from p2pmed.aio.interfaces import loopback
 from p2pmed.aio.mdns import Mdns
@@ -229,3 +231,30 @@ async def test_names_without_records_cost_few_questions() -> None:
         for number in range(10 * module.RESOLVING_MAX):
             node._on_pointer(f"{number:016x}{'0' * 16}.{SERVICE_TYPE}")
         assert len(node._resolving) == module.RESOLVING_MAX
+
+
+@needs_multicast
+async def test_an_interface_with_two_addresses_announces_both() -> None:
+    hints: list[str] = []
+    (own,) = loopback()
+    async with make(7001, [], follows=False) as first, make(7002, hints):
+        first.follow([replace(own, ipv4=(("127.0.0.1", 8), ("127.0.0.2", 8)))])
+        await until(lambda: {"127.0.0.1:7001", "127.0.0.2:7001"} <= set(hints))
+        assert "no multicast" not in first.status
+
+
+def test_a_machines_own_bridges_come_after_its_wifi(tmp_path, monkeypatch) -> None:
+    names = [*(f"br-{number:02}" for number in range(40)), "wlan0", "xbridge"]
+    for name in names[:40]:
+        (tmp_path / name / "brif" / "veth0").mkdir(parents=True)
+    for folder in ("xbridge/brif/eth0", "eth0/device"):
+        (tmp_path / folder).mkdir(parents=True)
+    adapters = [
+        ifaddr.Adapter(name, name, [ifaddr.IP(f"10.0.{at}.1", 24, name)], at + 1)
+        for at, name in enumerate(names)
+    ]
+    monkeypatch.setattr(interfaces, "CLASS", tmp_path)
+    monkeypatch.setattr(interfaces, "_has_link", lambda name: True)
+    monkeypatch.setattr(ifaddr, "get_adapters", lambda: adapters)
+    joined = interfaces.outer_first(interfaces.machine_interfaces())[: module.JOINED_MAX]
+    assert [link.ipv4[0][0] for link in joined[:2]] == ["10.0.40.1", "10.0.41.1"]

@@ -23,7 +23,7 @@ from p2pmed.storage.report import sample
 from p2pmed.storage.runs import FAN_IN
 from p2pmed.storage.schema import DamagedPages, migrate
 from p2pmed.storage.shelf import Shelf
-from p2pmed.storage.sqlite import open_disk
+from p2pmed.storage.sqlite import LOCK_WAIT_MS, open_disk
 from p2pmed.testing.files import made_file
 from p2pmed.wire.chunks import stored_bytes
 from p2pmed.world import Space
@@ -76,7 +76,7 @@ async def test_an_erasure_leaves_nothing_in_the_wal_and_the_writer_as_patient_as
         disk.scrub()
         await disk.commit()
         assert (disk.holds_erased, (tmp_path / "db-wal").stat().st_size) == (False, 0)
-        assert disk._raw.execute("PRAGMA busy_timeout").fetchone() == (schema.BUSY_MS,)
+        assert disk._raw.execute("PRAGMA busy_timeout").fetchone() == (LOCK_WAIT_MS,)
 
 
 async def test_a_file_whose_check_fails_is_refused_at_the_opening_and_later(tmp_path):

@@ -14,7 +14,7 @@ from msgspec.structs import asdict, replace
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.drives.parcel import MAGIC, NotOurs, Packer, Parcel
-from p2pmed.discovery.web_addresses import is_private, system_proxy
+from p2pmed.discovery.web_addresses import proxy_for
 from p2pmed.errors import ConfigError, DecodeError, Invalid, P2pmedError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
@@ -149,7 +149,7 @@ class Province:
         node, address = self._node, self._province().address
         if not address:
             raise Invalid("the province has no address here", hint="join again with --address")
-        proxy = _proxy_for(address, node.desk.settings.proxy)
+        proxy = proxy_for(address, node.desk.settings.proxy)
         top = node.desk.chains.height(ledger := at_county.county_ledger(node))
         try:
             for _ in range(LETTERS_MAX):
@@ -299,15 +299,6 @@ def _url(address: str) -> str:
     if address and not is_sound:
         raise Invalid(say("{0} is no address", address), hint="such as 10.0.0.5:7443")
     return address and f"http://{parts.netloc}{PATH}"
-
-
-def _proxy_for(url: str, configured: str) -> str | None:
-    """The node's ``proxy``, else the environment's; none for an address of a private network."""
-    if is_private(urlsplit(url).hostname or ""):
-        return None
-    if configured:
-        return f"http://{configured.removeprefix('http://')}"
-    return system_proxy(url) or None
 
 
 async def _post(url: str, letter: bytes, proxy: str | None = None) -> bytes:

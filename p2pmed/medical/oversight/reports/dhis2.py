@@ -14,9 +14,10 @@ from urllib.parse import urlsplit
 
 import msgspec
 
+from p2pmed.aio.certificates import certificate_fault, client_context
 from p2pmed.aio.threads import in_thread, in_thread_if_large
-from p2pmed.discovery.web_addresses import system_proxy
-from p2pmed.errors import INPUT_ERRORS, ConfigError, Denied, Invalid
+from p2pmed.discovery.web_addresses import proxy_for
+from p2pmed.errors import INPUT_ERRORS, ConfigError, Denied, Invalid, P2pmedError
 from p2pmed.functions.calendars import Calendar
 from p2pmed.functions.importing.cells import invalid_cell_error
 from p2pmed.functions.sheet_tables import Sheet
@@ -122,9 +123,16 @@ def value_set(ids: Ids, period: str, place: str, cells: Cells) -> tuple[Json, li
 
 
 @asynccontextmanager
-async def server_at(address: str, token: str) -> AsyncIterator[Server]:
-    """Raises ``Invalid`` unless the token would travel by HTTPS, or stay on this machine."""
-    from aiohttp import ClientSession, ClientTimeout
+async def server_at(
+    address: str, token: str, *, proxy: str = "", ca_certificate: str = ""
+) -> AsyncIterator[Server]:
+    """Raises ``Invalid`` unless the token would travel by HTTPS, or stay on this machine.
+
+    ``proxy`` and ``ca_certificate`` are the node's settings.
+    """
+    from aiohttp import ClientSession, ClientTimeout, TCPConnector
+
+    from p2pmed.aio.tunnel import login_headers
 
     try:
         url = urlsplit(address)
@@ -135,23 +143,51 @@ async def server_at(address: str, token: str) -> AsyncIterator[Server]:
         raise Invalid.of("server", "write its address as https://dhis.example.org")
     if not re.fullmatch(r"[!-~]+", token):
         raise _refused()
-    proxy = system_proxy(address) or None
-    async with ClientSession(timeout=ClientTimeout(total=WAIT_S)) as session:
-        yield Server(session, address.rstrip("/").removesuffix("/api"), token, proxy)
+    way = proxy_for(address, proxy)
+    login = await in_thread(login_headers, urlsplit(way).hostname or "") if way else None
+    connector = TCPConnector(ssl=await in_thread(client_context, ca_certificate))
+    async with ClientSession(connector=connector, timeout=ClientTimeout(total=WAIT_S)) as session:
+        yield Server(session, address.rstrip("/").removesuffix("/api"), token, way, login)
 
 
 def _refused() -> Denied:
     return Denied(say("DHIS2 does not take this token: it may have expired"))
 
 
+def _proxy_error(status: int) -> ConfigError:
+    if status == 407:
+        return ConfigError(
+            "the proxy wants a login", hint="put it into ~/.netrc of the account that runs p2pmed"
+        )
+    text = say("the proxy did not connect: {0}", status or "no answer")
+    return ConfigError(text, hint="check the setting `proxy`")
+
+
+def _connection_error(error: Exception) -> P2pmedError:
+    if fault := certificate_fault(error):
+        return ConfigError(
+            say("DHIS2: {0}", fault),
+            hint="check its address and this computer's date; if it has an authority of its own, "
+            "put that certificate into the setting `ca_certificate`",
+        )
+    return _unusable(type(error).__name__)
+
+
 class Server:
     """One DHIS2 instance."""
 
-    def __init__(self, session: ClientSession, address: str, token: str, proxy: str | None) -> None:
+    def __init__(
+        self,
+        session: ClientSession,
+        address: str,
+        token: str,
+        proxy: str | None,
+        proxy_login: dict[str, str] | None,
+    ) -> None:
         self._session, self._address = session, address
         # Not the session's headers: aiohttp would send those to the proxy too.
         self._headers = {"Authorization": f"ApiToken {token}", "Accept": "application/json"}
-        self._proxy = proxy
+        self._proxy, self._proxy_login = proxy, proxy_login
 
     async def _call_server(self, path: str, body: Json | None = None, **query: str) -> Json:
         from aiohttp import ClientError, ClientHttpProxyError, ClientProxyConnectionError
@@ -165,6 +201,7 @@ class Server:
                 params=query,
                 headers=self._headers,
                 proxy=self._proxy,
+                proxy_headers=self._proxy_login,
                 allow_redirects=False,
             ) as answer:
                 async for chunk in answer.content.iter_any():
@@ -185,12 +222,9 @@ class Server:
                 f"HTTP {answer.status} {await in_thread_if_large(len(raw), _message, raw)}".strip()
             )
         except (ClientHttpProxyError, ClientProxyConnectionError) as error:
-            raise ConfigError(
-                say("the proxy did not connect: {0}", getattr(error, "status", "no answer")),
-                hint="check HTTPS_PROXY and NO_PROXY where p2pmed runs",
-            ) from None
+            raise _proxy_error(getattr(error, "status", 0)) from None
         except (ClientError, TimeoutError) as error:
-            fault = type(error).__name__
+            raise _connection_error(error) from None
         raise _unusable(fault)
 
     async def must_count_as(self, period: Period) -> None:

@@ -661,7 +661,9 @@ class Reports:
         (span, _), places = self.period(period), list[Delivery]()
         read = await self._node.desk.by_size(len(ids), dhis2.read_ids, ids)
         found = list(self._value_sets(read, span.name))
-        async with dhis2.server_at(server, token) as there:
+        settings = self._node.desk.settings
+        way = {"proxy": settings.proxy, "ca_certificate": settings.ca_certificate}
+        async with dhis2.server_at(server, token, **way) as there:
             await there.must_count_as(span)
             for each, values, notes in found:
                 done = Delivery(place=each.place, state="not_sent")
