@@ -144,8 +144,14 @@ def restore_lines(answer: Mapping[str, Any], *, moved: bool = False) -> list[str
             f"WARNING: damaged rows in this backup: {damaged}; run `p2pmed verify` on the new "
             "home, or restore an older backup"
         )
+    if lost := answer["attachments_lost"]:
+        missing.append(
+            f"WARNING: attachments that are damaged or missing: {lost}; a daily backup needs the "
+            "folder `p2pmed-…-daily-files` beside it"
+        )
     return [
         f"restored to {answer['home']}",
+        *(f"with the adopted village {name}" for name in answer["adopted"]),
         *missing,
         *(
             f"WARNING: {name} is damaged in this backup; {DAMAGED[name]}"

@@ -16,9 +16,9 @@ async def test_a_restore_that_was_cut_short_is_repeated(make_home, tmp_path, mon
     backup_file.back_up_stopped(home, file)
     put_back = backup_file._put_back
 
-    def photographed(source, database):
+    def photographed(source, database, beside):
         shutil.copytree(database.parent, cut)
-        return put_back(source, database)
+        return put_back(source, database, beside)
 
     with monkeypatch.context() as patched:
         patched.setattr(backup_file, "_put_back", photographed)

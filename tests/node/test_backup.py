@@ -39,6 +39,7 @@ from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import request_text
 from p2pmed.node.node import Node, open_node
 from p2pmed.replica.attachments.neighbours import HELD
+from p2pmed.replica.network.attachments import AUTHOR
 from p2pmed.storage.home import lock_home
 from p2pmed.storage.schema import is_older
 from p2pmed.testing.homes import ACCEPTS, PASSPHRASE, LocalNetwork, until
@@ -446,7 +447,7 @@ async def test_what_a_home_may_have_beside(lived_in: Path, tmp_path: Path) -> No
 async def test_a_picture_that_only_this_device_has(
     lived_in: Path, tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    """It is in the backup and comes back whole; one that a peer holds is left out, and counted."""
+    """It comes back whole; another place's file that a peer holds is only counted."""
     home = tmp_path / "clinic"
     shutil.copytree(lived_in, home)
     picture, shared = os.urandom(3_000_000), os.urandom(1_000)
@@ -454,6 +455,7 @@ async def test_a_picture_that_only_this_device_has(
         attached = await node.attachments.add(_once(picture))
         elsewhere = await node.attachments.add(_once(shared))
         node.inner.world.disk.stage(Space.LOCAL, HELD + bytes(32) + elsewhere.link.file, b"")
+        node.inner.world.disk.stage(Space.LOCAL, AUTHOR + elsewhere.link.file, bytes(32))
         await node.inner.world.disk.commit()
         told = await asyncio.to_thread(copy_home, home, tmp_path / "kept")
     assert (told["attachments"], told["attachments_elsewhere"]) == (1, 1)

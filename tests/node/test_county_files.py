@@ -14,12 +14,12 @@ from p2pmed.values import replace
 from tests.node.test_sync_times import VILLAGE, ask, village_and_county
 
 
-async def test_a_countys_backup_has_its_files_whoever_else_holds_them(tmp_path: Path) -> None:
+async def test_a_backup_has_its_facilitys_files_whoever_else_holds_them(tmp_path: Path) -> None:
     (scan := tmp_path / "scan.pdf").write_bytes(b"%PDF")
     async with local_network("county", "hospital", "clinic") as network:
         for node in network.nodes:
             await node.attachments.add(scan)
-        for node, kept in zip(network.nodes, (2, 2, 0), strict=True):
+        for node, kept in zip(network.nodes, (2, 2, 1), strict=True):
             status = node.attachments.status
             await until(
                 lambda s=status: (s().held, s().fewer_copies_than_wanted) == (3, 0), "copies"

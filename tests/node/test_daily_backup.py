@@ -14,6 +14,7 @@ from p2pmed.app.backup import backup_file, daily_backup, rotation
 from p2pmed.app.backup.backup_file import SUFFIX, copy_home, restore_home
 from p2pmed.app.backup.daily_backup import Drive, begin_daily
 from p2pmed.app.backup.rotation import KEPT
+from p2pmed.app.backup.shared_files import CHECKED_EVERY
 from p2pmed.app.provisioning.practice_network import enrol_to_practise
 from p2pmed.cli import main
 from p2pmed.errors import ConfigError, Conflict, DiskFull, NotFound
@@ -294,3 +295,52 @@ def test_the_next_backup_removes_one_that_was_cut_off(stick: Path, day) -> None:
         file.write_bytes(b"half")
     day()
     assert [*stick.glob(".*")] == [others]
+
+
+# --- attachments, which the daily backups share -------------------------------------------------
+
+
+async def change_files(home: Path, *, put: bytes = b"", delete: str = "") -> str:
+    async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
+        return await node.files.put(put) if put else await node.files.delete(delete) or ""
+
+
+async def test_a_file_is_copied_once_and_leaves_with_the_last_backup_that_needs_it(
+    home: Path, stick: Path, day, tmp_path: Path
+) -> None:
+    kept, erased = os.urandom(300_000), os.urandom(300_000)
+    name, erased_name = await change_files(home, put=kept), await change_files(home, put=erased)
+
+    def stored() -> dict[str, int]:
+        return {each.name: each.stat().st_ino for each in stick.glob("*-files/*/*")}
+
+    day()
+    first = stored()
+    assert len(first) == 2
+    await change_files(home, delete=erased_name)
+    for _ in range(KEPT - 1):
+        day()
+        assert stored() == first
+    day()
+    assert len(stored()) == 1
+    newest = daily_backup.backups_in(stick)[0]
+    assert kept[:64] not in newest.read_bytes()
+    assert restore_home(newest, tmp_path / "new")["attachments"] == 1
+    async with open_node(tmp_path / "new", passphrase=PASSPHRASE, network=False) as node:
+        assert await node.files.get(name) == kept
+    alone = shutil.copy(newest, tmp_path)
+    assert not backup_file.is_whole(Path(alone))
+    assert restore_home(Path(alone), tmp_path / "without")["attachments_lost"] == 1
+
+
+async def test_a_shared_file_that_rots_on_the_drive_is_copied_again(
+    home: Path, stick: Path, day
+) -> None:
+    await change_files(home, put=os.urandom(3_000))
+    day()
+    (file,) = stick.glob("*-files/*/*")
+    sound = file.read_bytes()
+    file.write_bytes(bytes(len(sound)))
+    for _ in range(CHECKED_EVERY):
+        day()
+    assert file.read_bytes() == sound

@@ -18,7 +18,19 @@ class BackupMade(AttributeDict):
     attachments: int
     """How many attachments it holds."""
     attachments_elsewhere: int
-    """How many attachments it leaves out, because other devices hold them."""
+    """How many attachments it leaves out, because another place or a store holds them."""
+    attachments_missing: int
+    """How many of the facility's own it lacks, because no connected computer has them."""
+    files_folder: str
+    """The folder that has a daily backup's attachments; empty if the file has them."""
+    adopted: list[str]
+    """The county's homes in adopted villages that it holds."""
+    adopted_left_out: list[str]
+    """Those that could not be read."""
+    root_left_out: bool
+    """Whether it lacks the home's root key, which goes in only under a passphrase."""
+    load_again: list[str]
+    """The code systems and programs' subscriptions that must be set up again after a restore."""
     damaged_rows: int
     """How many of the database's rows are damaged."""
     missing_entries: int
@@ -55,6 +67,8 @@ class DriveExchanged(AttributeDict):
     """Only if there are some: attachments for which the drive had no room."""
     files_awaited: int
     """Likewise: files of this place's referrals that it lacks, and has asked for."""
+    other_networks: list[str]
+    """Likewise: the names of bundles that belong to another network."""
     refusal: dict[str, Any]
     """Only if the county refuses this device: the finding, with ``says`` and ``do``."""
 

@@ -10,6 +10,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.app.admin import formatters
 from p2pmed.app.admin.answer_types import BackupMade, StorageReport
 from p2pmed.app.backup.backup_file import copy_home, place_of
+from p2pmed.app.backup.facility_files import fetch_colleagues_files
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
@@ -160,4 +161,5 @@ class Backups:
         """Back up a data directory to one file, even while its node runs."""
         home = _disk(self._node).path.parent
         path = await in_thread(place_of, home, file, self._node.inner.world.clock.wall_ms())
+        await fetch_colleagues_files(self._node)
         return BackupMade(await in_thread(lambda: copy_home(home, path, force=force)))

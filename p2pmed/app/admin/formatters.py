@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.functions.columns import column_lines, same_disk_lines, size_text, verdict_lines
@@ -315,6 +316,7 @@ def backed_up(answer: Mapping[str, Any]) -> list[str]:
         say("backed up to {0} ({1})", answer["file"], size_text(answer["bytes"])),
         *_damage_lines(answer),
         *_attachment_lines(answer),
+        *_left_out_lines(answer),
         *same_disk_lines(answer.get("same_disk", False)),
         *_daily_lines(answer),
         say("keep the passphrase elsewhere: the backup cannot be opened without it")
@@ -341,6 +343,29 @@ def _daily_lines(answer: Mapping[str, Any]) -> list[str]:
     if answer["renewed"]:
         return [say("it is renewed each day that this stick is plugged in")]
     return [say("it is not renewed: only sticks under /media, /run/media, /mnt or /Volumes are")]
+
+
+def _left_out_lines(answer: Mapping[str, Any]) -> Iterator[str]:
+    if folder := answer.get("files_folder"):
+        yield say("its attachments are in {0}: copy that folder with it", folder)
+    if count := answer.get("attachments_missing"):
+        yield say(
+            "WARNING: attachments of this facility that are not in it: {0}; connect its other "
+            "computers, and back up again while this one runs",
+            count,
+        )
+    for name in answer.get("adopted_left_out", ()):
+        yield say(
+            "WARNING: the adopted village {0} is not in it: run `p2pmed doctor` on its home", name
+        )
+    if answer.get("root_left_out"):
+        yield say(
+            "without the key for inviting, which has no passphrase: copy the folder {0} to a safe "
+            "place",
+            Path(answer["home"], "root"),
+        )
+    if again := answer.get("load_again"):
+        yield say("without these, which you set up again after a restore: {0}", ", ".join(again))
 
 
 def _attachment_lines(answer: Mapping[str, Any]) -> list[str]:

@@ -1,8 +1,8 @@
-"""Attachments in a backup: those that nobody else is known to hold, and all of a county's own.
+"""Attachments in a backup: all of the facility's own, and others that nobody else is known to hold.
 
-The others' copies are the better backup of all the rest, which may be a hundred times as long as
-the database. Which node holds what is read from the copied database, where the running node
-remembers it (``replica/attachments/neighbours.py``).
+Other places' files are theirs to back up, and a store has a county's. Which node holds what is
+read from the database, where the running node remembers it (``replica/attachments/neighbours.py``).
+A daily backup only lists its files (``shared_files.py``); a single one has them in a table:
 
 ::
 
@@ -14,20 +14,30 @@ The table is there only if it has rows. A file comes back whole, by its own hash
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterator
-from functools import partial
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from functools import cache, partial
 from itertools import filterfalse
 from pathlib import Path
 from typing import Final
 
+from p2pmed.app.backup.facility_files import is_colleague
+from p2pmed.app.backup.shared_files import SharedFiles
+from p2pmed.errors import ConfigError, StorageError
+from p2pmed.ledger.stored_blocks import DurableState
 from p2pmed.mesh.programs import PROGRAM
+from p2pmed.node.home.config import read_config
+from p2pmed.node.home.kinds import has_medicine
+from p2pmed.node.joining.issuing_keys import own_credential
 from p2pmed.replica.attachments.name_tables import names_in
 from p2pmed.replica.attachments.neighbours import HELD
-from p2pmed.replica.network.attachments import AUTHOR, BACKED_UP, WANTED
+from p2pmed.replica.network.attachments import AUTHOR, WANTED
+from p2pmed.replica.ordering.ledgers import HOME
+from p2pmed.storage.home import HomeFile, ReadOnlyDisk, read_home
 from p2pmed.storage.reader import DatabaseReader
 from p2pmed.storage.scratch import Scratch
 from p2pmed.storage.shelf import FOLDER, Shelf, held_in
-from p2pmed.values import Value
+from p2pmed.values import Value, field
 from p2pmed.wire.chunks import FILE_BYTES_MAX, chunk_count, size_of_stored, stored_bytes
 from p2pmed.wire.hashing import HASH_BYTES
 from p2pmed.world import ROWS_A_PAGE, Space
@@ -44,15 +54,17 @@ _ADD: Final = f"INSERT INTO {TABLE} VALUES (?, ?, ?)"  # noqa: S608 (our constan
 class Choice(Value):
     """Which attachments of a home go into a backup."""
 
-    here: dict[bytes, int]
-    """Names and sizes of those that go in."""
-    elsewhere: int
+    here: dict[bytes, int] = field(default_factory=dict)
+    """Names and sizes of those that are taken from the home."""
+    elsewhere: int = 0
     """How many are left out, for others hold them."""
+    absent: tuple[bytes, ...] = ()
+    """The facility's own that are not on this disk."""
 
-    @property
-    def bytes(self) -> int:
-        """The room that they take."""
-        return sum(map(stored_bytes, self.here.values()))
+    def space(self, shared: SharedFiles | None) -> int:
+        """The bytes that they add to a drive."""
+        new = (size for name, size in self.here.items() if not (shared and shared.size(name)))
+        return sum(map(stored_bytes, new))
 
 
 def choose_files(home: Path, database: sqlite3.Connection) -> Choice:
@@ -61,15 +73,35 @@ def choose_files(home: Path, database: sqlite3.Connection) -> Choice:
     rows, elsewhere = DatabaseReader(database), names_in(Scratch(), b"e")
     elsewhere.update((name, None) for name in _names(rows, HELD))
     held = held_in(home / FOLDER) if (home / FOLDER).is_dir() else {}
-    here, count = {}, 0
-    devices, programs = set(_names(rows, BACKED_UP)), set(_names(rows, PROGRAM))
-    own = {name for name, author in _rows(rows, AUTHOR) if author in devices and name in held}
-    for name in filterfalse(programs.__contains__, _names(rows, WANTED)):
-        if name in elsewhere and name not in own:
-            count += name in held
-        elif name in held:
+    is_own = _own_devices(home, rows)
+    own = {name for name, author in _rows(rows, AUTHOR) if is_own(author)}
+    here, count, absent = {}, 0, []
+    for name in filterfalse(set(_names(rows, PROGRAM)).__contains__, _names(rows, WANTED)):
+        if name not in held:
+            absent += [name] * (name in own)
+        elif name in own or name not in elsewhere:
             here[name] = held[name]
-    return Choice(here=here, elsewhere=count)
+        else:
+            count += 1
+    return Choice(here, count, tuple(absent))
+
+
+def _own_devices(home: Path, rows: DatabaseReader) -> Callable[[bytes], bool]:
+    """Tells the devices whose files belong in this home's backups."""
+    disk, own = ReadOnlyDisk(rows), own_credential(home).subject
+    with suppress(ConfigError):  # wrong settings stop no backup
+        if read_config(read_home(home, HomeFile.CONFIG)).store:
+            return lambda device: False
+
+    @cache
+    def is_own(device: bytes) -> bool:
+        try:
+            state = DurableState(disk, disk.get(Space.META, HOME) or b"")
+            return is_colleague(state, own, device, has_medicine=has_medicine(home))
+        except StorageError:
+            return True  # a damaged row must cost no file
+
+    return is_own
 
 
 def add_files(home: Path, chosen: Choice, target: sqlite3.Connection) -> None:
@@ -83,26 +115,39 @@ def add_files(home: Path, chosen: Choice, target: sqlite3.Connection) -> None:
             target.executemany(_ADD, rows)
 
 
-def put_files(source: sqlite3.Connection, home: Path) -> int:
-    """Give the restored ``home`` the attachments of its backup; how many were whole."""
-    shelf, whole = Shelf(home / FOLDER), 0
+def put_files(source: sqlite3.Connection, home: Path) -> tuple[int, int]:
+    """Give the restored ``home`` the attachments in its backup; how many were whole, and not."""
+    shelf = Shelf(home / FOLDER)
     rows = f"SELECT name, sum(length(content)) FROM {TABLE} GROUP BY name"  # noqa: S608
-    for name, stored in source.execute(rows).fetchall():
-        size = size_of_stored(stored) if isinstance(stored, int) else 0
-        if not isinstance(name, bytes) or len(name) != HASH_BYTES or not 0 < size <= FILE_BYTES_MAX:
-            continue
-        shelf.begin(name, size)
-        at = 0
-        pieces = f"SELECT content FROM {TABLE} WHERE name = ? ORDER BY place"  # noqa: S608
-        for (piece,) in source.execute(pieces, (name,)):
-            shelf.write(name, at, piece)
-            at += len(piece)
-        if shelf.check(name, size, 0, chunk_count(size)):
-            shelf.finish(name)
-            whole += 1
-        else:
-            shelf.drop(name)
-    return whole
+    pieces = f"SELECT content FROM {TABLE} WHERE name = ? ORDER BY place"  # noqa: S608
+    whole = [
+        _put_file(shelf, name, stored, (piece for (piece,) in source.execute(pieces, (name,))))
+        for name, stored in source.execute(rows).fetchall()
+    ]
+    return whole.count(True), whole.count(False)
+
+
+def put_shared_files(shared: SharedFiles, names: Iterable[bytes], home: Path) -> tuple[int, int]:
+    """The same for the attachments that a daily backup lists."""
+    shelf = Shelf(home / FOLDER)
+    whole = [_put_file(shelf, name, shared.size(name), shared.pieces(name)) for name in names]
+    return whole.count(True), whole.count(False)
+
+
+def _put_file(shelf: Shelf, name: object, stored: object, pieces: Iterable[bytes]) -> bool:
+    size = size_of_stored(stored) if isinstance(stored, int) else 0
+    if not isinstance(name, bytes) or len(name) != HASH_BYTES or not 0 < size <= FILE_BYTES_MAX:
+        return False
+    shelf.begin(name, size)
+    at = 0
+    for piece in pieces:
+        shelf.write(name, at, piece)
+        at += len(piece)
+    if at != stored or not shelf.check(name, size, 0, chunk_count(size)):
+        shelf.drop(name)
+        return False
+    shelf.finish(name)
+    return True
 
 
 def _names(rows: DatabaseReader, prefix: bytes) -> Iterator[bytes]:

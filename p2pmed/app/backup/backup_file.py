@@ -14,26 +14,32 @@ Rules:
 * The file ``boot`` is left out. A home without it is a *restored* home (``storage/home.py``): it
   goes on as a new incarnation of its log, and casts no vote that it may have cast before
   (``replica/membership/restart.py``). A backup that could be told from the original by nothing
-  would be a clone. * What is secret stays sealed: the keystore and staff's keys under their
-  passphrases, patients' records under their keys. The pepper of the device is in it, so a backup is
-  exactly as hard to guess at as the home. Envelopes (who wrote when, about which pseudonym) are as
-  readable as in the home. * A backup is its owner's own file. It is still opened as if a stranger
-  had made it: our application id, our tables and nothing else, SQLite's whole check, bounded small
-  files. * Attachments go with it that nobody else is known to hold (``backed_up_attachments.py``).
-  * Loaded forms and pathways go with it (``backup_works.py``), in the row ``library``. That is
-  text, like every row that is no file. * The copy has schema 1, without journal and runs: a restore
-  and a county's store read only that. * Rows that fail their checksum are copied
-  and counted (``damaged_rows``): the rest is worth saving. * The home's own disk may be full: a
-  backup needs no room there. * Whole or not there: temporary name, flush, read back from the
-  medium, rename.
+  would be a clone.
+* What is secret stays sealed: the keystore and staff's keys under their passphrases, patients'
+  records under their keys. The pepper of the device is in it, so a backup is exactly as hard to
+  guess at as the home. Envelopes (who wrote when, about which pseudonym) are as readable as in the
+  home.
+* A backup is its owner's own file. It is still opened as if a stranger had made it: our application
+  id, our tables and nothing else, SQLite's whole check, bounded small files.
+* With it go the facility's attachments (``backed_up_attachments.py``), a root key that lies in the
+  home (``inviting_keys.py``), and adopted villages (``adopted_homes.py``). The answer names what
+  is left out.
+* Loaded forms and pathways go with it (``backup_works.py``), in the row ``library``. That is text,
+  like every row that is no file.
+* The copy has schema 1, without journal and runs: a restore and a county's store read only that.
+* Rows that fail their checksum are copied and counted (``damaged_rows``): the rest is worth saving.
+* The home's own disk may be full: a backup needs no room there.
+* Whole or not there: temporary name, flush, read back from the medium, rename.
 
 Blocking; whoever has an event loop runs it in a thread.
 """
 
 from __future__ import annotations
 
+import re
 import shutil
 import sqlite3
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from datetime import UTC, datetime
@@ -41,14 +47,26 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
+import msgspec
+
 from p2pmed.aio.clock import SystemClock
+from p2pmed.app.backup.adopted_homes import TABLE as ADOPTED_TABLE
+from p2pmed.app.backup.adopted_homes import add_adopted, adopted_in, extract_adopted
 from p2pmed.app.backup.backed_up_attachments import (
     TABLE,
     Choice,
     add_files,
     choose_files,
     put_files,
+    put_shared_files,
 )
+from p2pmed.app.backup.inviting_keys import ROW as INVITING
+from p2pmed.app.backup.inviting_keys import (
+    is_root_left_out,
+    pack_inviting_keys,
+    unpack_inviting_keys,
+)
+from p2pmed.app.backup.shared_files import SharedFiles
 from p2pmed.app.staff.endings import carry_over
 from p2pmed.app.staff.staff_roles import FILE as ROLES
 from p2pmed.app.staff.staff_roles import roles_at
@@ -75,6 +93,8 @@ from p2pmed.node.home.recovery_words import SHOWN_MARK
 from p2pmed.node.home.restore_gap import lost_since, mark_lost_since, time_in
 from p2pmed.node.home.setup import RETIRED_FILE
 from p2pmed.node.hosting.bundled import LOADED_WORKS
+from p2pmed.node.joining.adoption import FOLDER as ADOPTED
+from p2pmed.node.joining.adoption import adopted_homes
 from p2pmed.replica.maintenance.damage import open_notes
 from p2pmed.sentences import say
 from p2pmed.storage.files import (
@@ -103,6 +123,7 @@ from p2pmed.storage.schema import (
     read_only_uri,
     storage_error,
 )
+from p2pmed.storage.shelf import FOLDER
 from p2pmed.storage.staff_files import ENVELOPE, every_staff, pack_staff, unpack_staff
 from p2pmed.system.files import (
     PartFile,
@@ -113,6 +134,7 @@ from p2pmed.system.files import (
     temporary_name,
 )
 from p2pmed.system.local_time import utc_at
+from p2pmed.values import Value
 from p2pmed.wire import codec
 from p2pmed.world import Space
 
@@ -125,6 +147,16 @@ TIME: Final = "time"
 """The row with the backup's time in milliseconds. It is text."""
 UPDATED: Final = "updated"
 """A row that backups up to 0.9.0 have in place of an empty list of enrolled people."""
+SHARED: Final = "shared"
+_COUNTED: Final = (
+    "attachments",
+    "attachments_elsewhere",
+    "attachments_missing",
+    "damaged_rows",
+    "missing_entries",
+)
+"""The numbers in a backup's answer; they include those of adopted homes."""
+_FILE_NAME: Final = re.compile("[0-9a-f]{64}")
 REQUEST: Final = "request.txt"
 SOMETIMES: Final = (
     ENVELOPE,
@@ -179,49 +211,152 @@ def copy_home(
     its own and writers do not wait. Raises ``ConfigError`` (not enrolled, there already),
     ``DiskFull`` or ``StorageError``; nothing of the file is then left.
 
-    A copy ``for_store`` has no attachments, and does not count as the last backup yet.
-    ``stopped`` says that nobody has the database open.
+    A copy ``for_store`` has no attachments and no adopted homes, and does not count as the last
+    backup yet. ``stopped`` says that nobody has the database open.
     """
-
     refuse_existing(path, force=force)
-    files: dict[str, bytes | str] = {**_small_files(home), LIBRARY: _library(home)}
-    files |= _time_row(home, for_store=for_store)
-    database = home / DATABASE
-    if not database.exists():
-        raise ConfigError(say("{0} has never run: there is nothing to back up", home))
-    temporary, damaged = temporary_name(path), 0
-    open_source = partial(_open_home, database, stopped=stopped)
-    try:
-        with _sqlite("reading the database"), closing(open_source()) as source:
-            chosen = Choice(here={}, elsewhere=0) if for_store else choose_files(home, source)
-        _refuse_if_short(path.parent, _size(database) + chosen.bytes + len(files[LIBRARY]))
-        PartFile(temporary).close()
-        damaged = -1
-        with _sqlite("copying the database", temporary):
-            add = partial(add_files, home, chosen)
-            damaged, missing = _copy(open_source, temporary, files, add)
-        keep_file(path, force=force)
-        size = path.stat().st_size
-        if not for_store:
+    shared = SharedFiles.for_new_backup(path)
+    writer = _Writer(home, shared, for_store=for_store, stopped=stopped)
+    answer = writer.write(path, force=force)
+    if not for_store:
+        for each in writer.homes:
             with suppress(*INPUT_ERRORS, DiskFull):  # it is whole; `doctor` will name an older one
-                replace_file(home / MADE, datetime.now(UTC).strftime(MADE_FORMAT).encode())
-    except OSError as error:
-        raise disk_error(error, path) from error
-    finally:
-        with suppress(OSError):
-            temporary.unlink()
-        if damaged != 0:  # found, or the copy failed and may have met some
+                replace_file(each / MADE, datetime.now(UTC).strftime(MADE_FORMAT).encode())
+    return answer
+
+
+class _Listed(Value):
+    """The row ``shared`` of a daily backup."""
+
+    folder: str
+    own: tuple[str, ...]
+    """The names of the home's attachments, in hex."""
+    adopted: tuple[str, ...]
+    """Those of its adopted homes."""
+
+
+class _Writer:
+    """Writes one backup of one home."""
+
+    def __init__(
+        self, home: Path, shared: SharedFiles | None, *, for_store: bool, stopped: bool
+    ) -> None:
+        self._home, self._shared = home, shared
+        self._for_store, self._stopped = for_store, stopped
+        self._open_source = partial(_open_home, home / DATABASE, stopped=stopped)
+        self.homes = [home]
+        """Those that are in the backup."""
+        self.listed: list[str] = []
+        """The attachments that it has in the shared folder."""
+        self._adopted_files: list[str] = []
+        self._counts = Counter[str]()
+        self._not_copied: list[str] = []
+
+    def write(self, path: Path, *, force: bool) -> dict[str, Any]:
+        home, database = self._home, self._home / DATABASE
+        library = _library(home)
+        files: dict[str, bytes | str] = {**_small_files(home), LIBRARY: library}
+        files |= _time_row(home, for_store=self._for_store) | pack_inviting_keys(home)
+        if not database.exists():
+            raise ConfigError(say("{0} has never run: there is nothing to back up", home))
+        temporary, damaged = temporary_name(path), 0
+        try:
+            with _sqlite("reading the database"), closing(self._open_source()) as source:
+                chosen = Choice() if self._for_store else choose_files(home, source)
+            size = _size(database) + chosen.space(self._shared) + len(library)
+            _refuse_if_short(path.parent, size)
+            self._share(chosen)
+            PartFile(temporary).close()
+            damaged = -1
+            with _sqlite("copying the database", temporary):
+                add = partial(self._add, chosen, temporary)
+                damaged, missing = _copy(self._open_source, temporary, files, add)
+            keep_file(path, force=force)
+            size = path.stat().st_size
+        except OSError as error:
+            raise disk_error(error, path) from error
+        finally:
             with suppress(OSError):
-                (home / MARK).touch()
-    return {
-        "file": str(path),
-        "bytes": size,
-        "home": str(home),
-        "attachments": len(chosen.here),
-        "attachments_elsewhere": chosen.elsewhere,
-        "damaged_rows": damaged,
-        "missing_entries": missing,
-    }
+                temporary.unlink()
+            if damaged != 0:  # found, or the copy failed and may have met some
+                with suppress(OSError):
+                    (home / MARK).touch()
+        self._counts.update(damaged_rows=damaged, missing_entries=missing)
+        return {
+            "file": str(path),
+            "bytes": size,
+            "home": str(home),
+            **{name: self._counts[name] for name in _COUNTED},
+            "adopted": [each.name for each in self.homes[1:]],
+            "adopted_left_out": self._not_copied,
+            "root_left_out": is_root_left_out(home),
+            "load_again": msgspec.json.decode(library).get("again", []),
+            "files_folder": str(self._shared.folder) if self._shared and self._has_files else "",
+        }
+
+    @property
+    def _has_files(self) -> bool:
+        return bool(self.listed or self._adopted_files)
+
+    def _share(self, chosen: Choice) -> None:
+        """Count the attachments, and copy the new ones of a daily backup."""
+        shared, saved = self._shared, list[bytes]()
+        if shared is not None:
+            for name in chosen.here:
+                shared.add(name, self._home / FOLDER / name.hex())
+            saved = [name for name in chosen.absent if shared.size(name)]  # on an earlier day
+            self.listed = [name.hex() for name in (*chosen.here, *saved)]
+        self._counts.update(
+            attachments=len(chosen.here) + len(saved),
+            attachments_elsewhere=chosen.elsewhere,
+            attachments_missing=len(chosen.absent) - len(saved),
+        )
+
+    def _add(self, chosen: Choice, temporary: Path, target: sqlite3.Connection) -> None:
+        for adopted in () if self._for_store else adopted_homes(self._home):
+            self._add_adopted(adopted, temporary.with_name(f"{temporary.name}-adopted"), target)
+        if self._shared is None:
+            add_files(self._home, chosen, target)
+        elif self._has_files:
+            row = _Listed(self._shared.folder.name, tuple(self.listed), tuple(self._adopted_files))
+            text = msgspec.json.encode(row).decode()
+            target.execute("INSERT INTO home_file VALUES (?, ?)", (SHARED, text))
+
+    def _add_adopted(self, adopted: Path, scratch: Path, target: sqlite3.Connection) -> None:
+        """A home that cannot be read is named, and stops no backup of the others."""
+        stopped = self._stopped and not is_running(adopted)
+        writer = _Writer(adopted, self._shared, for_store=False, stopped=stopped)
+        try:
+            answer = writer.write(scratch, force=True)
+            add_adopted(target, adopted.name, scratch)
+        except DiskFull:
+            raise
+        except (*INPUT_ERRORS, StorageError):
+            self._not_copied.append(adopted.name)
+            return
+        finally:
+            scratch.unlink(missing_ok=True)
+        self.homes.append(adopted)
+        self._adopted_files += writer.listed
+        self._counts.update({name: answer[name] for name in _COUNTED})
+
+
+def shared_files_of(backup: Path, folder: str) -> list[str]:
+    """The attachments that a backup needs in the shared folder of this name, in hex.
+
+    Raises ``StorageError`` if it cannot be read.
+    """
+    with _sqlite("reading the backup"):
+        listed = _listed_in(backup)
+    return [*listed.own, *listed.adopted] if listed and listed.folder == folder else []
+
+
+def _listed_in(backup: Path) -> _Listed | None:
+    try:
+        text = _text_of(backup, SHARED)
+        return msgspec.json.decode(text, type=_Listed) if text else None
+    except msgspec.DecodeError as error:
+        raise StorageError("the backup is damaged", hint=_COPY_AGAIN) from error
 
 
 def is_complete(answer: Mapping[str, Any]) -> bool:
@@ -230,17 +365,28 @@ def is_complete(answer: Mapping[str, Any]) -> bool:
     A running node replaces a damaged entry with a stub, whose checksum is right, until a peer
     sends the entry again. On a lone device none ever does.
     """
-    return not (answer.get("damaged_rows") or answer.get("missing_entries"))
+    return not any(map(answer.get, ("damaged_rows", "missing_entries", "adopted_left_out")))
 
 
 def is_whole(file: Path) -> bool:
     """Read the backup ``file`` to its end; whether it can be restored and lacks nothing."""
     try:
         _check_backup(file)
+        shared, names = _shared_with(file, file)
+        if not all(shared and shared.size(name) for name in names):
+            return False
         with closing(open_backup(file)) as backup:
             return not (corrupt_rows(backup) or _awaited(backup))
     except (*INPUT_ERRORS, sqlite3.Error, StorageError):
         return False
+
+
+def _shared_with(backup: Path, beside: Path) -> tuple[SharedFiles | None, list[bytes]]:
+    """The shared folder that a backup names, next to the file ``beside``, and the home's files."""
+    if (listed := _listed_in(backup)) is None:
+        return None, []
+    names = [bytes.fromhex(name) for name in listed.own if _FILE_NAME.fullmatch(name)]
+    return SharedFiles.named_by(beside, listed.folder), names
 
 
 def _time_row(home: Path, *, for_store: bool) -> dict[str, str]:
@@ -391,17 +537,32 @@ def restore_home(
     """
     if not source.is_file():
         raise NotFound(say("no backup at {0}", source))
+    return _restore(source, home, source, end_tokens=end_tokens, moved=moved)
+
+
+def _inspect(source: Path, beside: Path) -> tuple[dict[str, bytes], int, int]:
+    """A backup's small files, the number of its damaged rows, and the bytes that it needs."""
     try:
         with _sqlite("reading the backup"):
             files = _check_backup(source)
+            shared, names = _shared_with(source, beside)
             with closing(open_backup(source)) as backup:
-                damaged, copies = corrupt_rows(backup), 2 if _has_attachments(backup) else 1
+                damaged, copies = corrupt_rows(backup), 2 if _extra_tables(backup) else 1
     except StorageError as error:
         if isinstance(error.__cause__, sqlite3.DatabaseError):  # not the disk of this home
             error.hint = _COPY_AGAIN
         raise
+    shared_bytes = sum(map(shared.size, names)) if shared else 0
+    return files, damaged, copies * source.stat().st_size + shared_bytes
+
+
+def _restore(
+    source: Path, home: Path, beside: Path, *, end_tokens: bool, moved: bool
+) -> dict[str, Any]:
+    """As ``restore_home``; a shared folder lies next to the file ``beside``."""
+    files, damaged, size = _inspect(source, beside)
     _need_folder(home.absolute().parent)
-    _refuse_if_short(home.absolute().parent, copies * source.stat().st_size)
+    _refuse_if_short(home.absolute().parent, size)
     if (home / SITE).is_dir() and is_vacant(home):  # a power cut ended an earlier try
         delete(home)
     make_folder(home)
@@ -415,7 +576,9 @@ def restore_home(
         database = home / DATABASE
         PartFile(database).close()
         with _sqlite("restoring the database"):
-            attachments = _put_back(source, database)
+            attachments, lost = _put_back(source, database, beside)
+            unpack_inviting_keys(home, _text_of(source, INVITING))
+            adopted = _restore_adopted(source, home, beside, end_tokens=end_tokens, moved=moved)
             loaded = _text_of(source, LIBRARY)
             _note_gap(source, home, moved=moved)
             _note_update(source, home)
@@ -435,12 +598,35 @@ def restore_home(
         "home": str(home),
         "file": str(source),
         "bytes": database.stat().st_size,
-        "attachments": attachments,
+        "attachments": attachments + _total(adopted, "attachments"),
+        "attachments_lost": lost + _total(adopted, "attachments_lost"),
+        "adopted": list(adopted),
         "loaded": len(packed.whole) if packed else 0,
         "load_again": list(packed.again if packed else ()) if loaded else None,
-        "damaged_rows": damaged,
+        "damaged_rows": damaged + _total(adopted, "damaged_rows"),
         **ended,
     }
+
+
+def _total(answers: Mapping[str, Mapping[str, Any]], name: str) -> int:
+    return sum(each[name] for each in answers.values())
+
+
+def _restore_adopted(
+    source: Path, home: Path, beside: Path, *, end_tokens: bool, moved: bool
+) -> dict[str, dict[str, Any]]:
+    """Restore a county's adopted homes; the answer for each. Those have none of their own."""
+    answers, folder = {}, home / ADOPTED
+    with closing(open_backup(source)) as backup:
+        for name in adopted_in(backup) if source == beside else ():
+            if not folder.is_dir():
+                make_folder(folder)
+            extract_adopted(backup, name, scratch := temporary_name(folder / name))
+            answers[name] = _restore(
+                scratch, folder / name, beside, end_tokens=end_tokens, moved=moved
+            )
+            scratch.unlink()
+    return answers
 
 
 def _end_rights(home: Path, *, end_tokens: bool) -> dict[str, list[str]]:
@@ -529,7 +715,7 @@ def _check_backup(source: Path) -> dict[str, bytes]:
 def _check_tables(connection: sqlite3.Connection, source: Path) -> None:
     """No view, trigger or table that we did not make: a hostile schema runs when it is used."""
     rows = connection.execute("SELECT type, name FROM sqlite_schema WHERE type <> 'index'")
-    if frozenset(rows.fetchall()) - {("table", TABLE)} != _TABLES:
+    if frozenset(rows.fetchall()) - {("table", TABLE), ("table", ADOPTED_TABLE)} != _TABLES:
         raise ConfigError(say("{0} is not a backup of a p2pmed home", source))
 
 
@@ -547,14 +733,17 @@ def _read_files(connection: sqlite3.Connection, source: Path) -> dict[str, bytes
     return found
 
 
-def _has_attachments(backup: sqlite3.Connection) -> bool:
-    """If so, a restore holds everything twice while it takes them out of the database."""
-    return bool(backup.execute("SELECT 1 FROM sqlite_schema WHERE name = ?", (TABLE,)).fetchone())
+def _extra_tables(backup: sqlite3.Connection) -> list[str]:
+    """With any of them, a restore holds everything twice while it takes them out."""
+    names = {name for (name,) in backup.execute("SELECT name FROM sqlite_schema")}
+    return [each for each in (TABLE, ADOPTED_TABLE) if each in names]
 
 
-def _put_back(source: Path, database: Path) -> int:
-    """The database, and the attachments that came with it; how many."""
+def _put_back(source: Path, database: Path, beside: Path) -> tuple[int, int]:
+    """The database, and the attachments that came with it; how many were whole, and not."""
     compact = temporary_name(database)
+    shared, names = _shared_with(source, beside)
+    counts = put_shared_files(shared, names, database.parent) if shared else (0, len(names))
     with (
         closing(open_backup(source)) as backup,
         closing(sqlite3.connect(database, isolation_level=None)) as target,
@@ -562,14 +751,16 @@ def _put_back(source: Path, database: Path) -> int:
         backup.backup(target, pages=-1)
         target.execute("PRAGMA journal_mode = OFF")  # a restore that fails is deleted whole
         target.execute("DROP TABLE home_file")
-        whole = 0
-        if _has_attachments(backup):
-            whole = put_files(backup, database.parent)
-            target.execute(f"DROP TABLE {TABLE}")
-            # Frees the attachments' pages. A plain VACUUM needs two copies, one outside the home.
+        extra = _extra_tables(backup)
+        if TABLE in extra:
+            counts = put_files(backup, database.parent)
+        for table in extra:
+            target.execute(f"DROP TABLE {table}")
+        if extra:
+            # Frees those tables' pages. A plain VACUUM needs two copies, one outside the home.
             PartFile(compact).close()
             target.execute("VACUUM INTO ?", (str(compact),))
         _refuse_damaged(target)
     if compact.exists():
         rename(compact, database)
-    return whole
+    return counts

@@ -13,9 +13,10 @@ from __future__ import annotations
 import asyncio
 import os
 import re
+import sqlite3
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -25,11 +26,21 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.app.admin import formatters
 from p2pmed.app.admin.answer_types import DailyBackupMade, DriveExchanged
 from p2pmed.app.backup import rotation
-from p2pmed.app.backup.backup_file import SUFFIX, copy_home, is_complete, is_whole
+from p2pmed.app.backup.adopted_homes import adopted_in, extract_adopted
+from p2pmed.app.backup.backup_file import (
+    SUFFIX,
+    copy_home,
+    is_complete,
+    is_whole,
+    open_backup,
+    shared_files_of,
+)
+from p2pmed.app.backup.facility_files import fetch_colleagues_files
 from p2pmed.app.backup.rotation import COUNTER, Backup, TargetFull
 from p2pmed.app.backup.salvage import salvage
+from p2pmed.app.backup.shared_files import SharedFiles, folder_name
 from p2pmed.app.drives.exchange import bundles_in, exchange, exchanged
-from p2pmed.errors import ConfigError, Conflict, DiskFull, NotFound, P2pmedError
+from p2pmed.errors import ConfigError, Conflict, DiskFull, NotFound, P2pmedError, StorageError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMIN_ROLES
 from p2pmed.identity.credentials import open_credential
@@ -45,7 +56,7 @@ from p2pmed.sentences import join_sentences, say
 from p2pmed.storage.files import open_passphrase
 from p2pmed.storage.home import HomeFile, read_home
 from p2pmed.system.drives import HOLDERS, is_called, label, mount_of, mounted_drives, share_a_disk
-from p2pmed.system.files import rename
+from p2pmed.system.files import rename, temporary_name
 from p2pmed.system.local_time import utc_at
 from p2pmed.world import Space
 
@@ -71,6 +82,7 @@ class Drive:
         _, network = open_manifest(read_home(home, HomeFile.MANIFEST))
         device = open_credential(read_chain(home)[-1], network_id=network).subject
         self._sign = f"-{short_id(device)[:9]}-daily-"
+        self.shared = SharedFiles(mount / folder_name(self._sign))
 
     def backups(self) -> list[Backup]:
         found = (_named(file.name) for file in self.mount.glob(f"*{self._sign}*{SUFFIX}"))
@@ -107,6 +119,43 @@ class Drive:
 
     def delete(self, backup: Backup) -> None:
         (self.mount / backup.name).unlink(missing_ok=True)
+        self._delete_unneeded_files()
+
+    def _delete_unneeded_files(self) -> None:
+        """Keep what any backup on the drive lists, also one that somebody has renamed."""
+        needed = set[str]()
+        for file in backups_in(self.mount) if self.shared.folder.is_dir() else ():
+            try:
+                needed.update(shared_files_of(file, self.shared.folder.name))
+            except StorageError:
+                if self._sign in file.name:
+                    return  # it may need any of them, until it is deleted in its turn
+        self.shared.keep_only(needed)
+
+
+class _AdoptedBackups:
+    """The backups of one adopted home, which lie inside its county's, for ``salvage``."""
+
+    def __init__(self, home: Path, drive: Drive) -> None:
+        self.home, self._drive = home, drive
+
+    @contextmanager
+    def as_file(self, backup: Backup) -> Iterator[Path | None]:
+        file = temporary_name(self.home / "backup")
+        try:
+            yield file if self._extract(backup, file) else None
+        finally:
+            file.unlink(missing_ok=True)
+
+    def _extract(self, backup: Backup, file: Path) -> bool:
+        with (
+            suppress(sqlite3.Error),
+            closing(open_backup(self._drive.mount / backup.name)) as outer,
+        ):
+            if self.home.name in adopted_in(outer):
+                extract_adopted(outer, self.home.name, file)
+                return True
+        return False
 
 
 def _named(name: str) -> Backup | None:
@@ -199,6 +248,7 @@ class Drives:
             mount = await in_thread(choose_drive, home, drive)
             await in_thread(refuse_as_drive, home, mount)
             with self._reporting(mount):
+                await self._fetch_files(await in_thread(Drive, home, mount))
                 answer = await in_thread(begin_daily, home, mount)
         return DailyBackupMade(answer)
 
@@ -231,8 +281,6 @@ class Drives:
                 if time.monotonic() >= self._retry_at.get(mount, 0):
                     with suppress(P2pmedError, OSError), self._reporting(mount):
                         await self._attend(mount)
-                        if mount in self._seen:
-                            await self._share(mount)
 
     @contextmanager
     def _reporting(self, mount: Path) -> Iterator[None]:
@@ -248,25 +296,33 @@ class Drives:
         self._retry_at.pop(mount, None)
         self._node.findings.report(f"{SOURCE}{mount}", None)
 
-    async def _share(self, mount: Path) -> None:
-        """A county's backup drive also serves its homes in adopted villages."""
-        for adopted in list(self._node.inner.adoptions.nodes.values()):
-            theirs = await in_thread(Drive, adopted.sessions.folder, mount)
-            if not await in_thread(theirs.backups):  # from then on that home attends to it
-                await in_thread(rotation.add, theirs)
-
     async def _attend(self, mount: Path) -> None:
         drive = await in_thread(Drive, self._node.sessions.folder, mount)
         if not (backups := await in_thread(drive.backups)):
             return
-        disk = self._node.inner.world.disk
-        if self._seen.get(mount) != (backups, wanted_rows(disk)):
-            await salvage(self._node, drive, backups)
+        if self._seen.get(mount) != (backups, self._damaged_rows()):
+            await self._salvage(drive, backups)
         elif rotation.is_fresh(backups[-1]):
             return
-        damaged = wanted_rows(disk)
+        damaged = self._damaged_rows()
+        await self._fetch_files(drive)
         await in_thread(rotation.renew, drive)
         self._seen[mount] = await in_thread(drive.backups), damaged
+
+    def _damaged_rows(self) -> list[tuple[Space, bytes]]:
+        homes = (self._node, *self._node.inner.adoptions.nodes.values())
+        return [row for each in homes for row in wanted_rows(each.inner.world.disk)]
+
+    async def _salvage(self, drive: Drive, backups: list[Backup]) -> None:
+        await salvage(self._node, drive, backups)
+        for adopted in list(self._node.inner.adoptions.nodes.values()):
+            home = adopted.sessions.folder
+            # Taking a backup out of the county's is dear, so only if it may give something.
+            if wanted_rows(adopted.inner.world.disk) or not backed_up(home):
+                await salvage(adopted, _AdoptedBackups(home, drive), backups)
+
+    async def _fetch_files(self, drive: Drive) -> None:
+        await fetch_colleagues_files(self._node, lambda file: drive.shared.size(file) > 0)
 
 
 def drives_for(home: Path) -> list[Path]:

@@ -10,14 +10,14 @@ from __future__ import annotations
 import logging
 import sqlite3
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, closing
+from contextlib import AbstractContextManager, ExitStack, closing
 from itertools import takewhile
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.backup.backup_file import open_backup
-from p2pmed.app.backup.rotation import Backup, Target
+from p2pmed.app.backup.rotation import Backup
 from p2pmed.errors import CredentialError, DecodeError, StorageError
 from p2pmed.ledger.author_log import AuthorLogRow, entry_row_key
 from p2pmed.ledger.history import History
@@ -42,7 +42,16 @@ BATCH_ENTRIES: Final = 256
 BATCH_BYTES: Final = 1024 * 1024
 
 
-async def salvage(node: OperatorPort, target: Target, backups: Sequence[Backup]) -> None:
+class BackupSource(Protocol):
+    """Where a home's backups can be read; every ``rotation.Target`` is one."""
+
+    home: Path
+
+    def as_file(self, backup: Backup) -> AbstractContextManager[Path | None]:
+        """A file with its content, for the time of a block; ``None`` if it is lost or spoilt."""
+
+
+async def salvage(node: OperatorPort, target: BackupSource, backups: Sequence[Backup]) -> None:
     """Import what the node lacks from ``backups``, the newest first; damaged ones give what they
     can. Raises as the target's methods.
     """

@@ -247,7 +247,7 @@ def _issuer(home: Path, own: Credential | None, text: str) -> CredentialIssuer:
         return issuing_keys.open_key(home, text)
     raise ConfigError(
         say("only a network's first home can invite, and {0} is none", home),
-        hint="if it was restored, copy the folder `root` back into it: no backup has that",
+        hint="if it was restored without the folder `root`, copy that back into it",
     )
 
 
