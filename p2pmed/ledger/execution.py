@@ -155,6 +155,7 @@ class Executor:
             provisional=False,
             rules=rules,
             effects=shared,
+            is_recovered=bool(self._genesis.predecessor),
             replay=replay,
         )
         reads = sum(len(entry.raw) for entry in ordered) // _BYTES_A_READ

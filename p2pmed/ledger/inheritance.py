@@ -21,6 +21,7 @@ from p2pmed.ledger import lthash
 from p2pmed.ledger.block import decode_block_body
 from p2pmed.ledger.genesis import Genesis, ledger_id
 from p2pmed.ledger.stored_blocks import STATE_SUM, STORED_BYTES_MAX, StoredBlock
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space, rows_under
@@ -73,6 +74,12 @@ def bequeath(disk: Disk, predecessor: bytes, end: int, heir: bytes) -> None:
         disk.stage(Space.VERDICT, heir + key, value)
     for key in _ends(disk, predecessor, end):
         disk.stage(Space.TIP, heir + key, bytes(8))
+
+
+def log_ends(disk: Disk, ledger: bytes, end: int) -> Iterator[tuple[LogKey, int]]:
+    """Each log with its first seq that the blocks of ``ledger`` up to ``end`` do not order."""
+    for key in _ends(disk, ledger, end):
+        yield LogKey.from_bytes(key[:-8]), int.from_bytes(key[-8:]) + 1
 
 
 def _ends(disk: Disk, ledger: bytes, end: int) -> Iterator[bytes]:

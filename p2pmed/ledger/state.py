@@ -124,6 +124,8 @@ class BlockContext(Value, kw_only=True):
     """In a county's anchor: the ledger whose order is followed, and those that it succeeds."""
     imported: tuple[tuple[bytes, ...], ...] = ()
     """In a merge: the imported ledger, then any that it had imported; each like ``line``."""
+    is_recovered: bool = False
+    """Whether the executing ledger is the successor of another."""
     replay: Replay | None = None
     """Internal: set while a block is built or checked."""
 

@@ -60,7 +60,15 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import EmptyState, Layer, Readable, View
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.machines import answers, conflicts, groups, origins, restatement, villages
+from p2pmed.mesh.machines import (
+    answers,
+    brought_rows,
+    conflicts,
+    groups,
+    origins,
+    restatement,
+    villages,
+)
 from p2pmed.mesh.machines.failures import RAISED, REFUSED, raised, refused
 from p2pmed.mesh.machines.groups import RETURNED, Effect
 from p2pmed.mesh.machines.history import History
@@ -599,7 +607,15 @@ class Rules:
             body=self._body("deflated", groups.DeflatedGroup),
             needs=origins.SINCE,
         )
-        self.kinds += (self.deflated_group,)
+        brought = replace(
+            self.piece,
+            name=f"{self.name}.calls.brought",
+            body=self._body("brought", brought_rows.BroughtRows),
+            check=brought_rows.check,
+            apply=partial(brought_rows.apply, self.prefix),
+            needs=brought_rows.SINCE,
+        )
+        self.kinds += (self.deflated_group, brought)
 
     def _kinds_of_edition_9(self) -> tuple[Kind[Any], ...]:
         self.long_group: Kind[groups.Group] = replace(

@@ -438,6 +438,7 @@ class Replica:
             expiry=expiry,
             backfill=backfill,
             roles=lambda: self.scope.roles,
+            on_placed=lambda effects: self.attachment_driver.walk_again(effects),
         )
         self.pruning = Pruning(
             basics,

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.drives import notes, parts
 from p2pmed.app.drives.bundle_import import import_bundle
+from p2pmed.app.drives.contents import network_of
 from p2pmed.app.drives.holdings import Spans, end_of, span_of
 from p2pmed.app.drives.notes import Visitor
 from p2pmed.app.drives.questions import DriveQuestions, read_questions
@@ -19,6 +20,7 @@ from p2pmed.gossip.messages import mark
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.county_sync.sync_times import SyncTimes
 from p2pmed.replica.events import RunDriveStep
+from p2pmed.replica.network.attachments import AttachmentDriver
 from p2pmed.replica.transfer.bundle import BundleFrame, StateFrame
 from p2pmed.replica.transfer.bundle_frames import FileFrame
 
@@ -40,7 +42,7 @@ class Arrival:
         self.spans = Spans()
         """All that the bundle has, also for others."""
         self.entries_new = 0
-        self.is_whole = False
+        self.is_whole = self.is_of_other_network = False
         self.skipped = False
         """Whether it has entries or blocks for this device whose predecessors are missing here."""
         self.is_needed = False
@@ -98,6 +100,10 @@ class Arrival:
         self.has_bundle = await in_thread(self.file.is_file)
         with suppress(*REFUSED):
             self.visitor = await notes.read_note(self.node, self.file)
+        if self.visitor is None and self.has_bundle:
+            with suppress(*REFUSED):
+                network = await in_thread(network_of, self.file)
+                self.is_of_other_network = network not in (b"", self.node.network)
 
     async def take(self, report: Callable[[dict[str, Any]], None]) -> None:
         """Import this device's part of it. That may be repeated, once other bundles are in."""
@@ -136,7 +142,10 @@ class Arrival:
     async def take_late_files(self) -> None:
         """Import the attachments whose entries came after them, as copies or in another bundle."""
         await self.node.catch_up()
-        engine = self.node.desk.files
+        engine, inner = self.node.desk.files, self.node.inner
+        if unknown := [each for each in self._files if each not in engine.wanted]:
+            look_up = partial(inner.core.component(AttachmentDriver).look_up, files=unknown)
+            await inner.ask(partial(RunDriveStep, take=look_up))
         if any(each in engine.wanted and each not in engine.held for each in self._files):
             with suppress(*REFUSED):
                 await import_bundle(self.node, self.file, only=lambda e: isinstance(e, FileFrame))

@@ -51,7 +51,7 @@ async def exchange(
     await report_health(node)
     anchored = _anchored(node)
     arrivals = await take_in(node, folder, report)
-    taken = [each.row() for each in arrivals if not each.is_own or each.entries_new]
+    taken = _rows_of(arrivals)
     homes = {each.node.key: each.node for each in arrivals}
     for home in homes.values() or [node]:  # an adopted village's drive gets only its own network's
         own = own_file(home, folder)
@@ -70,7 +70,17 @@ async def exchange(
         taken = [row | {"more": False} for row in taken]
         left["refusal"] = refusal.as_dict()
     left |= {"place": node.desk.scope.own_place, "confirmed": _anchored(node) > anchored}
-    return {"imported": taken, "file": str(own), **left}
+    return {"imported": taken, "file": str(own), **left, **_other_networks(arrivals)}
+
+
+def _rows_of(arrivals: list[Arrival]) -> list[dict[str, Any]]:
+    ours = (each for each in arrivals if not each.is_of_other_network)
+    return [each.row() for each in ours if not each.is_own or each.entries_new]
+
+
+def _other_networks(arrivals: list[Arrival]) -> dict[str, list[str]]:
+    names = [each.file.name for each in arrivals if each.is_of_other_network]
+    return {"other_networks": names} if names else {}
 
 
 def _anchored(node: FilesOperatorPort) -> int:
@@ -205,11 +215,16 @@ def exchanged(answer: Mapping[str, Any]) -> list[str]:
             lines.append(
                 say("{0} may have more records: they will come with the next exchange", name)
             )
+    lines += map(_passed_over, answer.get("other_networks", ()))
     if answer.get("confirmed"):
         lines.append(say("the county has confirmed more of this facility's records"))
     if refusal := answer.get("refusal"):
         lines.append(say_check("CAREFUL: {0}", say("{0}; {1}", refusal["says"], refusal["do"])))
     return [*lines, *_left(answer)]
+
+
+def _passed_over(file: str) -> str:
+    return say("{0} is of another network, and was left as it is", file)
 
 
 def _left(answer: Mapping[str, Any]) -> list[str]:

@@ -64,6 +64,8 @@ def is_state_due(node: NodePort) -> bool:
     if node.has_medicine or core.home is None or core.scope.is_county:
         return False
     state = core.home.chain.state
+    if not anchored_height(state, core.home.ledger):
+        return wants_bodies(node, {})  # after a recovery the county may have had to rewind
     return wants_bodies(node, {each: anchored_height(state, each) for each, _ in line_of(node)})
 
 

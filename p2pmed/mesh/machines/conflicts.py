@@ -338,6 +338,17 @@ def report_unmerged(act: Act[Any], view: View, prefix: bytes, found: list[Compar
             _report(act, view, prefix, each.report, each.rows, False)
 
 
+def report_brought_row(
+    act: Act[Any], view: View, prefix: bytes, position: int, row: ReportedRow
+) -> None:
+    """Report a row that both sides of a recovery changed, and whose calls are deleted."""
+    entry, no_call = act.entry, ("", b"[]", b"")
+    report = Report(
+        entry.id, entry.author, position, entry.envelope.wall, no_call, None, b"", b"", prefix
+    )
+    _open(act, view, prefix, report, [row])
+
+
 def await_caller(act: Act[Any], view: View, prefix: bytes, found: list[Comparison]) -> None:
     """Store the results of re-executed calls until their caller sends the originals to compare.
 

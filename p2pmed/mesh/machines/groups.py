@@ -26,6 +26,7 @@ from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.state import Effects, Layer, Readable, View
 from p2pmed.mesh.machines import (
     answers,
+    brought_rows,
     conflicts,
     leases,
     merge_settlement,
@@ -55,8 +56,6 @@ INFLATED_BYTES_MAX: Final = 160 * 1024
 GROUP_CALLS_MAX: Final = 1_024
 EFFECT_BYTES, LONG_EFFECT_BYTES = 72 * 1024, 112 * 1024
 """Of outcomes and writes; the call that exceeds it is the last of its group that runs."""
-KEYS_MAX: Final = 100_000
-"""Keys of ``Machine.once`` that are remembered."""
 
 ANNOUNCE, LEASE, OFFER = ":schema", ":lease", ":offer"
 """Calls that every machine has; no method can have such a name."""
@@ -229,6 +228,9 @@ def apply(rules: Rules, act: Act[Group], view: View) -> None:
     if act.context.provisional:
         return  # nobody reads a machine's rows before they are final
     calls, epoch, place = [*calls_in(act.body)], epoch_of(view), None
+    is_foreign = epoch is not None and epoch.ledger != act.context.ledger
+    if is_foreign and brought_rows.is_covered(view, rules.prefix, act.entry):
+        return
     if act.edition >= answers.SINCE:
         stated = calls.pop()[1] if calls and calls[-1][0] == PLACE else b""
         if epoch and epoch.ledger != act.context.ledger:
@@ -378,16 +380,6 @@ def _if_readable(execute: Callable[[bytes], bytes], arguments: bytes) -> bytes:
         return execute(arguments)
     except UNREADABLE:
         return _MALFORMED
-
-
-def _enqueue(view: View, order: bytes, start: bytes, key: bytes, most: int) -> None:
-    """Note a new key of the rows at ``start``, and delete the oldest row beyond ``most``."""
-    count = int.from_bytes(view.get(order) or b"", "big")
-    place = order + b"/" + (count % most).to_bytes(4, "big")
-    if count >= most:
-        view.delete(start + (view.get(place) or b""))
-    view.put(place, key)
-    view.put(order, (count + 1).to_bytes(8, "big"))
 
 
 class _Execution:
@@ -550,14 +542,7 @@ class _Execution:
         for writes in written if self._stamp else ():
             if None in writes.values():
                 for key in [key for key, raw in writes.items() if raw is None]:
-                    self._note_deleted(key)
-
-    def _note_deleted(self, key: bytes) -> None:
-        """Record when a key was deleted, so that no other ledger's call undoes it unreported."""
-        view, start = self._view, self._prefix + rows.DELETED
-        if view.get(start + key) is None:
-            _enqueue(view, self._prefix + rows.DELETED_ORDER, start, key, rows.DELETED_MAX)
-        view.put(start + key, self._stamp)
+                    rows.note_deleted(self._view, self._prefix, key, self._stamp)
 
     def _outcome(self, place: int, name: str, arguments: bytes, key: bytes) -> bytes | None:
         """``None`` if the call cannot run now."""
@@ -572,7 +557,8 @@ class _Execution:
                 return remembered
             return KEY_REUSED if first[2] == call[2] else MIGRATED
         if (outcome := self._command(place, name, arguments)) is not None:
-            _enqueue(self._view, self._prefix + b"q", self._prefix + b"k/", key, KEYS_MAX)
+            order, start = self._prefix + b"q", self._prefix + b"k/"
+            rows.enqueue_key(self._view, order, start, key, rows.ONCE_KEYS_MAX)
             self._view.put(self._prefix + b"k/" + key, msgspec.msgpack.encode([*call, outcome]))
         return outcome
 

@@ -72,7 +72,7 @@ class Overturned(Redacted, kw_only=True, dict=True):
     device: bytes
     """The caller's key."""
     command: str
-    """The name of the command that was called."""
+    """The name of the command that was called; empty for a row whose calls are deleted."""
     arguments: dict[str, Any]
     """The call's arguments, by name."""
     key: str

@@ -29,6 +29,8 @@ _TIMED_BYTES: Final = 9
 DELETED, DELETED_ORDER = b"b/", b"B"
 """Below a machine's prefix: when each key was last deleted, and the order of those keys."""
 DELETED_MAX: Final = 10_000
+ONCE_KEYS_MAX: Final = 100_000
+"""Keys of ``Machine.once`` that are remembered."""
 _LISTED: Final = b""
 _COUNTED: Final = b"\xff"
 """Stands for the number of rows among those that a command found; no key is spelt so."""
@@ -61,6 +63,24 @@ def time_of(stored: bytes) -> int | None:
 def latest_row_or_marker(state: Readable, prefix: bytes, key: bytes) -> bytes:
     """Read a key's latest write: the stored row, a deletion marker, or empty bytes."""
     return state.get(prefix + b"r/" + key) or state.get(prefix + DELETED + key) or b""
+
+
+def enqueue_key(view: View, order: bytes, start: bytes, key: bytes, most: int) -> None:
+    """Note a new key of the rows at ``start``, and delete the oldest row beyond ``most``."""
+    count = int.from_bytes(view.get(order) or b"", "big")
+    place = order + b"/" + (count % most).to_bytes(4, "big")
+    if count >= most:
+        view.delete(start + (view.get(place) or b""))
+    view.put(place, key)
+    view.put(order, (count + 1).to_bytes(8, "big"))
+
+
+def note_deleted(view: View, prefix: bytes, key: bytes, stamp: bytes) -> None:
+    """Record when a key was deleted, so that no other ledger's call undoes it unreported."""
+    start = prefix + DELETED
+    if view.get(start + key) is None:
+        enqueue_key(view, prefix + DELETED_ORDER, start, key, DELETED_MAX)
+    view.put(start + key, stamp)
 
 
 def checksum_of(found: Found) -> int:

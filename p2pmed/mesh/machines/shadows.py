@@ -12,7 +12,7 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.kinds.registry import Act
-from p2pmed.ledger.state import View
+from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.county import is_closed
 from p2pmed.mesh.machines import villages
 from p2pmed.mesh.machines.history import History
@@ -48,6 +48,34 @@ def for_group(act: Act[Any], view: View, prefix: bytes, table: Table) -> tuple[l
     lost = [(_recovery_shadow(name), b"")] if was_lost else []
     _expire(view, prefix, [*merged, *copies, *lost], context.time_ms)
     return [*merged, *lost], was_lost
+
+
+def before_brought_rows(act: Act[Any], view: View, prefix: bytes, ledger: bytes) -> bytes | None:
+    """Copy the recovered rows if nothing has run in ``ledger`` yet; the copy's prefix, if any."""
+    if _recovered(act, view, prefix, [(None, ledger)]):
+        _copy(view, prefix, None)
+    elif not _has_recovery_shadow(view, prefix):
+        return None
+    _expire(view, prefix, [(_recovery_shadow(None), b"")], act.context.time_ms)
+    return _start(prefix, _recovery_shadow(None))
+
+
+def recovered_rows(state: Readable, prefix: bytes, ledger: bytes) -> tuple[bytes, bool]:
+    """The prefix of the table that is nearest to the rows with which ``ledger`` began.
+
+    Also whether it has exactly those rows.
+    """
+    if History(state, prefix).ledger != ledger:
+        return prefix, True
+    if not _has_recovery_shadow(state, prefix):
+        return prefix, False
+    start = _start(prefix, _recovery_shadow(None))
+    return start, not History(state, start).exists
+
+
+def _has_recovery_shadow(state: Readable, prefix: bytes) -> bool:
+    raw = state.get(prefix + b"i")
+    return raw is not None and _recovery_shadow(None) in _IN_USE.decode(raw)
 
 
 def _recovery_shadow(table: str | None) -> str:

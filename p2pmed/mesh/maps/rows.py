@@ -126,9 +126,18 @@ def _decoded_row(state: Readable, row_key: bytes, raw: bytes) -> KeyState:
 
 def note_progress(view: View, table: bytes, entry: Entry) -> None:
     """Count a transaction that was merged into a table."""
-    log = entry.log_key.to_bytes()
+    count_transaction(view, table, entry.log_key.to_bytes(), entry.seq)
+
+
+def count_transaction(view: View, table: bytes, log: bytes, seq: int) -> None:
+    """The same by its place in a log."""
     before = _PROGRESS.get(view, table, log) or Progress(0, 0)
-    _PROGRESS.put(view, Progress(max(before.last_seq, entry.seq), before.count + 1), table, log)
+    _PROGRESS.put(view, Progress(max(before.last_seq, seq), before.count + 1), table, log)
+
+
+def tables_in(state: Readable) -> list[bytes]:
+    """The ids of all tables that were ever written."""
+    return sorted({key[:TABLE_BYTES] for key, _ in _PROGRESS.scan(state)})
 
 
 def table_progress(state: Readable, table: bytes) -> Iterator[tuple[LogKey, Progress]]:

@@ -14,7 +14,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.traits import EffectOnReads, NotSealed
 from p2pmed.ledger.state import View
-from p2pmed.wire.codec import NonNegativeInt, Text, Wire
+from p2pmed.wire.codec import Bytes16, NonNegativeInt, Text, Wire
 
 SINCE: Final = 14
 NAME_CHARS_MAX: Final = 128
@@ -28,6 +28,7 @@ SEEN_MAX: Final = 512
 """Writers that one write names; a device is a new writer after each restore."""
 
 Writer = Annotated[bytes, msgspec.Meta(min_length=WRITER_BYTES, max_length=WRITER_BYTES)]
+_Log = Annotated[bytes, msgspec.Meta(min_length=48, max_length=48)]
 
 
 class Owner(Wire):
@@ -69,6 +70,16 @@ class MapWrites(Wire):
     writes: Annotated[tuple[KeyWrite, ...], msgspec.Meta(min_length=1, max_length=GROUP_WRITES_MAX)]
 
 
+class BroughtKeys(Wire):
+    """``map.brought``: keys of one map as they were in a ledger that the author has given up."""
+
+    table: Bytes16
+    logs: Annotated[tuple[tuple[_Log, NonNegativeInt], ...], msgspec.Meta(max_length=SEEN_MAX)]
+    """The logs that had written to the map there, each with the seq of its last write."""
+    keys: Annotated[tuple[tuple[str, bytes], ...], msgspec.Meta(max_length=GROUP_WRITES_MAX)]
+    """Each with its state, as a row has it."""
+
+
 def first_number(seq: int) -> int:
     """The number of the first write in the transaction at ``seq`` of its log."""
     return seq * GROUP_WRITES_MAX
@@ -102,4 +113,32 @@ MAP_WRITE: Final = Kind(
     title="change of shared data",
 )
 
-KINDS: Final[tuple[Kind[Any], ...]] = (MAP_WRITE,)
+
+def _check_brought(act: Act[BroughtKeys], view: View) -> Rejection | None:
+    from p2pmed.mesh.maps.brought_keys import check_brought
+
+    return check_brought(act, view)
+
+
+def _apply_brought(act: Act[BroughtKeys], view: View) -> None:
+    from p2pmed.mesh.maps.brought_keys import apply_brought
+
+    apply_brought(act, view)
+
+
+MAP_BROUGHT: Final = Kind(
+    name="map.brought",
+    body=BroughtKeys,
+    check=_check_brought,
+    apply=_apply_brought,
+    prunable=True,
+    since=SINCE,
+    concerns=CONCERNS_LOCAL,
+    changes=lambda body, state: len(body.keys) // 16,
+    rules="Written by a device that rewinds after its writes have expired. Refused `malformed` "
+    "except in a recovered ledger that is no county's.",
+    traits=(NotSealed.PUBLIC, EffectOnReads.NONE),
+    title="recovery of shared data",
+)
+
+KINDS: Final[tuple[Kind[Any], ...]] = (MAP_WRITE, MAP_BROUGHT)

@@ -13,7 +13,7 @@ from p2pmed.functions.function import Function
 from p2pmed.kinds.registry import Kind
 from p2pmed.kinds.retention import DAYS_MAX, Retention
 from p2pmed.limits import VALIDATORS_MAX
-from p2pmed.mesh.maps.rules import MAP_WRITE
+from p2pmed.mesh.maps.rules import MAP_BROUGHT, MAP_WRITE
 from p2pmed.mesh.posts import POST, POSTS, TOPICS
 from p2pmed.node.application import Application
 from p2pmed.node.home.config import Config, read_config
@@ -98,7 +98,7 @@ class Options(Value):
         is_chosen = self.topics or (self.keep_days, self.max_mb) != (KEEP_DAYS, MAX_MB)
         # A folder that `init` made deletes nothing unless it is asked to.
         if kinds or is_chosen or (is_invited and not medicine):
-            expiring = [*kinds, MAP_WRITE, *(() if medicine else TOPICS)]
+            expiring = [*kinds, MAP_WRITE, *(() if medicine else (*TOPICS, MAP_BROUGHT))]
             given = config.retention
             kept = retention(given, expiring, self.keep_days, medicine=medicine)
             config = replace(config, retention=replace(kept, max_mb=self.max_mb))

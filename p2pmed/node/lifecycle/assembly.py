@@ -158,6 +158,7 @@ async def _parts(
             has_more=inbox.__bool__,
         )
         made.snapshots.expiry.days = settings.retention.expiry_days
+        made.ledgers.restart.do_entries_expire = not medicine
         return made
 
     opened.disk.mark()

@@ -37,6 +37,7 @@ from p2pmed.node.joining.mesh_settlement import mesh_place
 from p2pmed.node.joining.obstacles import absent_validators, leaving_obstacle
 from p2pmed.node.machines.calls import CallQueue
 from p2pmed.node.machines.overturned_calls import OverturnedCalls
+from p2pmed.node.status.rival_successors import follow_advice, is_superseded
 from p2pmed.node.writing.receipt_source import NodeReceiptSource
 from p2pmed.replica.county_sync.anchors.followed_mesh import is_following_county
 from p2pmed.sentences import say
@@ -211,6 +212,7 @@ class _Caller:
             await self._explained("read", self._barrier())
         state, place = await self._state(), self._place
         self.queue.fit.require()
+        self._refuse_if_superseded(local=local)
         if place is not None and place not in (known := self.places()):
             raise NotFound(
                 say("no calls of the village {0} have arrived", repr(place)),
@@ -222,6 +224,16 @@ class _Caller:
                 hint="wait until the village has sent its rows; `local=True` gives outdated ones",
             )
         return self._rules.read(state, span, may_be_stale=local or place is not None)
+
+    def _refuse_if_superseded(self, *, local: bool) -> None:
+        if self._followed and not local and is_superseded(self._node.inner.core):
+            raise LocalProtocolError(
+                say(
+                    "the mesh {0} was recovered, and this county has only its earlier rows",
+                    self._followed,
+                ),
+                hint=follow_advice(self._node),
+            )
 
     def places(self) -> list[str]:
         if self._followed:

@@ -20,7 +20,7 @@ from p2pmed.node.status.county_refusals import late_findings, refusal_findings
 from p2pmed.node.status.gap_questions import gap_findings
 from p2pmed.node.status.lost_files import lost_file_findings
 from p2pmed.node.status.old_programs import program_findings
-from p2pmed.node.status.rival_successors import rival_findings
+from p2pmed.node.status.rival_successors import rival_findings, superseded_findings
 from p2pmed.node.status.single_copies import single_copy_findings
 from p2pmed.node.status.validator_findings import validator_finding
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
@@ -30,6 +30,7 @@ from p2pmed.replica.maintenance.findings import Facts, NodeFinding, facts_of, ju
 from p2pmed.replica.membership.restart import Restart
 from p2pmed.replica.ordering.ledgers import Ledgers
 from p2pmed.sentences import join_sentences, say
+from p2pmed.storage.schema import CLOSE_IT
 from p2pmed.storage.sqlite import SqliteDisk
 from p2pmed.values import replace
 
@@ -44,6 +45,13 @@ _REFUSED: Final = NodeFinding(
     "warn",
     say("the computers in reach refuse this one: what is recorded here does not reach them"),
     say("ask the county or the authority whether this computer or its invitation was revoked"),
+)
+_LOCKED: Final = NodeFinding(
+    "disk",
+    "database_locked",
+    "fail",
+    say("nothing can be saved while another program holds the database"),
+    CLOSE_IT,
 )
 
 
@@ -100,7 +108,8 @@ class Findings:
             facts, disk.path.parent, practice=node.inner.core.identity.manifest.is_practice
         )
         single = single_copy_findings(node, disk.path.parent, facts)
-        return replace(facts, reported=(*facts.reported, *single))
+        locked = (_LOCKED,) if disk.is_locked_out else ()
+        return replace(facts, reported=(*facts.reported, *single, *locked))
 
     def _network(self) -> Iterator[NodeFinding]:
         """What is wrong with the way to the county, or with the neighbours."""
@@ -133,6 +142,7 @@ class Findings:
             do = say("follow them, unless that was a mistake: `p2pmed mesh recover`")
             yield NodeFinding("mesh", "mesh_split", "fail", says, do)
         yield from rival_findings(node)
+        yield from superseded_findings(node)
         yield from refusal_findings(node)
         yield from late_findings(node)
         yield from _unseen_successor(node)

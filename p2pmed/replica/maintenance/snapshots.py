@@ -96,6 +96,7 @@ class Snapshots(Component):
         expiry: Expiry,
         backfill: Backfill,
         roles: Callable[[], Collection[str]],
+        on_placed: Callable[[StepEffects], None],
     ) -> None:
         self.gaps = gaps
         self.joining: Joining | None = None
@@ -109,6 +110,7 @@ class Snapshots(Component):
         self._ledgers = basics.ledgers
         self._links = basics.links
         self._roles = roles
+        self._on_placed = on_placed
         self.giving = Giving(
             disk=disk, logs=basics.logs, home=self._executed_ledger, closed=self._closed
         )
@@ -452,6 +454,7 @@ class Snapshots(Component):
         effects.notify(events.SnapshotPlaced(home.ledger, placing.height))
         effects.work = True
         self.backfill.wake(effects)
+        self._on_placed(effects)
         self._ledgers.restart.soon(effects)  # in a successor, calls wait until it has looked
         self._ledgers.migration.soon(effects)  # the state may be the last of a merged ledger
         self._trust.review(effects, self._links)  # revocations came with the state

@@ -22,12 +22,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import cached_property
 from heapq import merge
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.engine import Entropy, Instant, earliest_deadline
-from p2pmed.errors import REQUEST_ERRORS, CorruptRow
+from p2pmed.errors import REQUEST_ERRORS, Conflict, CorruptRow
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
@@ -58,6 +59,7 @@ from p2pmed.world import Disk, Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
+    from p2pmed.replica.membership.deleted_calls import DeletedCalls
     from p2pmed.replica.ordering.ledgers import Ledgers
 
 LOOK_MS: Final = 500
@@ -107,6 +109,21 @@ class Restart(Component):
         """The ledger and height at which a restart is due, and since when."""
         self._last_reclaim: Entry | None = None
         self._reclaim_by = Instant(0)
+        self.do_entries_expire = False
+        """Whether deleted entries may be on no node any more; set by whoever makes the replica."""
+
+    @cached_property
+    def _deleted_calls(self) -> DeletedCalls:
+        # Not imported before a rewind: a program without machines need not load their code.
+        from p2pmed.replica.membership.deleted_calls import DeletedCalls
+
+        return DeletedCalls(
+            disk=self._disk,
+            logs=self._logs,
+            ledgers=self._ledgers,
+            anchoring=self._anchoring,
+            write=self._write,
+        )
 
     def soon(self, effects: StepEffects) -> None:
         """Look before long, if this device was restored or its ledger has any successor."""
@@ -140,7 +157,8 @@ class Restart(Component):
         if home is None:
             return
         if (other := self._living_relative(home)) is not None:
-            self.rewind(effects, other, forget=home.seat is not None)
+            with suppress(Conflict):  # it keeps its rows, and `mesh recover --rewind` says why
+                self.rewind(effects, other, forget=home.seat is not None)
         elif self.must_restart(home):
             self._restart_when_due(effects, home)
         elif not home.halted:
@@ -283,7 +301,12 @@ class Restart(Component):
         return is_ahead and ledger not in dict(elders(home.founding))
 
     def rewind(self, effects: StepEffects, target: FoundingProof, *, forget: bool = False) -> None:
-        """Set out for ``target`` from the nearest ledger of its line whose state can lead there."""
+        """Set out for ``target`` from the nearest ledger of its line whose state can lead there.
+
+        Raises ``Conflict``, before anything is deleted, if work would be lost.
+        """
+        if self.do_entries_expire and self._ledgers.home is not None:
+            self._deleted_calls.prepare(self._ledgers.home, target)
         name = ledger_id(target.genesis)
         line = [(name, _ALL), *self._ledgers.succession.elders(target)]
         for ledger, end in line:
@@ -323,7 +346,13 @@ class Restart(Component):
             return True
         own = LogKey(self._me, self._ledgers.identity.incarnation)
         rules = kinds_for_edition(self._anchoring.registry, home.chain.rules)
-        return self._has_unread(home, own) and rules is not None and reclaims(rules)
+        if rules is None or not reclaims(rules):
+            return False
+        return self._is_bringing_rows(home, rules) or self._has_unread(home, own)
+
+    def _is_bringing_rows(self, home: LocalLedger, rules: Registry) -> bool:
+        may_have_saved = self._went_back and self.do_entries_expire
+        return may_have_saved and self._deleted_calls.is_busy(home, rules)
 
     def _has_unread(self, home: LocalLedger, own: LogKey) -> bool:
         """Once the present log is being read, its entries for the home itself do not count."""
@@ -343,6 +372,12 @@ class Restart(Component):
         rules = kinds_for_edition(self._anchoring.registry, home.chain.rules)
         if rules is None or not reclaims(rules):
             return
+        if self._is_bringing_rows(home, rules):
+            self._deleted_calls.send_next(effects, home, rules)
+        else:
+            self._reclaim_unread(effects, home, rules)
+
+    def _reclaim_unread(self, effects: StepEffects, home: LocalLedger, rules: Registry) -> None:
         is_own = any((self._went_back, self._has_left, self._chains.is_restart(home.ledger)))
         authors = self._lost_devices(home, rules)
         if is_own or self._keeps_calls(home):

@@ -319,6 +319,17 @@ class Succession:
                 found.update(validator_keys(epoch))
         return sorted(found.intersection(self._links))
 
+    def is_replaced(self, home: LocalLedger) -> bool:
+        """Whether a successor is known that this node would follow if its blocks allowed it.
+
+        Its validators need not be connected: it may have come on a drive.
+        """
+        successors = self._chains.successors(home.ledger).items()
+        return home.proven.end is not None or any(
+            self._replaces(founding, home.epoch) and not self._is_outgrown(home.ledger, ledger)
+            for ledger, founding in successors
+        )
+
     def _last_epoch(self, genesis: Genesis) -> Epoch | None:
         """Who would decide next in the ledger that ``genesis`` follows.
 

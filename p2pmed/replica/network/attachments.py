@@ -9,7 +9,7 @@ A node without files (``None``) says and hears nothing of attachments.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 from p2pmed.engine import DeadlineReached, Instant, earliest_deadline
@@ -48,8 +48,6 @@ AUTHOR: Final = b"files.author"
 """Before a file's name: the device that added it. Homes of version 0.1 lack it."""
 DROPPED: Final = b"files.dropped"
 """Before a file's name: an entry drops it, and no start has found it gone yet."""
-BACKED_UP: Final = b"files.backed"
-"""Before a device's key: backups here include its files, whoever else holds them."""
 ADD, DROP = "attachment.add", "attachment.drop"
 WALK_MS: Final = 1_000
 WALK_PAUSE_MS: Final = 3_600_000
@@ -99,10 +97,9 @@ class AttachmentDriver(Component):
         gets_plain_of: Callable[[bytes, bytes], bool],
         is_behind_line: Callable[[bytes], bool],
     ) -> None:
-        self._sites = sites
         self._me, self._disk, self._registry = me, world.disk, registry
         self._final, self._provisional = final, provisional
-        self._walked = 0
+        self._walked, self._step_ms = 0, WALK_MS
         self._walk_at: Instant | None = None
         self.engine: AttachmentEngine | None = None
         if files is None:
@@ -144,17 +141,6 @@ class AttachmentDriver(Component):
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Tell the engine."""
         self.run(effects, attached.PeerUp(up.peer))
-        self._note_for_backups(effects, self._me)
-        self._note_for_backups(effects, up.peer)
-
-    def _note_for_backups(self, effects: StepEffects, device: bytes) -> None:
-        """A county backs up its devices' files, unless a store has them: no village keeps them."""
-        if self.engine is None or not self._sites.is_county(self._me):
-            return
-        row = b"" if self._sites.is_county(device) and not self.engine.policy.cached else None
-        if self._disk.get(Space.LOCAL, BACKED_UP + device) != row:
-            self._disk.stage(Space.LOCAL, BACKED_UP + device, row)
-            effects.staged = True
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Tell the engine."""
@@ -229,8 +215,6 @@ class AttachmentDriver(Component):
         """Finish the deletions that a stop or a power cut interrupted."""
         if self.engine is None:
             return
-        if self.engine.held:
-            self._note_for_backups(effects, self._me)
         for file, _ in list(rows_under(self._disk, Space.LOCAL, DROPPED)):
             is_here = file in self.engine.held or file in self.engine.wanted
             if not (is_here and self._delete_if_dropped(effects, file)):
@@ -251,23 +235,35 @@ class AttachmentDriver(Component):
         effects.staged = True
         self.run(effects, attached.Unwanted(file))
 
+    def look_up(self, effects: StepEffects, files: Iterable[bytes]) -> None:
+        """Want those of these files that only the certified state tells of, as after a snapshot."""
+        if self.engine is not None and (state := self._final()) is not None:
+            for file in files:
+                self._compare(effects, state, file)
+
+    def walk_again(self, effects: StepEffects) -> None:
+        """A snapshot has replaced the state: go through all of its files without pauses."""
+        if self.engine is not None:
+            self._walked, self._walk_at, self._step_ms = 0, effects.now, 1
+
     def _walk(self, effects: StepEffects) -> None:
         """Walk on, up to the first part that has a file."""
         state, wait_ms = self._final(), 0
         for _ in range(WALK_PARTS):
             first = bytes([self._walked])
             self._walked = (self._walked + 1) % 256
-            wait_ms += WALK_MS if self._walked else WALK_PAUSE_MS
+            wait_ms += self._step_ms if self._walked else WALK_PAUSE_MS
+            self._step_ms = self._step_ms if self._walked else WALK_MS
             self._walk_at = Instant(effects.now + wait_ms)
             if state is None or self._compare(effects, state, first) or not self._walked:
                 return
 
     def _compare(self, effects: StepEffects, state: Readable, first: bytes) -> bool:
-        """Compare a 256th of the certified state with what is wanted; whether it has any file."""
+        """Compare the files whose names begin so with what is wanted; whether there are any."""
         assert self.engine is not None
         announced: dict[bytes, Wish] = {}
         for key, row in FILE_TABLE.scan(state, first):
-            file, author = (first + key)[:32], key[31:]
+            file, author = (first + key)[:32], (first + key)[32:]
             before = announced.get(file, Wish(row.size, 0, author))
             if not row.dropped:
                 before = Wish(before.size, max(before.copies, row.copies), before.author)
@@ -276,6 +272,7 @@ class AttachmentDriver(Component):
             known = self.engine.wanted.get(file)
             if wish.copies and (known is None or not known.author):
                 self._want(effects, file, wish)
+                effects.staged = True
             elif not wish.copies and (known is not None or file in self.engine.held):
                 self._unwant(effects, file)  # perhaps power was cut before it was deleted
         return bool(announced)

@@ -152,6 +152,14 @@ async def test_a_mesh_without_medicine_is_anchored_by_drive(purges: bool) -> Non
         assert not office.inner.core.links
 
 
+async def test_another_meshs_bundle_is_not_called_damaged() -> None:
+    (drive := Path("drive")).mkdir()
+    async with depot() as first, depot("other") as other:
+        theirs = Path((await exchange.exchange(other, drive))["file"]).name
+        told = await exchange.exchange(first, drive)
+        assert (told["imported"], told["other_networks"]) == ([], [theirs])
+
+
 async def test_anchors_outlast_a_restart_and_a_recovery() -> None:
     async with AsyncExitStack() as stack:
         async with depot() as first, county() as shan:

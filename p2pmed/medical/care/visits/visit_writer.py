@@ -97,6 +97,11 @@ NOTE_CHARS_MAX: Final = 10_000
 DIRECTIONS_CHARS_MAX: Final = 200
 
 
+def _at_most(name: str, most: int) -> str:
+    is_text = name in ("note", "directions")
+    return say("at most {0} characters", most) if is_text else say("at most {0}", most)
+
+
 def must_fit(visit: ClinicVisit) -> None:
     """Raise ``Invalid`` for a visit that is too large, or has an order that cannot be given."""
     products = [e for order in (*visit.orders, *visit.left_out) for e in (order, *order.additives)]
@@ -112,7 +117,7 @@ def must_fit(visit: ClinicVisit) -> None:
         sizes += ((name, getattr(each, name, 0) or 0, most) for each in (*products, *steps))
     for name, size, most in sizes:
         if not 0 <= size <= most:
-            raise InvalidArgument.of(name, say("at most {0}", most))
+            raise InvalidArgument.of(name, _at_most(name, most))
     for each in products:
         if not (each.medicine.strip() or each.pack.strip()):
             raise Invalid(say("a dose was typed, but not the name of the medicine"))

@@ -28,7 +28,9 @@ async def found_successor(node: OperatorPort) -> None:
     assert core.home is not None  # a node never loses its ledger
     genesis, has_lost_rules = core.home.founding.genesis, core.component(RuleOutlines).may_leave
     await node.found_mesh(engine=genesis.engine, name=genesis.name, successor=True)
-    if has_lost_rules:  # a laptop that is behind needs a block of the successor for its snapshot
+    # A laptop that is behind needs a block of the successor for its snapshot. And peers hear of the
+    # successor only with a block, which a mesh without medicine does not make by itself.
+    if has_lost_rules or not node.has_medicine:
         await announce_rules(node)
 
 
