@@ -21,7 +21,7 @@ from itertools import filterfalse
 from pathlib import Path
 from typing import Final
 
-from p2pmed.app.backup.facility_files import is_colleague
+from p2pmed.app.backup.facility_files import Colleagues
 from p2pmed.app.backup.shared_files import SharedFiles
 from p2pmed.errors import ConfigError, StorageError
 from p2pmed.ledger.stored_blocks import DurableState
@@ -88,7 +88,7 @@ def choose_files(home: Path, database: sqlite3.Connection) -> Choice:
 
 def _own_devices(home: Path, rows: DatabaseReader) -> Callable[[bytes], bool]:
     """Tells the devices whose files belong in this home's backups."""
-    disk, own = ReadOnlyDisk(rows), own_credential(home).subject
+    disk, own = ReadOnlyDisk(rows), own_credential(home)
     with suppress(ConfigError):  # wrong settings stop no backup
         if read_config(read_home(home, HomeFile.CONFIG)).store:
             return lambda device: False
@@ -97,7 +97,10 @@ def _own_devices(home: Path, rows: DatabaseReader) -> Callable[[bytes], bool]:
     def is_own(device: bytes) -> bool:
         try:
             state = DurableState(disk, disk.get(Space.META, HOME) or b"")
-            return is_colleague(state, own, device, has_medicine=has_medicine(home))
+            medicine = has_medicine(home)
+            return Colleagues(disk, state, own.network, own.subject, has_medicine=medicine).has(
+                device
+            )
         except StorageError:
             return True  # a damaged row must cost no file
 
