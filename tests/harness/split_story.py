@@ -64,6 +64,7 @@ class Story:
         self.sides = {"both": ["a", "b", "c"]}
         self.answered, self.step = Answered(), 0
         self.has_county = seed % 2 == 0
+        self.seats = 3 if seed >= 18 else 1
         self.deletes = self.dice.choice([["purge"], ["days"], ["purge", "days"], []])
         self.told: list[str] = []
 
@@ -73,7 +74,7 @@ class Story:
         await self.stop(name)
         peers = tuple(f"127.0.0.1:{self.nodes[each].port}" for each in near if each in self.nodes)
         config = p2pmed.Config(host="127.0.0.1", port=0, discovery=False, peers=peers)
-        invitation, more = self.invitation, {}
+        invitation, more = self.invitation, {"seats": self.seats}
         if name == "county":
             invitation, more = None, {"passphrase": PASSPHRASE}
         opening = p2pmed.join(
@@ -209,10 +210,11 @@ class Story:
         if self.has_county:
             await self.adopt()
         await self.work(self.dice.randrange(8))
-        if self.dice.random() < 0.25:
+        if self.seats == 1 and self.dice.random() < 0.25:
             await self.rest()
         await self.level()
-        old, new = self.dice.choice([(["a"], ["b", "c"]), (["a", "c"], ["b"])])
+        splits = [(["a"], ["b", "c"]), (["a", "c"], ["b"])]
+        old, new = self.dice.choice(splits if self.seats == 1 else splits[1:])
         await self.regroup({"old": old, "new": new})
         await self.do("put", "a", "old")
         if self.has_county:
@@ -229,7 +231,7 @@ class Story:
 
     async def level(self) -> None:
         nodes = [self.nodes[name] for name in "abc"]
-        await asyncio.sleep(10)
+        await asyncio.sleep(10 * self.seats)
         await until(lambda: len({e.status().height for e in nodes}) == 1, "one height", seconds=99)
 
     async def rewind(self, old: list[str], new: list[str]) -> None:

@@ -29,7 +29,7 @@ async def left_after(days, move_wall, node, *receipts):
 
 def test_messages_after_a_long_rest_live_their_whole_time(tmp_path, caplog):
     async def main(move_wall):
-        async with Network(tmp_path, keep_days=5) as net:
+        async with Network(tmp_path, keep_days=5, seats=1) as net:
             await net.start("a", Store)
             old = await publish(net.nodes["a"], 1)
             await old.final()
@@ -55,7 +55,7 @@ def test_messages_after_a_long_rest_live_their_whole_time(tmp_path, caplog):
 
 def test_a_member_that_came_later_counts_from_the_writing(tmp_path):
     async def main(move_wall):
-        async with Network(tmp_path, keep_days=5) as net:
+        async with Network(tmp_path, keep_days=5, seats=1) as net:
             await net.start("a", Store)
             await net.stop("a")
             move_wall(40 * DAY_MS)
@@ -73,7 +73,7 @@ def test_a_member_that_came_later_counts_from_the_writing(tmp_path):
 
 def test_a_clock_that_is_years_ahead_deletes_nothing_and_keeps_nothing_for_years(tmp_path):
     async def main(move_wall):
-        async with Network(tmp_path, keep_days=5) as net:
+        async with Network(tmp_path, keep_days=5, seats=1) as net:
             await net.start("a", Store)
             node = net.nodes["a"]
             before = await publish(node, 1)
