@@ -160,6 +160,11 @@ def invited_place(chain: Sequence[bytes], known: Member) -> str:
     return above[-1].place if above and above[-1].name == INVITATION else known.place
 
 
+def runs_machine(node: NodePort) -> bool:
+    """Whether this node was opened with a state machine's class."""
+    return any(name.endswith(".calls.group") for name in node.inner.core.registry.skippable)
+
+
 def has_three_devices(node: NodePort) -> bool:
     """Whether this node's mesh has at least three members that are not revoked, on or off."""
     core = node.inner.core
@@ -198,8 +203,9 @@ class Settler:
         self._changes = node.inner.changes
         self._own = self._village_of(self._core.identity.chain)
         _, is_county = self._own
-        has_machine = any(each.endswith(".calls.group") for each in self._core.registry.skippable)
-        self.may_use_default = village.seats == NO_SEATS_GIVEN and has_machine and not is_county
+        self.may_use_default = (
+            village.seats == NO_SEATS_GIVEN and runs_machine(node) and not is_county
+        )
         """Whether this device is one that brings a new mesh to ``DEFAULT_SEATS`` validators."""
         self._vote = node.inner.own_vote
         self._second = b""

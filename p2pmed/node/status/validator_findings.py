@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.mesh.county import absorbing_ledger
 from p2pmed.mesh.seats import validator_keys
-from p2pmed.node.joining.mesh_settlement import has_three_devices, own_village
+from p2pmed.node.joining.mesh_settlement import has_three_devices, own_village, runs_machine
 from p2pmed.node.joining.obstacles import absent_validators, names_of
 from p2pmed.replica.maintenance.findings import NodeFinding
 from p2pmed.sentences import say
@@ -27,7 +27,7 @@ def validator_finding(node: NodePort) -> NodeFinding | None:
     """What is wrong with the number of validators; only a node that runs a machine says it."""
     core = node.inner.core
     home = core.home
-    if not node.call_queues or home is None or home.halted or core.is_placing:
+    if not runs_machine(node) or home is None or home.halted or core.is_placing:
         return None
     if absorbing_ledger(home.epoch) or core.ledgers.succession.rivals(home):
         return None  # it is moving to other validators
