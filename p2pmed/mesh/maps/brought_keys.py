@@ -22,7 +22,7 @@ PIECE_BYTES: Final = 16 * 1024
 
 def pieces_of(state: Readable, given_up: Mapping[LogKey, range]) -> Iterator[BroughtKeys]:
     """The keys that have a write from these stretches of the logs, a transaction's at a time."""
-    first = {rows.writer_of(log): first_number(seqs.start) for log, seqs in given_up.items()}
+    first = _first_numbers(state, given_up)
     for table in rows.tables_in(state):
         progress = rows.table_progress(state, table)
         logs = tuple((log.to_bytes(), each.last_seq) for log, each in progress if log in given_up)
@@ -38,6 +38,15 @@ def pieces_of(state: Readable, given_up: Mapping[LogKey, range]) -> Iterator[Bro
             size += len(key) + len(raw)
         if keys:
             yield BroughtKeys(table, logs, tuple(keys))
+
+
+def _first_numbers(state: Readable, given_up: Mapping[LogKey, range]) -> dict[bytes, int]:
+    """By writer, the number of its first write in these stretches."""
+    return {
+        rows.writer_of(owner, log): first_number(seqs.start)
+        for _, owner in rows.owners_by_ledger(state)
+        for log, seqs in given_up.items()
+    }
 
 
 def check_brought(act: Act[BroughtKeys], view: View) -> Rejection | None:
