@@ -16,7 +16,8 @@ from p2pmed.errors import P2pmedError
 from p2pmed.node.functions import all_functions
 
 DATES = {"as_of", "checked_as_of", "record_incomplete", "awaited", "news", "behind"}
-"""Fields that say how new an answer is. ``county_truth.py`` judges those."""
+DATES |= {"is_complete", "incomplete_because"}
+"""Fields that say how new or complete an answer is. ``county_truth.py`` judges those."""
 PROGRESS = {"level", "height", "ledger"}
 """Fields that say how far a transaction has come."""
 AFTER_A_REVOCATION = {

@@ -48,7 +48,6 @@ MAY_DIFFER = {
     "patient.list.patients[].stranger": "the twin asks no county",
     "link.candidates.waiting": "counts the records that do not open, so strangers too",
     "pathways.deviations.closed": "the same",
-    "find.record.closed": "the same",
     "export.fhir.unreadable.patients": "the same",
     "refer.list.referrals": "has strangers' too; each patient's are compared by themselves",
 }
