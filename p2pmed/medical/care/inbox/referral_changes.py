@@ -1,4 +1,4 @@
-"""The inbox's items about entries that went along with a referral, and have changed since.
+"""The inbox's items about entries that have followed a referral, or have changed since it.
 
 A record that opens here is an item like any other. Of the rest there is a *notice*: the letter
 only quotes the entry, its new version has not come, or no version may be shown. Implements
@@ -7,7 +7,7 @@ only quotes the entry, its new version has not come, or no version may be shown.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
@@ -17,8 +17,12 @@ from p2pmed.medical.care.inbox.answers import Change, InboxItem, InboxUrgency
 from p2pmed.medical.care.inbox.changes import Found, Versions, changes_in
 from p2pmed.medical.care.inbox.views import CHANGES
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
+from p2pmed.medical.fhir.display import resource_description
+from p2pmed.medical.fhir.json import json_members_of
+from p2pmed.medical.patient.chart import fills_order
 from p2pmed.medical.record.access.addenda import EntryOutcome, Fate, letter_line_id, seen_subject
 from p2pmed.medical.record.access.ended_access import is_stopped
+from p2pmed.medical.record.access.quoted_copies import EntryCopy
 from p2pmed.medical.record.records import later_record_versions
 from p2pmed.sentences import join_sentences, say
 from p2pmed.values import Moment, replace
@@ -35,6 +39,7 @@ _UNSHOWN: Final = {
     EntryOutcome.WITHHELD: say("An entry that came with the referral is no longer shared."),
 }
 _CHANGES: Final = {
+    EntryOutcome.UNCHANGED: Change.NEW,
     EntryOutcome.WITHDRAWN: Change.WITHDRAWN,
     EntryOutcome.WITHHELD: Change.WITHHELD,
 }
@@ -48,8 +53,7 @@ def changing_entries(node: InboxContext, patient: bytes) -> list[bytes]:
     lent, subjects = node.opener.lent_records, list[bytes]()
     for referral in lent.received(patient):
         if key := lent.case_key(patient, referral):
-            quoted = (each.subject(key) for each in lent.quotes(patient, referral))
-            subjects += (patient, seen_subject(key), *quoted)
+            subjects += (patient, seen_subject(key), *lent.quote_names(patient, referral))
     sql = "SELECT key FROM inbox_change WHERE subject = ?"
     found = [name for each in subjects for (name,) in node.views.query(CHANGES, sql, (each,))]
     changes = (SentChanges(node, patient, each) for each in lent.received(patient))
@@ -65,12 +69,13 @@ class SentChanges:
         """By version of a changed record, from the one that went along on: that one."""
         self.notices = lent.quote_fates(patient, referral)
         self._rewritten: dict[bytes, bytes] = {}
+        self._added: Container[bytes] = ()
         if sent := lent.sent(patient, referral):
-            self._rewritten = sent.replaced
+            self._rewritten, self._added = sent.replaced, {*sent.added}
             self.versions = dict.fromkeys(sent.later_details(), b"")
             for record, fate in sent.fates().items():
                 self._add(fate, [e for e in sent.versions(record) if not self._precedes(e, record)])
-        self.notices = [each for each in self.notices if each.outcome is not EntryOutcome.UNCHANGED]
+        self.notices = [*_news_among(self.notices, lent.later_copies(patient, referral))]
 
     def __bool__(self) -> bool:
         return bool(self.versions or self.notices)
@@ -82,6 +87,7 @@ class SentChanges:
         if fate.outcome in _UNSHOWN:
             self.notices.append(fate)
         is_changed = len(versions) > 1 or fate.outcome is not EntryOutcome.UNCHANGED
+        is_changed |= fate.record in self._added
         if is_changed and fate.outcome is not EntryOutcome.WITHHELD:
             self.versions |= dict.fromkeys(versions, fate.record)
 
@@ -101,7 +107,7 @@ class SentChanges:
         own = self._part_of(timeline)
         for each in changes_in(own, is_own=lambda _: False, seen=seen, since_ms=0):
             sent = self.versions[each.record]
-            if not _says_what_was_sent(each, sent, own):
+            if sent in self._added or not _says_what_was_sent(each, sent, own):
                 # After two corrections, the earlier value that matters is the letter's.
                 before = sent if each.before and sent in own.members else each.before
                 yield replace(each, before=before, was_sent=True)
@@ -131,6 +137,19 @@ class SentChanges:
             was_sent=True,
             fate=fate,
         )
+
+
+def _news_among(
+    fates: Iterable[Fate], later: Mapping[bytes, tuple[bytes, EntryCopy]]
+) -> Iterator[Fate]:
+    """The entries that have changed, or have followed the letter as ``later`` copies."""
+    for fate in fates:
+        if fate.outcome is not EntryOutcome.UNCHANGED:
+            yield fate
+        elif fate.record in later:
+            note, copy = later[fate.record]
+            if not fills_order(json_members_of(copy.resource)):  # its prescription was the news
+                yield replace(fate, cause=note)
 
 
 def _says_what_was_sent(found: Found, sent: bytes, versions: Versions) -> bool:
@@ -190,8 +209,9 @@ async def notice_in_full(node: InboxContext, found: Found, before: str) -> Inbox
             before = _letter_lines(
                 [each for each in lines if letter_line_id(each) == fate.line][:1]
             )
+            before = before or _later_line(node, letter, fate.record)
             text = text or _letter_lines(fate.text.splitlines())
-    if found.change is Change.WITHDRAWN:
+    if found.change in (Change.WITHDRAWN, Change.NEW):
         text, before = before, ""
     return InboxItem(
         id=found.id,
@@ -213,6 +233,12 @@ async def notice_in_full(node: InboxContext, found: Found, before: str) -> Inbox
         has_files=False,
         was_sent=True,
     )
+
+
+def _later_line(node: InboxContext, letter: Entry, record: bytes) -> str:
+    """What an entry says whose copy has followed the letter; empty for any other."""
+    found = node.opener.lent_records.later_copies(letter.envelope.subject, letter.id).get(record)
+    return resource_description(json_members_of(found[1].resource)).sentence() if found else ""
 
 
 def _letter_lines(lines: list[str]) -> str:

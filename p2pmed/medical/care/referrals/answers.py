@@ -10,6 +10,7 @@ from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.care.inbox import InboxItem
+from p2pmed.medical.care.referrals.contents import ChartPart
 from p2pmed.medical.care.referrals.delivery import ReferralDelivery
 from p2pmed.medical.care.referrals.exams import Warned
 from p2pmed.medical.record.keys.keyring import Category
@@ -116,7 +117,11 @@ class ReferralCase(ReferralOverview, NotedAnswer, kw_only=True):
     answer: tuple[InboxItem, ...] = ()
     """The inbox's items that answer it, in full; unlike ``returned``, withdrawn ones too."""
     changes: tuple[InboxItem, ...] = ()
-    """What was corrected, withdrawn or withheld since, among the entries that came along."""
+    """The entries that have followed the letter, and those corrected, withdrawn or withheld."""
+    follows: tuple[ChartPart, ...] = ()
+    """The lists of her chart whose new entries the sender passes on now."""
+    left_behind: tuple[str, ...] = ()
+    """At the sender: the allergies, medicines and illnesses since the letter that have not gone."""
 
 
 class AgreedWindows(Value, kw_only=True):

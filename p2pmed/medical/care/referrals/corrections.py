@@ -1,4 +1,4 @@
-"""Works out what the receiver of an open referral lacks after its entries have changed.
+"""Works out what the receiver of an open referral lacks after the record has changed.
 
 It compares the record with what was sent so far, so any of the sender's computers can do it, at any
 time and again. Implements ``spec/care.md``, section 3c.
@@ -8,21 +8,25 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final
+from itertools import batched
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from p2pmed.errors import REQUEST_ERRORS, DecodeError
 from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.care.referrals.contents import ChartPart
+from p2pmed.medical.care.referrals.later_entries import due_entries, followed_parts
 from p2pmed.medical.care.referrals.later_stops import LaterStops, may_be_stop
 from p2pmed.medical.care.referrals.lent_keys import copy_of, quoted
-from p2pmed.medical.care.referrals.onward_quotes import received_quotes
+from p2pmed.medical.care.referrals.onward_quotes import ReceivedQuote, received_quotes
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.common_elements import is_void, resource_status
-from p2pmed.medical.patient.chart import WITHDRAWN_MARKS
+from p2pmed.medical.patient.chart import WITHDRAWN_MARKS, Chart, OpenedChart, with_quoted
 from p2pmed.medical.patient.timelines import Said, said_of
 from p2pmed.medical.record.access.addenda import (
+    LATER_ENTRIES,
     LINES_CHARS_MAX,
     NO_KEY,
     Addendum,
@@ -34,14 +38,13 @@ from p2pmed.medical.record.access.addenda import (
     addendum_draft,
     last_update,
     letter_line_id,
-    quotes_in,
     valid_versions,
 )
 from p2pmed.medical.record.access.ended_access import is_stopped
 from p2pmed.medical.record.access.lent_records import version_key
 from p2pmed.medical.record.access.lookups import category_of
 from p2pmed.medical.record.access.pieces import is_erased
-from p2pmed.medical.record.access.quoted_copies import EntryCopy, copies_under, copy_drafts
+from p2pmed.medical.record.access.quoted_copies import EntryCopy, copy_drafts, referral_copies
 from p2pmed.medical.record.access.refiled_categories import current_category
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keys.case_keys import RECORDS_MAX, RecordKey
@@ -71,19 +74,37 @@ async def due_addenda(
     key, sent = lent.case_key(patient, referral), lent.sent(patient, referral)
     if key is None or sent is None or (letter := node.find(referral)) is None:
         return []
-    quotes, records = quotes_in(sent.first), [*filter(node.find, sent.first)]
+    quotes, parts = lent.quotes(patient, referral), followed_parts(node, letter)
+    records = [*filter(node.find, (*sent.first, *sent.added))]
     withdrawn = [
         e for e in records if not valid_versions(node, all_record_versions(node.state(), e))
     ]
-    pairs, updates = [(each, each) for each in records], list[Draft]()
-    if quotes or withdrawn or _may_have_stops(node, letter):
+    pairs, changed, record = [(each, each) for each in records], [], None
+    if parts or quotes or withdrawn or _may_have_stops(node, letter):
         record = await _Record.read(node, letter)
-        pairs += record.successors(records, withdrawn)
-        updates += _updates(node, patient, record, quotes, key, sender, is_over=is_over)
+        pairs += record.successors(records, withdrawn, parts)
+        changed = [*_changed_quotes(node, patient, record, quotes, key, sender, is_over=is_over)]
+    notes = [*_quote_notes(node, patient, changed, key, sender)]
     closed = {*RESTRICTED_CATEGORIES} - {*node.referrals._shared_categories(patient, referral)}
     new = [*_new_versions(node, sent, pairs, closed, is_over=is_over)]
-    parts = (tuple(new[at : at + RECORDS_MAX]) for at in range(0, len(new), RECORDS_MAX))
-    return [*(addendum_draft(node, patient, key, Addendum(e, None, ())) for e in parts), *updates]
+    if record and parts:
+        keys, copies = due_entries(node, letter, *await record.chart(), _going(new, changed))
+        new += keys
+        notes += copy_drafts(node, LATER_ENTRIES.subject(key), key, copies)
+    batches = batched(new, RECORDS_MAX, strict=False)
+    return [*(addendum_draft(node, patient, key, Addendum(e, None, ())) for e in batches), *notes]
+
+
+class _ChangedQuote(NamedTuple):
+    quote: QuotedEntry
+    update: QuoteUpdate
+    source: _Record | ReceivedQuote
+
+
+def _going(keys: Sequence[NewVersion], changed: Sequence[_ChangedQuote]) -> set[bytes]:
+    """The entries that are about to go in place of earlier ones."""
+    quoted_again = (record for each in changed for record in each.update.versions)
+    return {*(each.key.record for each in keys), *quoted_again}
 
 
 def _may_have_stops(node: ReferralsContext, letter: Entry) -> bool:
@@ -131,7 +152,7 @@ def _due(
     return [] if any(e in closed and e != category_of(node, sent) for e in kept) else due
 
 
-def _updates(
+def _changed_quotes(
     node: ReferralsContext,
     patient: bytes,
     record: _Record,
@@ -140,8 +161,8 @@ def _updates(
     sender: str,
     *,
     is_over: bool,
-) -> Iterator[Draft]:
-    copied, received = copies_under(node, patient, key, sender), received_quotes(node, patient)
+) -> Iterator[_ChangedQuote]:
+    received = received_quotes(node, patient)
     for quote in quotes:
         source = record if record.has(quote) else received.get(quote.record, record)
         update = source.update_of(quote)
@@ -149,18 +170,30 @@ def _updates(
         if is_over and update and update != last and update.outcome is EntryOutcome.CORRECTED:
             update = replace(update, outcome=EntryOutcome.AWAITED, text="")
         if update and update != last:
-            if update.outcome is EntryOutcome.CORRECTED and quote.record in copied:
-                yield from copy_drafts(
-                    node, quote.subject(key), key, source.copies(update.versions)
-                )
-            yield addendum_draft(node, quote.subject(key), key, Addendum((), update, ()))
+            yield _ChangedQuote(quote, update, source)
+
+
+def _quote_notes(
+    node: ReferralsContext,
+    patient: bytes,
+    changed: Sequence[_ChangedQuote],
+    key: CategoryKey,
+    sender: str,
+) -> Iterator[Draft]:
+    copied = referral_copies(node, patient, key, sender) if changed else {}
+    for quote, update, source in changed:
+        if update.outcome is EntryOutcome.CORRECTED and quote.record in copied:
+            yield from copy_drafts(node, quote.subject(key), key, source.copies(update.versions))
+        yield addendum_draft(node, quote.subject(key), key, Addendum((), update, ()))
 
 
 class _Record:
     """A patient's record at the sender."""
 
-    def __init__(self, node: ReferralsContext, items: Sequence[TimelineItem], said: Said) -> None:
-        self._node, self._said = node, said
+    def __init__(
+        self, node: ReferralsContext, patient: bytes, items: Sequence[TimelineItem], said: Said
+    ) -> None:
+        self._node, self._patient, self._said = node, patient, said
         self._items: Mapping[bytes, TimelineItem] = {each.id: each for each in items}
         self._stops = LaterStops(node, self._items, said.members)
 
@@ -170,9 +203,18 @@ class _Record:
             items = await node.timelines.held_items(
                 letter.envelope.subject, person=True, bundles=True, purpose=Purpose.UPKEEP
             )
-            record = cls(node, items, await said_of(node, items, clinic_today(node).isoformat()))
+            said = await said_of(node, items, clinic_today(node).isoformat())
+            record = cls(node, letter.envelope.subject, items, said)
             await record._stops.find(letter)
         return record
+
+    async def chart(self) -> tuple[OpenedChart, Chart]:
+        """Her chart, with what the letters to this place quote."""
+        node = self._node
+        with reads_to("select"), skipping_unreachable():
+            items, sources = await with_quoted(node, self._patient, [*self._items.values()])
+            opened = replace(await node.charts._open_items(self._patient, items), quoted=sources)
+        return opened, await node.charts._build(opened)
 
     def has(self, quote: QuotedEntry) -> bool:
         """Whether the quoted entry itself opens here."""
@@ -183,7 +225,7 @@ class _Record:
         return [copy_of(self._items[each], self._said.members[each]) for each in records]
 
     def successors(
-        self, sent: Sequence[bytes], withdrawn: Sequence[bytes]
+        self, sent: Sequence[bytes], withdrawn: Sequence[bytes], followed: Container[ChartPart]
     ) -> Iterator[tuple[bytes, bytes]]:
         """Each record that went with its key, and a later one that is no version of it."""
         node = self._node
@@ -193,8 +235,9 @@ class _Record:
             for version in valid_versions(node, all_record_versions(node.state(), old)) or again:
                 stops, taken = self._stops.instead_of(version)
                 # A prescription has no key to send, and a stop alone would hide that it is taken.
-                if all(map(self._has_key, taken)):
-                    yield from ((old, each) for each in (*stops, *taken))
+                keyed = [*filter(self._has_key, taken)]
+                if keyed == taken or ChartPart.MEDICINES in followed:  # its copy then follows
+                    yield from ((old, each) for each in (*stops, *keyed))
 
     def _has_key(self, record: bytes) -> bool:
         entry = self._node.find(record)

@@ -19,6 +19,7 @@ from p2pmed.kinds.registry import Registry
 from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.addenda import EntryOutcome
+from p2pmed.medical.record.access.medicine_names import medicine_names
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.referrals import REFERRAL_TABLE, ReferralRow, as_it_stands
 from p2pmed.medical.record.traits import MedicalTrait
@@ -34,6 +35,7 @@ VOID: Final = "prescription.void"
 """It names a prescription by a secret tag, so it may be about any of them."""
 ISSUED: Final = "prescription.issue"
 """It has a new name, and may replace any prescription that was withdrawn or stopped."""
+NEW_RECORDS: Final = ("record.add", "result.return")
 ARRIVED_MAX: Final = 4_096
 """After more, as at a locked node, all open referrals are looked at instead."""
 WRITTEN_MAX: Final = 1_024
@@ -60,6 +62,8 @@ class CorrectionWatch:
         """By subject, or by ``VOID`` and ``ISSUED``: the ``REFERRAL_TABLE`` keys it concerns."""
         self._received: set[bytes] = set()
         """The watched names under which other places tell of the entries that they have quoted."""
+        self._medicines: set[bytes] = set()
+        """The watched names under which a referred patient's prescriptions and packs may stand."""
         self._guests: set[bytes] = set()
         """The watched patients who were referred here too, so that keys may come for them."""
         self._written: deque[Entry] = deque(maxlen=WRITTEN_MAX)
@@ -109,13 +113,13 @@ class CorrectionWatch:
         return [each for each in entries if may_change(types, each) or self._is_watched(each)]
 
     def _is_watched(self, entry: Entry) -> bool:
-        """A new record of a referred patient may end a medicine or illness that went along."""
-        subject, desk = entry.envelope.subject, self._node.desk
+        """A new record of a referred patient may belong on her chart, or end what went along."""
+        subject = entry.envelope.subject
         if subject in self._guests and entry.kind in ("record.add", RECORD_NOTE_TYPE):
             return True  # a stop opens here once both it and the note with its key have come
-        if entry.kind != "record.add" or subject not in (self._watched or ()):
-            return subject in self._received
-        return desk.describe(entry.author).place == own_place(desk)
+        if subject not in (self._watched or ()):
+            return False
+        return entry.kind in NEW_RECORDS or subject in self._received or subject in self._medicines
 
     async def after_writing(self) -> None:
         """Send what this device's own entries have made due: a command's node stops at once."""
@@ -147,12 +151,19 @@ class CorrectionWatch:
             # What came here in a letter may have gone on in this one.
             received = [e for each in lent.of_person(patient) for e in lent.quote_names(*each)]
             self._guests.update(registration for registration, _ in lent.of_person(patient))
+            medicines = [*medicine_names(node, patient)]
         self._received.update(received)
+        self._medicines.update(medicines)
         quoted = filter(None, (node.find(each.record) for each in fates))
         subjects = [each for entry in quoted for each in (entry.envelope.subject, VOID.encode())]
         if any(each.outcome is not EntryOutcome.UNCHANGED for each in fates):
             subjects.append(ISSUED.encode())
-        for subject in (*linked_pseudonyms(node.state(), patient), *subjects, *received):
+        for subject in (
+            *linked_pseudonyms(node.state(), patient),
+            *subjects,
+            *received,
+            *medicines,
+        ):
             watched.setdefault(subject, set()).add(key)
 
     def _concerned(self, entries: Iterable[Entry]) -> Iterator[bytes]:

@@ -100,7 +100,13 @@ def shown(answer: Mapping[str, Any]) -> list[str]:
     del result["described"], result["answer"]
     delivery = IN_WORDS[result.pop("delivery", ReferralDelivery.UNCONFIRMED)]
     changes = [line for each in result.pop("changes", ()) for line in (*item(each), "")]
+    behind = join_sentences(", ", result.pop("left_behind", ()))
     return [
+        *(
+            [say("These newer entries have not gone to the receiver: {0}", behind)]
+            if behind
+            else []
+        ),
         *([say("Changes to the record since the letter was sent"), *changes] if changes else []),
         *field_lines(result),
         delivery,

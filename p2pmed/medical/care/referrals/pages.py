@@ -527,6 +527,7 @@ async def _one(
         complaints=(),
         answer=case.answer,
         changes=case.changes,
+        left_behind=case.left_behind,
         text=words_typed,
         in_words=in_words,
         **_contents(node, along),

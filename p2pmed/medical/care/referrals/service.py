@@ -58,7 +58,12 @@ from p2pmed.medical.care.referrals.argument_types import (
     Window,
 )
 from p2pmed.medical.care.referrals.arrival import patient_of_arrived
-from p2pmed.medical.care.referrals.contents import choose_contents, omitted_names, skimmed_lines
+from p2pmed.medical.care.referrals.contents import (
+    ChartPart,
+    choose_contents,
+    omitted_names,
+    skimmed_lines,
+)
 from p2pmed.medical.care.referrals.delivery import ReferralDelivery, delivery_of, remedy_for
 from p2pmed.medical.care.referrals.denials import without_denials
 from p2pmed.medical.care.referrals.endings import (
@@ -73,6 +78,7 @@ from p2pmed.medical.care.referrals.exam_windows import CODES_MAX, DAYS_MAX, Exam
 from p2pmed.medical.care.referrals.examinations import Examinations, examinations, windows_here
 from p2pmed.medical.care.referrals.exams import Warned
 from p2pmed.medical.care.referrals.formatters import agreed, examined, listed, sent, shown
+from p2pmed.medical.care.referrals.later_entries import followed_parts, unsent_entries
 from p2pmed.medical.care.referrals.lent_keys import lend
 from p2pmed.medical.care.referrals.rules import (
     LETTER_TYPE,
@@ -95,7 +101,13 @@ from p2pmed.medical.fhir.secrecy import (
 from p2pmed.medical.offices import refuse_until_successor
 from p2pmed.medical.patient.chart import Chart, OpenedChart
 from p2pmed.medical.patient.importing import Sure, check_record
-from p2pmed.medical.record.access.addenda import EntryOutcome, QuotedEntry, SentRecords, with_fates
+from p2pmed.medical.record.access.addenda import (
+    EntryOutcome,
+    QuotedEntry,
+    SentRecords,
+    followed_lists_key,
+    with_fates,
+)
 from p2pmed.medical.record.access.case_texts import (
     Islands,
     is_of_this_place,
@@ -167,6 +179,12 @@ class Referral(Redacted, kw_only=True):
     patient: bytes
     row: ReferralRow
     results: tuple[bytes, ...]
+
+
+def _followed_key(leave_out: Container[ChartPart]) -> list[RecordKey]:
+    """What tells both sides which lists the sender keeps current."""
+    parts = [each for each in ChartPart if each not in leave_out]
+    return [followed_lists_key(parts)] if parts else []
 
 
 class Referrals:
@@ -375,7 +393,7 @@ class Referrals:
         keys = sent.keys
         here = {e.id: e for e in map(self._node.find, keys) if e and e.envelope.subject == patient}
         await self._announce_open(patient, referral, [entry, *here.values()])
-        first = self._open_letter(entry, body, case)[0].records
+        first = (*self._open_letter(entry, body, case)[0].records, *sent.added)
         opened = [await self._lent(keys[e], here[e]) for e in sent.standing(first) if e in here]
         shown = [*filter(None, opened), *await self._by_own_keys(patient, sent.awaited(first))]
         if self._needs_own_keys(entry, body):
@@ -552,9 +570,10 @@ class Referrals:
     ) -> Sent:
         """Refer a patient to another facility.
 
-        Her current allergies, medicines and illnesses go along, unless ``leave_out`` names them.
-        So do ``records`` (transaction ids); a visit's id means all its entries. A restricted entry
-        or a file goes only by its own id. An entry without its own key, such as a prescription, is
+        Her current allergies, medicines and illnesses go along, unless ``leave_out`` names them,
+        and new ones follow while the referral is open. ``records`` (transaction ids) go along too;
+        a visit's id means all its entries. A restricted entry or a file goes only by its own id.
+        An entry without its own key, such as a prescription, is
         quoted in the letter, and copied for the receiver's chart. ``categories`` are shared whole,
         by a grant until ``until_ms`` (0: until the referral is closed). ``orders`` are the LOINC
         codes of requested examinations. Unless this is the patient's own clinic, the receiver's
@@ -582,7 +601,8 @@ class Referrals:
         )
         check_body(letter)
         person = person_keys(node, patient, room=RECORDS_MAX - len(lent.keys))
-        case = self._new_case(patient, (*lent.keys, *person, *lent.allergies), lent.quotes)
+        keys = (*lent.keys, *person, *_followed_key(leave_out), *lent.allergies)
+        case = self._new_case(patient, keys, lent.quotes)
         decided = await self._island.decide(patient, letter, f"{reason}; {text}", along)
         wraps = self._wrapped(case, parties, patient, secret=decided.category)
         refs, until = self._sources(patient, along, chosen, until_ms)
@@ -959,7 +979,24 @@ class Referrals:
             ),
             answer=tuple(item for item, _ in answer),
             changes=tuple(changes),
+            follows=followed_parts(node, self._sent(referral)[0]) if letter else (),
+            left_behind=await self._left_behind(found, letter) if letter else (),
         )
+
+    async def _left_behind(self, referral: Referral, letter: Letter) -> tuple[str, ...]:
+        """The names of the chart's entries since an open letter of ours that have not followed."""
+        node, entry = self._node, self._sent(referral.id)[0]
+        if referral.row.closed or not is_of_this_place(node.desk, referral.row.author):
+            return ()
+        opened, chart = await self._chart(referral.patient)
+        later = {each.id for each in opened.items if each.recorded_ms >= entry.envelope.hlc >> 16}
+        unsent = [
+            each
+            for each in unsent_entries(node, entry, opened, chart)
+            if each in later and category_of(node, node.find(each)) not in letter.categories
+        ]
+        names = omitted_names(opened, chart, unsent, letter.categories)
+        return tuple(await self._chart_attachments(referral.patient, names))
 
     def _without_withheld(self, referral: Referral, letter: Letter) -> str:
         """A letter's text without the lines of entries that were erased or restricted since."""

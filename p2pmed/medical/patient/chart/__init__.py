@@ -143,6 +143,7 @@ if TYPE_CHECKING:  # what other functions may import
         is_cure,
         problems_of,
     )
+    from p2pmed.medical.patient.chart.quoted_entries import with_quoted
     from p2pmed.medical.patient.chart.record_status import CLINICAL_TABLES, Standing
     from p2pmed.medical.patient.chart.refills import ORDERS, OrderHistory
     from p2pmed.medical.patient.chart.results import RECENT_DAYS, UNNAMED, Measured
@@ -335,6 +336,7 @@ __all__ = [
     "warning_apart",
     "was_asked",
     "weighted_count",
+    "with_quoted",
     "with_restriction",
     "with_warnings",
     "without_extra_doses",

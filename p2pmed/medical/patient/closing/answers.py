@@ -36,7 +36,7 @@ class Audiences(NotedAnswer, Redacted, kw_only=True):
     """Readers of one that is closed by hand."""
     texts: tuple[TextAudience, ...]
     corrections_to: tuple[str, ...] = ()
-    """The receivers of open referrals, who get each correction of what was sent."""
+    """The receivers of open referrals, who get corrections and the chart's new entries."""
 
 
 class Remedy(StrEnum):

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from enum import StrEnum
+from functools import cached_property
 from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
@@ -51,6 +52,8 @@ ADDENDUM_TYPE: Final = "p2pmed/addendum"
 LINES_CHARS_MAX: Final = 2_048
 NO_KEY: Final = bytes(56)
 """In place of a key: the version is a plain correction, but the patient has ended the sharing."""
+_FOLLOWED: Final = labelled_digest("followed lists", b"")
+"""Among a referral's record keys: the lists of the chart whose new entries follow it."""
 _Ids = Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=RECORDS_MAX)]
 
 
@@ -67,7 +70,7 @@ class EntryOutcome(StrEnum):
 
 
 class NewVersion(Wire):
-    """The key of a later version of a record that went along."""
+    """The key of a later version of a record that went along, or of a new entry of the chart."""
 
     key: RecordKey
     replaces: OptionalId
@@ -118,6 +121,20 @@ class QuotedEntry(Redacted):
         return name_of(self.secret(key))
 
 
+LATER_ENTRIES: Final = QuotedEntry(bytes(32), b"", False)
+"""Its name has the copies of the new entries that follow a referral and have no key to send."""
+
+
+def followed_lists_key(lists: Iterable[str]) -> RecordKey:
+    """The form in which a referral holds the names of the lists that its sender keeps current."""
+    return RecordKey(record=_FOLLOWED, key=" ".join(lists).encode().ljust(len(NO_KEY)))
+
+
+def is_followed_in(keys: Mapping[bytes, bytes]) -> bool:
+    """Whether a referral's record keys say that new entries follow it."""
+    return _FOLLOWED in keys
+
+
 class Fate(Redacted, kw_only=True):
     """An entry that went along, as it stands now."""
 
@@ -131,6 +148,8 @@ class Fate(Redacted, kw_only=True):
     """Of a quoted entry: the ``letter_line_id`` of its line in the letter."""
     text: str = ""
     """Of a quoted entry that was corrected: its new line."""
+    standing_for: tuple[bytes, ...] = ()
+    """Of a quoted entry: those that its sender has last named in its place."""
 
 
 def seen_subject(key: CategoryKey) -> bytes:
@@ -216,6 +235,21 @@ class SentRecords:
         """Those, and the versions of which the sender has told without their keys."""
         self.replaced = {each.key.record: each.replaces for each in reported if each.replaces}
         """By rewritten record, the one that went along."""
+        self.followed = first.get(_FOLLOWED, b"").decode(errors="replace").split()
+        """The lists of the chart whose new entries follow. A letter of 0.10.0 names none."""
+
+    @cached_property
+    def added(self) -> list[bytes]:
+        """The new entries that have followed the letter, each by the version that went first."""
+        if not self.followed:
+            return []
+        state, found = self._node.state(), list[bytes]()
+        known = {first_record_version(state, each) for each in (*self.first, *self.replaced)}
+        for record in self.keys:
+            if (origin := first_record_version(state, record)) not in known:
+                known.add(origin)
+                found += [] if self._is_details(record) else [record]
+        return found
 
     def key(self, record: bytes) -> bytes:
         """The key of a record; empty if it was not sent, or is withheld now."""
@@ -240,9 +274,9 @@ class SentRecords:
         ]
 
     def fates(self) -> dict[bytes, Fate]:
-        """By record that came with the letter, what became of it; without the patient's details."""
-        state = self._node.state()
-        records = (e for e in self.first if record_row(state, e) and not self._is_details(e))
+        """By record that came with the letter or since, what became of it; without her details."""
+        state, sent = self._node.state(), (*self.first, *self.added)
+        records = (e for e in sent if record_row(state, e) and not self._is_details(e))
         return {e: _fate(self._node, e, self.versions(e), self.keys, self.told) for e in records}
 
     def standing(self, records: Iterable[bytes]) -> list[bytes]:
@@ -341,4 +375,11 @@ def fate_of_quote(node: RecordAccess, quote: QuotedEntry, key: CategoryKey, send
     elif update.versions and not valid_versions(node, update.versions):
         outcome, cause = EntryOutcome.WITHDRAWN, versions[-1]
     text = update.text if outcome is EntryOutcome.CORRECTED else ""
-    return Fate(record=quote.record, outcome=outcome, cause=cause, line=quote.line, text=text)
+    return Fate(
+        record=quote.record,
+        outcome=outcome,
+        cause=cause,
+        line=quote.line,
+        text=text,
+        standing_for=update.versions,
+    )

@@ -184,6 +184,12 @@ def is_stopped(desk: Desk, patient: bytes, case: bytes) -> bool:
     return any(getattr(desk.body(each), "grant", b"") == case for each in named)
 
 
+def has_declined_at(desk: Desk, patient: bytes, place: str, since_hlc: int) -> bool:
+    """Whether a person has said no to the facility at ``place`` since a moment."""
+    later = (no for _, no in _noes(desk, patient) if no.hlc > since_hlc)
+    return any(desk.describe(each.author).place == place for each in later)
+
+
 def under_no(desk: Desk) -> list[bytes]:
     """The registrations that a no to this clinic covers, lifted or not; without erased ones."""
     state = desk.state()

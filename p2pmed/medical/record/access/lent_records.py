@@ -21,6 +21,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.addenda import (
+    LATER_ENTRIES,
     Addendum,
     Fate,
     QuotedEntry,
@@ -28,11 +29,13 @@ from p2pmed.medical.record.access.addenda import (
     addenda_of,
     addendum_draft,
     fate_of_quote,
+    is_followed_in,
     quotes_in,
     seen_subject,
 )
 from p2pmed.medical.record.access.ended_access import last_access_decline
 from p2pmed.medical.record.access.guests import kept_keys, past_days
+from p2pmed.medical.record.access.quoted_copies import EntryCopy, later_copies
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.case_keys import RECORDS_MAX, RecordKey, open_case, record_key
 from p2pmed.medical.record.keys.category_keys import CategoryKey
@@ -182,19 +185,32 @@ class LentRecords:
         return self._sent[referral]
 
     def quotes(self, patient: bytes, referral: bytes) -> list[QuotedEntry]:
-        """The entries that a referral's letter quotes."""
-        return quotes_in(self._keys(patient, referral))
+        """The entries that a referral's letter quotes, and those that have followed as copies."""
+        # The letter has no line of the latter, so any bytes stand in for its id.
+        later = (QuotedEntry(each, each, False) for each in self.later_copies(patient, referral))
+        return [*quotes_in(self._keys(patient, referral)), *later]
+
+    def later_copies(self, patient: bytes, referral: bytes) -> dict[bytes, tuple[bytes, EntryCopy]]:
+        """By record, each copy that has followed a referral's letter, after the id of its note."""
+        key = self.case_key(patient, referral)
+        row = REFERRAL_TABLE.get(self._node.state(), patient, referral)
+        return later_copies(self._node, key, row.place) if key and row else {}
+
+    def _named(self, patient: bytes, referral: bytes) -> list[QuotedEntry]:
+        """All of a referral that has a name of its own."""
+        is_followed = is_followed_in(self._keys(patient, referral))
+        return [*self.quotes(patient, referral), *([LATER_ENTRIES] if is_followed else [])]
 
     def quote_names(self, patient: bytes, referral: bytes) -> list[bytes]:
         """The names under which a referral's sender tells what became of these entries."""
         key = self.case_key(patient, referral)
-        return [each.subject(key) for each in self.quotes(patient, referral)] if key else []
+        return [each.subject(key) for each in self._named(patient, referral)] if key else []
 
     def quote_secrets(self, patient: bytes) -> Iterator[bytes]:
         """What the names are made of under which a patient's quoted entries were updated."""
         for referral, _ in REFERRAL_TABLE.scan(self._node.state(), patient):
             if key := self.case_key(patient, referral):
-                quotes = self.quotes(patient, referral)
+                quotes = self._named(patient, referral)
                 yield from (
                     e.secret(key) for e in quotes if any(self._node.desk.about(e.subject(key)))
                 )
@@ -242,7 +258,8 @@ class LentRecords:
         if not referrals or self.key(entry):
             return False
         versions = all_record_versions(self._node.state(), entry.id)
-        return any(each in self._keys(*referral) for referral in referrals for each in versions)
+        sent = filter(None, (self.sent(*referral) for referral in referrals))
+        return any(each in (*one.first, *one.added) for one in sent for each in versions)
 
     def case_key(self, patient: bytes, referral: bytes) -> CategoryKey | None:
         """The key of what is written back with a referral, if this device is one of its parties."""

@@ -17,6 +17,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.ended_access import last_access_decline
 from p2pmed.medical.record.decided_entries import cannot_restrict
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
+from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.named_things import (
     UnlinkableNameUse,
     name_of,
@@ -152,6 +153,15 @@ def naming_keys(
             (use, key)
             for key in (*open_category_keys(node, patient, use.category), *cases, *closed)
         )
+
+
+def medicine_names(node: RecordAccess, patient: bytes) -> Iterator[bytes]:
+    """The names of a person's prescriptions and packs, with a round of the next unused ones."""
+    for registration in linked_pseudonyms(node.state(), patient):
+        for use, key in naming_keys(node, registration):
+            if use in (UnlinkableNameUse.PRESCRIPTION, UnlinkableNameUse.PACK):
+                names = partial(next_unlinkable_names, use)
+                yield from (name for name, _ in entries_under_names(node, key, registration, names))
 
 
 def secrets_used(node: RecordAccess, patient: bytes) -> Iterator[bytes]:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.ledger.drafts import Draft
 from p2pmed.limits import SEALED_PART_BYTES_MAX
 from p2pmed.medical.record.access.addenda import (
+    LATER_ENTRIES,
     EntryOutcome,
     QuotedEntry,
     case_note,
@@ -92,6 +93,25 @@ def copies_under(
     return {copy.record: copy for _, note in notes for copy in note.copies}
 
 
+def later_copies(
+    node: RecordAccess, key: CategoryKey, sender: str
+) -> dict[bytes, tuple[bytes, EntryCopy]]:
+    """By record, the first copy of each entry that has followed the letter, after its note's id."""
+    subject, found = LATER_ENTRIES.subject(key), dict[bytes, tuple[bytes, EntryCopy]]()
+    for entry, note in case_notes(node, subject, _own_key(key), sender, COPIES_TYPE, _Copies):
+        for copy in note.copies:
+            found.setdefault(copy.record, (entry.id, copy))
+    return found
+
+
+def referral_copies(
+    node: RecordAccess, patient: bytes, key: CategoryKey, sender: str
+) -> dict[bytes, EntryCopy]:
+    """By record, the copies that went with a referral's letter or have followed it."""
+    later = {record: copy for record, (_, copy) in later_copies(node, key, sender).items()}
+    return copies_under(node, patient, key, sender) | later
+
+
 def current_copies(
     node: RecordAccess, patient: bytes, key: CategoryKey, sender: str, readable: Container[bytes]
 ) -> Iterator[tuple[bytes, list[EntryCopy]]]:
@@ -100,7 +120,7 @@ def current_copies(
     There are none if it was withdrawn or is withheld, if its registration was unlinked, or if the
     entry itself is ``readable``.
     """
-    for record, first in copies_under(node, patient, key, sender).items():
+    for record, first in referral_copies(node, patient, key, sender).items():
         quote = QuotedEntry(record, b"", False)  # its fate depends on the id alone
         outcome = fate_of_quote(node, quote, key, sender).outcome
         update = last_update(node, quote, key, sender)[1]

@@ -30,7 +30,7 @@ from p2pmed.medical import (
     kinds,
 )
 from p2pmed.medical.care.inbox.formatters import item
-from p2pmed.medical.care.referrals import corrections, entry_watch
+from p2pmed.medical.care.referrals import corrections, entry_watch, service
 from p2pmed.medical.care.referrals.later_stops import may_be_stop
 from p2pmed.medical.care.referrals.onward_quotes import ReceivedQuote
 from p2pmed.medical.care.visits.argument_types import Then
@@ -404,6 +404,13 @@ async def test_today_does_not_name_a_restricted_prescription_that_was_cancelled(
     ]
 
 
+@pytest.fixture
+def older_letter(monkeypatch):
+    """A letter of 0.10.0 names no lists whose new entries follow."""
+    monkeypatch.setattr(service, "_followed_key", lambda _: [])
+
+
+@pytest.mark.usefixtures("older_letter")
 @pytest.mark.parametrize("then", ["stopped", "new dose", "stop withdrawn", "another stopped"])
 @pytest.mark.parametrize("goes", ["with its key", "quoted"])
 async def test_a_later_stop_of_a_medicine_follows(at, goes, then):
@@ -430,6 +437,7 @@ async def test_a_later_stop_of_a_medicine_follows(at, goes, then):
     assert "Zinc" not in await everything(hospital, patient, referral)
 
 
+@pytest.mark.usefixtures("older_letter")
 @pytest.mark.parametrize("then", ["cured", "back again", "cure withdrawn", "another cured"])
 async def test_the_later_end_of_an_illness_follows(at, then):
     mu, hospital, patient = at.mu, at.hospital, at.patient
