@@ -83,7 +83,7 @@ def test_an_operation_from_the_plan_to_the_expert(typed: Typed, tmp_path: Path) 
     checked = typed(
         f"case verify {file} --key {tmp_path / 'expert.keys'} --network {network} --save {plain}"
     )
-    assert "nothing that belongs to it was changed or left out" in checked
+    assert "no numbered step was left out" in checked
     assert "no time-out was signed" in checked
     again = told(typed(f"case verify {plain} --json"))
     assert [row["number"] for row in again["entries"] if row["number"]] == [2, 3, 4, 5, 6]

@@ -9,8 +9,7 @@ from typing import Any
 from p2pmed.functions.typed_lookups import moment_text as when
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.medical.care.surgery.report import note_texts
-from p2pmed.medical.fhir.display.stored_summary import describe_resource
+from p2pmed.medical.care.surgery import target_of, words_of
 from p2pmed.medical.oversight.cases.check import CheckedCase, Line, check_case
 from p2pmed.medical.oversight.cases.file import CASE_BYTES_MAX, open_sealed_case
 from p2pmed.medical.runtime.proofs.evidence_page import as_named, read_evidence
@@ -52,6 +51,10 @@ def _described(checked: CheckedCase) -> dict[str, Any]:
         "reason": checked.reason,
         "surgery": checked.surgery.hex() or None,
         "entries": [_line(line, checked.contents) for line in checked.lines],
+        "outcome": checked.outcome,
+        "later": [
+            each.entry.id.hex() for each in checked.lines if each.entry.id in checked.sequels
+        ],
         "skipped": checked.skipped,
         "missing": list(reported.missing) if reported else [],
         "late": [{"id": name.hex(), "why": why} for name, why in reported.late] if reported else [],
@@ -71,7 +74,10 @@ def _line(line: Line, contents: Mapping[bytes, bytes]) -> dict[str, Any]:
         "kind": line.entry.kind,
         "number": getattr(body, "number", None),
         "step": getattr(body, "step", "") or (phase.name.lower() if phase is not None else ""),
-        "words": note_texts(content) or describe_resource(content),
+        "words": words_of(body, content),
+        "sealed": hasattr(body, "sealed") and not content,
+        "about": target_of(body).hex() or None,
+        "reason": getattr(body, "reason", ""),
         "content": content.decode("utf-8", "replace") or None,
         "occurred": when(occurred) if occurred is not None else None,
         "written_at": when(envelope.wall),

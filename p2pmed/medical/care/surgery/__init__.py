@@ -24,6 +24,7 @@ if TYPE_CHECKING:  # what other functions may import
         signers_fault,
         surgery_row,
     )
+    from p2pmed.medical.care.surgery.sequels import sequels_of, target_of, words_of
     from p2pmed.medical.care.surgery.service import OperationId
     from p2pmed.medical.care.surgery.texts import opens_here
     from p2pmed.medical.care.surgery.theatre import (
@@ -32,6 +33,7 @@ if TYPE_CHECKING:  # what other functions may import
         Written,
         assess,
         number_of,
+        outcome_of,
     )
 
 __all__ = [
@@ -54,9 +56,13 @@ __all__ = [
     "note_texts",
     "number_of",
     "opens_here",
+    "outcome_of",
+    "sequels_of",
     "shown",
     "signers_fault",
     "surgery_row",
+    "target_of",
+    "words_of",
 ]
 if not TYPE_CHECKING:
     __getattr__ = lazy_exports(globals())

@@ -104,7 +104,7 @@ class OperationEntry(Value, kw_only=True):
     kind: str
     """Its transaction type."""
     number: int
-    """Its number in the operation's record."""
+    """Its number in the operation's record; 0 for a ``later`` entry."""
     step: str
     """The step or phase that it records."""
     occurred: str
@@ -121,6 +121,10 @@ class OperationEntry(Value, kw_only=True):
     status: VerdictStatus = VerdictStatus.APPLIED
     """What the ledger made of it."""
     signers: tuple[OperationSigner, ...] = ()
+    about: bytes | None = None
+    """The entry that it replaces, withdraws, disputes or answers."""
+    reason: str = ""
+    """Of a correction or a withdrawal: why it was made."""
 
 
 class LateEntry(Value):
@@ -152,3 +156,7 @@ class OperationRecord(NotedAnswer, kw_only=True):
     """Whether the operation was withdrawn, such as a plan for the wrong patient."""
     corrected: str = ""
     """What the record says now, if the plan was amended."""
+    outcome: str = ""
+    """The outcome with which it was closed, such as ``done`` or ``died``."""
+    later: tuple[OperationEntry, ...] = ()
+    """Its later versions, withdrawals, disputes and implants, the oldest first."""

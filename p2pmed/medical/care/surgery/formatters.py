@@ -43,19 +43,29 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
     ] or [say("no operation is known here")]
 
 
+def _outcome_lines(outcome: str) -> list[str]:
+    return [say("outcome: {0}", say_code(outcome))] if outcome else []
+
+
+def _number_column(number: int) -> str:
+    return f"{number or '':>4}"
+
+
 def shown(answer: Mapping[str, Any]) -> list[str]:
     """Every entry, and what is odd."""
     lines: list[str] = [say("withdrawn")] if answer["withdrawn"] else []
     lines += [say("corrected: {0}", answer["corrected"])] if answer["corrected"] else []
-    for each in answer["entries"]:
-        said = join_sentences(" ", map(say_code, filter(None, (each["kind"], each["step"]))))
+    lines += _outcome_lines(answer.get("outcome", ""))
+    for each in (*answer["entries"], *answer.get("later", ())):
+        parts = each["kind"], each["step"], each.get("reason")
+        said = join_sentences(" ", map(say_code, filter(None, parts)))
         refused = say("  REFUSED") if each["status"] == VerdictStatus.REFUSED else ""
         if each["status"] == VerdictStatus.ELSEWHERE:
             said = say("{0} (decided at {1})", said, each["by"]["place"] or answer["decided_at"])
         lines.append(
             say(
                 "{0}  {1}  {2}{3}",
-                f"{each['number']:>4}",
+                _number_column(each["number"]),
                 local_iso_time(each["occurred"]),
                 said,
                 refused,

@@ -95,6 +95,8 @@ from p2pmed.medical.care.surgery.rules import (
     counts_of,
     surgery_row,
 )
+from p2pmed.medical.care.surgery.sequel_reader import Sequel, read_sequels
+from p2pmed.medical.care.surgery.sequels import target_of, words_of
 from p2pmed.medical.care.surgery.texts import (
     decided_note,
     decided_plan,
@@ -108,6 +110,7 @@ from p2pmed.medical.care.surgery.theatre import (
     Written,
     assess,
     number_of,
+    outcome_of,
     signed_close,
 )
 from p2pmed.medical.clinic_time import local_time
@@ -302,7 +305,13 @@ class Surgery:
         seen = await self.view(surgery)
         opened = await self.words(surgery)
         corrected = await self._corrected(surgery)
+        sequels = await self.sequels(surgery)
+        opened |= {each.entry.id: each.opened for each in sequels if each.opened}
+        status = self._node.desk.verdict_status
+        later = (Written(entry=e.entry, body=e.body, status=status(e.entry)) for e in sequels)
         return OperationRecord(
+            later=tuple(self._entry(each, opened) for each in later),
+            outcome=outcome_of(seen.written),
             corrected=describe_resource(corrected[1]) if corrected else "",
             surgery=surgery,
             patient=seen.patient,
@@ -316,6 +325,11 @@ class Surgery:
             withdrawn=seen.withdrawn,
         )
 
+    async def sequels(self, surgery: bytes, *, with_contents: bool = True) -> list[Sequel]:
+        """An operation's later versions, withdrawals, disputes and implants, the oldest first."""
+        patient = self._patient(surgery)
+        return await read_sequels(self._node, patient, surgery, with_contents=with_contents)
+
     def _entry(self, each: Written, opened: Mapping[bytes, OpenedBody]) -> OperationEntry:
         entry, body = each.entry, each.body
         raw = opened[entry.id].resource if entry.id in opened else b""
@@ -323,11 +337,13 @@ class Surgery:
         return OperationEntry(
             id=entry.id,
             kind=self._node.desk.titled(entry.kind),
-            number=number_of(body),
+            number=number_of(body) if isinstance(body, SURGERY_BODIES) else 0,
             step=getattr(body, "step", "") or getattr(phase, "name", "").lower(),
             occurred=moment_text(getattr(body, "occurred", entry.envelope.wall)),
             recorded=moment_text(entry.envelope.hlc >> 16),
-            words=note_texts(raw) or describe_resource(raw),
+            words=words_of(body, raw),
+            about=target_of(body) or None,
+            reason=getattr(body, "reason", ""),
             sealed=hasattr(body, "sealed") and entry.id not in opened,
             applied=each.applied,
             status=each.status,

@@ -88,6 +88,12 @@ def signed_phase(written: Sequence[Written], phase: Phase) -> Written | None:
     )
 
 
+def outcome_of(written: Sequence[Written]) -> str:
+    """The outcome with which an operation was closed; empty while it is open."""
+    close = signed_close(written)
+    return close.body.outcome if close and isinstance(close.body, SurgeryClose) else ""
+
+
 def signed_close(written: Sequence[Written]) -> Written | None:
     """Return the entry that signs off the end of a surgery, if any.
 

@@ -18,7 +18,7 @@ wrong order, unqualified) is told. Byte-exact: ``spec/case.md``.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from p2pmed.errors import CredentialError
@@ -42,6 +42,8 @@ from p2pmed.medical.care.surgery import (
     assess,
     missing_steps,
     number_of,
+    outcome_of,
+    sequels_of,
     signers_fault,
 )
 from p2pmed.medical.care.surgery import rules as surgery
@@ -54,7 +56,8 @@ from p2pmed.medical.oversight.cases.file import (
     decode_case,
 )
 from p2pmed.medical.oversight.cases.rules import CaseOpen
-from p2pmed.medical.record import records
+from p2pmed.medical.record import disputes, records
+from p2pmed.medical.record.referrals import ResultReturn
 from p2pmed.medical.record.sealed_body import SealedContent, commitment
 from p2pmed.medical.transaction_types import medical_registry
 from p2pmed.mesh import qualifications
@@ -210,7 +213,10 @@ def _signer(
 # --- check ------------------------------------------------------------------------------------
 
 REGISTRY: Final = Registry(
-    [*records.KINDS, *qualifications.KINDS, *surgery.KINDS, *cases.KINDS],
+    [
+        *(*records.KINDS, *qualifications.KINDS, *surgery.KINDS, *cases.KINDS, *disputes.KINDS),
+        *(each for each in medical_registry() if each.body is ResultReturn),
+    ],
 )
 """Every kind that a case file may hold."""
 QUALIFICATION_BODIES: Final = (
@@ -244,6 +250,10 @@ class CheckedCase(Redacted, kw_only=True):
     """Sentences: what nobody should read into it."""
     contents: Mapping[bytes, bytes]
     """What the file shows in clear, by the transaction that commits to it."""
+    outcome: str = ""
+    """The outcome with which the operation was closed."""
+    sequels: frozenset[bytes] = frozenset()
+    """The ids of its later versions, withdrawals, disputes and implants."""
 
 
 def check_case(
@@ -269,25 +279,22 @@ def check_case(
     case = lines[file.case]
     if not isinstance(case.body, CaseOpen):
         raise CredentialError("what should be the opening of the case is none")
-    _check_scope(lines, case, case.body)
+    contents = {lines[each.entry].entry.id: each.resource for each in file.opened}
+    sequels = _sequels(lines, case.body, contents)
+    _check_scope(lines, case, case.body, sequels)
     _check_complete(lines, case.body)
     skipped, has_all_logs = _check_logs(file, lines, case.body)
     own = b"", case.entry.envelope.ledger
     lines = [
         replace(e, is_copy=not e.verdict and e.entry.envelope.ledger not in own) for e in lines
     ]
-    judged = judge(lines, ground.network)
-    reported = None
-    if case.body.surgery:
-        reported = assess(
-            [
-                Written(
-                    entry=line.entry, body=line.body, status=_status_by_file(line, ground.network)
-                )
-                for line in judged
-                if isinstance(line.body, SURGERY_BODIES)
-            ]
-        )
+    judged = _without_verdict_on(judge(lines, ground.network), sequels - {*case.body.records})
+    steps = [
+        Written(entry=line.entry, body=line.body, status=_status_by_file(line, ground.network))
+        for line in judged
+        if isinstance(line.body, SURGERY_BODIES)
+    ]
+    reported = assess(steps) if case.body.surgery else None
     return CheckedCase(
         network=ground.network,
         network_name=ground.manifest.name,
@@ -301,8 +308,27 @@ def check_case(
         skipped=skipped,
         retired=ground.roots.retired,
         limits=_limits(judged, ground, pinned=network is not None, has_all_logs=has_all_logs),
-        contents={lines[each.entry].entry.id: each.resource for each in file.opened},
+        contents=contents,
+        outcome=outcome_of(steps),
+        sequels=sequels,
     )
+
+
+def _sequels(
+    lines: Sequence[Line], case: CaseOpen, contents: Mapping[bytes, bytes]
+) -> frozenset[bytes]:
+    entries = ((each.entry, each.body) for each in lines)
+    return frozenset(sequels_of(case.surgery, entries, contents) if case.surgery else ())
+
+
+def _without_verdict_on(lines: Iterable[Line], sequels: Container[bytes]) -> list[Line]:
+    """The file lacks the qualifications of those who wrote sequels, so it calls none unfit."""
+    return [
+        replace(line, signers=tuple(replace(e, unfit="", is_checked=False) for e in line.signers))
+        if line.entry.id in sequels
+        else line
+        for line in lines
+    ]
 
 
 def _status_by_file(line: Line, network: bytes) -> VerdictStatus:
@@ -426,7 +452,9 @@ def _of_surgery(line: Line, name: bytes) -> bool:
     return isinstance(line.body, SURGERY_BODIES) and getattr(line.body, "surgery", b"") == name
 
 
-def _check_scope(lines: Sequence[Line], case: Line, body: CaseOpen) -> None:
+def _check_scope(
+    lines: Sequence[Line], case: Line, body: CaseOpen, sequels: frozenset[bytes]
+) -> None:
     """Everything in the file belongs to the case, and to its patient."""
     parts = {
         name
@@ -434,13 +462,13 @@ def _check_scope(lines: Sequence[Line], case: Line, body: CaseOpen) -> None:
         if (sealed := _sealed(line.body)) is not None
         for name in sealed.parts
     }
+    named = {*body.records, *body.qualifications, *sequels}
     for line in lines:
         entry = line.entry
         belongs = (
             line is case
             or (body.surgery and _of_surgery(line, body.surgery))
-            or entry.id in body.records
-            or entry.id in body.qualifications
+            or entry.id in named
             or (isinstance(line.body, records.Part) and entry.id in parts)
         )
         if not belongs:
@@ -531,6 +559,7 @@ def _limits(
         "that what was recorded is true: a signature says who wrote it, not that it happened",
         "that the named devices and people's keys were in their owners' hands",
         "what nobody recorded, or came after the numbers that the opening and the close state",
+        "that there is no further version, withdrawal, dispute or implant: nothing numbers them",
         "what the entries say that are given as ids only: ask for them by their place in the log",
         "that a suspension unknown where the case was opened did not exist",
         ground.limit(),

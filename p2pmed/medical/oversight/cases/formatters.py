@@ -15,7 +15,7 @@ def exported(answer: Mapping[str, Any]) -> list[str]:
         say("tell the reviewer the network's id by another way: {0}", answer["network"]),
     ]
     if not answer["with_contents"]:
-        lines.append(say("notes and records are left out; --open adds them"))
+        lines.append(say("notes and records are left out; --open adds those that open here"))
     if answer["file"].lower().endswith((".html", ".htm")):
         lines.append(say("no browser opens this file: its reviewer makes a page of it with --save"))
     return lines

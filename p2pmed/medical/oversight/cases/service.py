@@ -8,7 +8,7 @@ what this node keeps; a piece that is not here is named, never left out in silen
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
 
@@ -205,19 +205,24 @@ class Cases:
         ``NotFound`` if the case is unknown or a part of it has not arrived;
         ``CredentialError`` if its parts fail verification.
         """
+        return (await self._sealed_file(case, reveal))[0]
+
+    async def _sealed_file(self, case: bytes, reveal: bool) -> tuple[bytes, bool]:
+        """The file, and whether it has any entry's contents."""
         entry = self._entry(case)
         body = self._node.body(entry)
         if not isinstance(body, CaseOpen):
             raise Invalid("that transaction opens no case")
         raw = await self._file(entry, body, reveal)
-        await asyncio.to_thread(check_case, raw, network=self._node.network)
-        return seal_case(
+        checked = await asyncio.to_thread(check_case, raw, network=self._node.network)
+        sealed = seal_case(
             raw,
             network=self._node.network,
             case=case,
             reviewers=body.reviewers,
             entropy=self._node.desk.entropy,
         )
+        return sealed, bool(checked.contents)
 
     @act(ADMIN_ROLES, name="export", example="77c0 surgery.case", words=exported, reads_to="show")
     async def write(
@@ -234,10 +239,12 @@ class Cases:
 
         Raises as ``export``, and ``Invalid`` for a file that is there.
         """
-        raw = await self.export(case, reveal=reveal)
+        raw, has_contents = await self._sealed_file(case, reveal)
         await asyncio.to_thread(write_new_file, file, raw, force=force)
         network = self._node.network.hex()
-        return WrittenCase(file=str(file), bytes=len(raw), network=network, with_contents=reveal)
+        return WrittenCase(
+            file=str(file), bytes=len(raw), network=network, with_contents=has_contents
+        )
 
     async def _file(self, case: Entry, body: CaseOpen, reveal: bool) -> bytes:
         about = self._node.surgery.entries(body.surgery) if body.surgery else []
@@ -245,12 +252,20 @@ class Cases:
         found[case.id] = case
         for name in (*body.records, *body.qualifications):
             found[name] = self._entry(name)
+        sequels = (
+            await self._node.surgery.sequels(body.surgery, with_contents=reveal)
+            if body.surgery
+            else []
+        )
+        found |= {each.entry.id: each.entry for each in sequels}
         for name in [part for entry in found.values() for part in self._parts(entry)]:
             found[name] = self._entry(name)
         entries = sorted(found.values(), key=lambda each: (each.envelope.hlc, each.id))
         packing = _Packing(self._node)
         packed = packing.pack(entries)
-        opened = await self._opened(entries) if reveal else ()
+        opened = (
+            await self._opened(entries, {e.entry.id: e.opened for e in sequels}) if reveal else ()
+        )
         raw = codec.encode(
             CaseFile(
                 format="p2pmed/1 case",
@@ -289,11 +304,13 @@ class Cases:
             for log_key in sorted(bounds)
         )
 
-    async def _opened(self, entries: Sequence[Entry]) -> tuple[CaseOpened, ...]:
+    async def _opened(
+        self, entries: Sequence[Entry], sequels: Mapping[bytes, OpenedBody | None]
+    ) -> tuple[CaseOpened, ...]:
         found = []
         for index, entry in enumerate(entries):
             try:
-                opened = await self._read(entry)
+                opened = sequels[entry.id] if entry.id in sequels else await self._read(entry)
             except (*REQUEST_ERRORS, DecodeError):
                 continue  # what cannot be opened here stays sealed, and the file says so
             if opened is not None:

@@ -62,15 +62,18 @@ def case(answer: Mapping[str, Any]) -> list[str]:
     """What a case proves, entry by entry."""
     known = "as you named it" if answer["network_compared"] else "compare this id yourself"
     lines = [
-        "the case holds: nothing that belongs to it was changed or left out.",
+        "the case holds: no entry was altered, and no numbered step was left out.",
         f"network   {answer['network_name']}, id {answer['network']} ({known})",
         f"case      {answer['case']}, opened for: {answer['reason']}",
         f"operation {answer['surgery'] or '-'}; "
         f"between them {counted_noun(answer['skipped'], 'entry', 'entries')} about something else",
     ]
+    lines += [f"outcome   {answer['outcome'] or 'not closed'}"] * bool(answer["surgery"])
     for each in answer["entries"]:
         lines += _entry_lines(each)
+    later = (each for each in answer["entries"] if each["id"] in answer["later"])
     for title, rows in (
+        ("corrected, withdrawn, disputed or implanted", [*map(_later_line, later)]),
         ("missing", answer["missing"]),
         ("late", [f"{each['id'][:16]} {each['why']}" for each in answer["late"]]),
         ("answered no", answer["answered_no"]),
@@ -79,10 +82,25 @@ def case(answer: Mapping[str, Any]) -> list[str]:
     return [*lines, "", "NOT proven:", *(f"  {each}" for each in answer["not_proven"])]
 
 
+def _later_line(each: Mapping[str, Any]) -> str:
+    words = "(sealed)" if each["sealed"] else " ".join(each["words"].split())
+    is_refused = each["verdict"] and VerdictStatus.of(each["verdict"]) is VerdictStatus.REFUSED
+    parts = each["id"][:16], each["kind"], each["reason"], words, "REFUSED" * bool(is_refused)
+    return " ".join(filter(None, parts))
+
+
+def _content_lines(each: Mapping[str, Any]) -> list[str]:
+    words = ["(sealed: not in this file)"] if each["sealed"] else each["words"].splitlines()
+    lines = [f"  says      {line}" for line in words]
+    if each["about"]:
+        lines.append(f"  about     {each['about'][:16]} {each['reason']}".rstrip())
+    return lines
+
+
 def _entry_lines(each: Mapping[str, Any]) -> list[str]:
     number = f" no. {each['number']}" if each["number"] else ""
     lines = ["", f"{each['kind']}{number} {each['step']}  {each['id'][:16]}"]
-    lines += [f"  says      {line}" for line in each["words"].splitlines()]
+    lines += _content_lines(each)
     if each["occurred"]:
         lines.append(f"  happened  {each['occurred']}, says who recorded it")
     lines.append(
@@ -102,7 +120,9 @@ def _entry_lines(each: Mapping[str, Any]) -> list[str]:
     for person in each["people"]:
         how = "signed" if person["signed"] else "named by the device"
         fit = person["unfit"] or (
-            "qualified then" if person["checked"] else "not checked: no register of qualifications"
+            "qualified then"
+            if person["checked"]
+            else "not checked: no register of qualifications for this entry"
         )
         lines.append(f"  person    {person['person'][:16]} {person['role']} ({how}; {fit})")
     return lines

@@ -45,7 +45,7 @@ async def test_new_entries_follow_and_today_names_them(at):
     held = await everything(hospital, patient, referral)
     assert ("HIV" in held, "77.125" in held) == (False, False)
     assert (await mu.referrals.show(referral)).left_behind == ("HIV infection",)
-    for each in await hospital.inbox.of(patient):
+    for each in (await hospital.inbox.of(patient)).items:
         await hospital.visits.seen(each.id)
     assert (await hospital.visits.today()).results == ()
 

@@ -2,6 +2,7 @@
 
 const BODIES = {
   "case.open": "reviewers reason surgery records counts qualifications",
+  "dispute.answer": "dispute sealed",
   "patient.register": "catchment patientKey wraps sealed told holding",
   "qual.issue": "holder role scope facility from until",
   "qual.notice": "qualification holder until reason author incarnation seq written place supervises",
@@ -9,8 +10,10 @@ const BODIES = {
   "qual.suspend": "qualification until reason",
   "record.add": "sealed",
   "record.amend": "supersedes reason sealed",
+  "record.dispute": "record sealed under proof",
   "record.reseal": "record sealed",
   "record.retract": "record reason",
+  "result.return": "referral sealed",
   "surgery.checklist": "surgery number phase answers occurred signers",
   "surgery.close": "surgery number occurred outcome counts signers",
   "surgery.event": "surgery number step occurred",
@@ -112,10 +115,25 @@ async function checkPeople(entry, network) {
   entry.people = body.signers;
 }
 
+const SEQUELS = ["record.add", "record.amend", "record.retract", "record.dispute", "dispute.answer", "result.return"];
+
+/** The ids of the entries that name the operation, or one that does: spec/case.md, section 4. */
+function sequelsOf(surgery, entries) {
+  const found = surgery.length ? [surgery] : [];
+  for (const known of found) {
+    for (const each of entries.filter((one) => SEQUELS.includes(one.kind) && !found.includes(one.id))) {
+      const { supersedes, record, dispute } = bodyOf(each);
+      const named = each.kind === "result.return" ? each.refs : [supersedes ?? record ?? dispute];
+      if (named.some((id) => id && same(id, known)) || each.content?.includes(hex(known))) found.push(each.id);
+    }
+  }
+  return found.slice(1);
+}
+
 function checkComplete(entries, opening, ofSurgery) {
-  const { records, qualifications, counts } = bodyOf(opening);
+  const { surgery, records, qualifications, counts } = bodyOf(opening);
   const parts = entries.flatMap((each) => bodyOf(each).sealed?.parts ?? []);
-  const named = new Set([...records, ...qualifications, ...parts, ...[opening, ...ofSurgery].map((each) => each.id)].map(hex));
+  const named = new Set([...records, ...qualifications, ...parts, ...sequelsOf(surgery, entries), ...[opening, ...ofSurgery].map((each) => each.id)].map(hex));
   const isHers = (each) => each.kind.startsWith("qual.") || same(each.subject, opening.subject);
   must(entries.every((each) => named.has(hex(each.id)) && isHers(each)), "an entry that does not belong to the case");
   must(distinct(entries.map((each) => each.id)) && entries.length === named.size, "an entry was left out");

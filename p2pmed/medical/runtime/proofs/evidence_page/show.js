@@ -95,6 +95,8 @@ function described(entry) {
     "Attached files": FILE.test(entry.content ?? "") && "NOT in this page, and not checked: the signature shown here covers the record that names them",
     "States": clearIn(entry),
     "Takes back": body.record && entry.kind === "record.retract" && hex(body.record),
+    "Disputes": entry.kind === "record.dispute" && hex(body.record),
+    "Answers the dispute": body.dispute && hex(body.dispute),
     "Takes the place of": body.supersedes && hex(body.supersedes),
     "Step": body.step ?? PHASES[body.phase],
     "Answers, in the checklist's order": body.answers && Array.from(body.answers, (each) => ANSWERS[each]).join(", "),
