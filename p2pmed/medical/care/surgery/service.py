@@ -614,6 +614,7 @@ class Surgery:
             for item in ITEMS[phase]
         ]
         at = self._at(occurred_ms)
+        people = _with_roles(people)
         refuse_slips(people, ROLES[phase])
         signed = [self.sign(person, role, surgery, phase, answers, at) for person, role in people]
         receipt = await self.checklist(surgery, phase, answers, signed, occurred_ms=at)
@@ -822,6 +823,7 @@ class Surgery:
 
         Of those who sign, one is a surgeon. Raises ``Invalid`` as ``record_phase``.
         """
+        people = _with_roles(people)
         refuse_slips(people, (TeamRole.SURGEON,))
         closing = await self.closing(surgery, outcome, occurred_ms=occurred_ms)
         signed = [self.sign_close(person, role, closing) for person, role in people]
@@ -860,6 +862,17 @@ Signers: TypeAlias = Annotated[
         help="the key file of a person who signs",
     ),
 ]
+
+
+def _with_roles(people: Iterable[tuple[Signer, TeamRole | str]]) -> list[tuple[Signer, TeamRole]]:
+    """A program may name a role by its word, as it does a phase."""
+    roles: dict[object, TeamRole] = {
+        e: role for role in TeamRole for e in (role, role.name.lower())
+    }
+    try:
+        return [(person, roles[role]) for person, role in people]
+    except KeyError:
+        raise Invalid.of("signers", "one of {0}", "surgeon, anaesthetist, nurse") from None
 
 
 def refuse_slips(people: Sequence[tuple[Signer, TeamRole]], needed: Iterable[TeamRole]) -> None:

@@ -952,6 +952,12 @@ class Registration:
         with node.reader.once():  # certificates and alarms both look at it
             return await self._take_back_all(patient, records, reason=reason, dispute=dispute)
 
+    def _owner(self, record: bytes, patient: bytes) -> bytes:
+        """The registration of a person under which a record stands: it may be a linked one."""
+        entry = self._node.find(record)
+        subject = entry.envelope.subject if entry else patient
+        return subject if subject in linked_pseudonyms(self._node.state(), patient) else patient
+
     async def _must_have_role(self, patient: bytes, records: Iterable[bytes]) -> None:
         await require_role_for_orders(self._node, patient, records)
 
@@ -979,7 +985,7 @@ class Registration:
             if certificates and (withdrawal := await self._node.hooks.withdrawal(record)):
                 said.append((record, withdrawal))  # whoever is shown the paper is told
         drafts = [
-            retraction(self._node, each, patient, reason=why, answers=dispute)
+            retraction(self._node, each, self._owner(each, patient), reason=why, answers=dispute)
             for each, why in dict.fromkeys(said)
         ]
         receipts = await submit_noted(self._node, [*also, *drafts], rows)  # all or none

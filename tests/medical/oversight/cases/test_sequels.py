@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from theatre_story import SURGEON
 
 from p2pmed.errors import CredentialError
 from p2pmed.identity.persons import PersonKeys
@@ -10,7 +11,7 @@ from p2pmed.medical.care.surgery.sequel_reader import Sequel
 from p2pmed.medical.care.surgery.service import Surgery
 from p2pmed.medical.runtime.case_file import check_file
 from p2pmed.medical.runtime.proofs import formatters
-from tests.medical.care.surgery.test_as_record import SIGNS, procedure
+from tests.medical.care.surgery.test_as_record import procedure
 
 
 async def verified(node, surgery, path, *, reveal=True):
@@ -24,7 +25,7 @@ async def verified(node, surgery, path, *, reveal=True):
 async def operated(node, patient):
     surgery = (await node.surgery.plan(patient, procedure(patient, "Left foot"))).id
     await node.surgery.implant(surgery, name="Hip nail", lot="L7")
-    await node.surgery.finish(surgery, outcome="complication", people=SIGNS)
+    await node.surgery.finish(surgery, outcome="complication", people=[(SURGEON, "surgeon")])
     right = procedure(patient, "Right foot")
     return surgery, (await node.patients.amend(surgery, right, reason="typing-error")).id
 

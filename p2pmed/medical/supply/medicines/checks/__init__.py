@@ -7,6 +7,7 @@ read as "none". Pure.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final
 
 from p2pmed.medical.catalogue.medicines import ProductCode
@@ -133,7 +134,7 @@ def check_order_safety(order: CheckedOrder, known: PatientFacts, book: RuleBook)
     words = map(codes.product, order.medicine.split())
     is_named = not unsure or any(map(codes.is_in_tables, words))
     compared = (name for name, e in looks.items() if (e.found or e.rule) and not e.gaps)
-    compared = (name for name in compared if _had_its_facts(name, known, closed))
+    compared = (name for name in compared if _had_its_facts(name, known, checks))
     checked = Checked(
         found=gravest_first(
             (*found, *(each for look in looks.values() for each in (*look.found, *look.questions)))
@@ -237,8 +238,9 @@ def _about(name: str, hidden: list[str], closed: list[str]) -> list[str]:
     return [*map(about_medicines, hidden), *closed] if name in _OF_HER_MEDICINES else hidden
 
 
-def _had_its_facts(name: str, known: PatientFacts, closed: list[str]) -> bool:
-    if closed and name in _OF_HER_MEDICINES:
+def _had_its_facts(name: str, known: PatientFacts, results: Iterable[CheckResult]) -> bool:
+    is_unknown = any(each.name == name and each.outcome == "unknown" for each in results)
+    if is_unknown and name in _OF_HER_MEDICINES:
         return False
     return name in ("dose", "age") or not known.missing
 
