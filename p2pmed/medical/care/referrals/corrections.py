@@ -76,9 +76,7 @@ async def due_addenda(
         return []
     quotes, parts = lent.quotes(patient, referral), followed_parts(node, letter)
     records = [*filter(node.find, (*sent.first, *sent.added))]
-    withdrawn = [
-        e for e in records if not valid_versions(node, all_record_versions(node.state(), e))
-    ]
+    withdrawn = _withdrawn(node, records)
     pairs, changed, record = [(each, each) for each in records], [], None
     if parts or quotes or withdrawn or _may_have_stops(node, letter):
         record = await _Record.read(node, letter)
@@ -99,6 +97,10 @@ class _ChangedQuote(NamedTuple):
     quote: QuotedEntry
     update: QuoteUpdate
     source: _Record | ReceivedQuote
+
+
+def _withdrawn(node: ReferralsContext, records: Sequence[bytes]) -> list[bytes]:
+    return [e for e in records if not valid_versions(node, all_record_versions(node.state(), e))]
 
 
 def _going(keys: Sequence[NewVersion], changed: Sequence[_ChangedQuote]) -> set[bytes]:

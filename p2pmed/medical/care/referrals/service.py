@@ -955,10 +955,14 @@ class Referrals:
         """Show a referral: the letter, the records sent with it, later changes, and results."""
         found, node = self._known(referral), self._node
         letter, records, changes, refusal = None, list[Result](), list[InboxItem](), ""
+        follows: tuple[ChartPart, ...] = ()
+        left_behind: tuple[str, ...] = ()
         try:
             letter = await self._letter(referral)
             records = await self.records(referral)
             changes = await node.inbox.changes(found.patient, referral)
+            follows = followed_parts(node, self._sent(referral)[0])
+            left_behind = await self._left_behind(found, letter)
         except (Denied, NotFound) as denied:
             refusal = str(denied)
         answer = await node.inbox.answer(found.patient, referral, letter.orders if letter else ())
@@ -979,8 +983,8 @@ class Referrals:
             ),
             answer=tuple(item for item, _ in answer),
             changes=tuple(changes),
-            follows=followed_parts(node, self._sent(referral)[0]) if letter else (),
-            left_behind=await self._left_behind(found, letter) if letter else (),
+            follows=follows,
+            left_behind=left_behind,
         )
 
     async def _left_behind(self, referral: Referral, letter: Letter) -> tuple[str, ...]:

@@ -104,6 +104,7 @@ from p2pmed.medical.record.consent import Grant, Purpose, active_grants
 from p2pmed.medical.record.drafts import part_drafts, record_drafts
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
+from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.patients import (
     PATIENT_TABLE,
     REGISTRATION_PURPOSE,

@@ -30,6 +30,7 @@ from p2pmed.medical.supply.medicines.checks.findings import (
     NO_RULE,
     Checked,
     CheckedOrder,
+    CheckResult,
     Look,
     SafetyFinding,
     about_medicines,
