@@ -143,7 +143,13 @@ def _news_among(
     fates: Iterable[Fate], later: Mapping[bytes, tuple[bytes, EntryCopy]]
 ) -> Iterator[Fate]:
     """The entries that have changed, or have followed the letter as ``later`` copies."""
+    told = set[tuple[bytes, ...]]()
     for fate in fates:
+        is_corrected = fate.outcome is EntryOutcome.CORRECTED
+        if is_corrected and fate.record in later and fate.standing_for in told:
+            continue  # one stop ends a prescription and what was handed out by it
+        if is_corrected:
+            told.add(fate.standing_for)
         if fate.outcome is not EntryOutcome.UNCHANGED:
             yield fate
         elif fate.record in later:
