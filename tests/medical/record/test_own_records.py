@@ -279,7 +279,7 @@ async def test_an_export_is_imported_whole_by_a_program_without_the_class(
     await node.patients.add(newest, patient=patient)
     await node.patients.add(Sample(patient, 7))
     await node.patients.amend(first.record, Risk("low", ("Young",)), reason="added-to")
-    await node.exports.fhir(tmp_path / "out", patient=patient)
+    await node.exports.fhir(tmp_path / "out", patient=patient, categories=[Category.HIV_STI])
     with monkeypatch.context() as patch:
         patch.setattr(record_types, "_classes", {})
         for _ in range(2):

@@ -227,7 +227,7 @@ _PLAIN_TYPES: Final[Mapping[type, _ValueType]] = {
 
 
 def _answer(value: SingleValue) -> Answer:
-    """A FHIR answer, with its numbers as ``encode_json`` takes them."""
+    """A FHIR answer, with each decimal as a ``JsonNumber``."""
     match value:
         case str():
             return {"valueString": value}

@@ -12,12 +12,14 @@ import typing
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
+import msgspec
+
 from p2pmed.errors import Invalid, InvalidArgument
 from p2pmed.functions.desk import OwnRecord
 from p2pmed.functions.json_values import has_default
 from p2pmed.medical.fhir import application_records as form
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.json import encode_json, json_objects, parse_json
+from p2pmed.medical.fhir.json import JsonNumber, json_objects, parse_json
 from p2pmed.medical.fhir.labels import KEPT, category_meta, labelled_category, labels_in, with_label
 from p2pmed.medical.fhir.secrecy import hinted_restriction, with_restriction_choices
 from p2pmed.medical.record.typed.fields import check_patient, check_text, patient_reference, refuse
@@ -113,12 +115,21 @@ class RecordType[T](Value, kw_only=True):
             refuse(f"{self.dataclass.__name__}.patient", say("it names another patient"))
 
 
+def _spelled(text: str) -> object:
+    """msgspec asks this for subclasses of ``str``; a number keeps its digits."""
+    return msgspec.Raw(text.encode()) if isinstance(text, JsonNumber) else str.__str__(text)
+
+
+_encode: Final = msgspec.json.Encoder(enc_hook=_spelled).encode
+"""Several times quicker than ``encode_json``, which sorts the keys."""
+
+
 def _with_items(members: dict[str, Any], items: list[dict[str, Any]]) -> bytes:
     stored = [each for each in items if each]
-    return encode_json(members | {"item": stored} if stored else members)
+    return _encode(members | {"item": stored} if stored else members)
 
 
-def record_type[T: OwnRecord](
+def record_type[T](
     name: str, *, category: Category | str, title: str = ""
 ) -> Callable[[type[T]], type[T]]:
     """Declare a dataclass as a type of private records about a patient.
