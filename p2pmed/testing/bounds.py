@@ -91,7 +91,7 @@ from p2pmed.replica.network.dispatch import DELAYED_MAX
 from p2pmed.replica.network.reconciliation import SLICE_ROWS
 from p2pmed.replica.ordering.catch_up import WAITING_BLOCKS_MAX
 from p2pmed.replica.ordering.deferred_entries import NAMED_MAX, WAITING_MAX
-from p2pmed.replica.ordering.rule_outlines import HALTED_PEERS_MAX
+from p2pmed.replica.ordering.rule_outlines import GUESSES_KEPT, HALTED_PEERS_MAX
 from p2pmed.replica.reconciliation.items import BLOCK_ITEMS, ITEMS_MAX, KEY_BYTES
 from p2pmed.replica.transfer.chains import LOOSE_BLOCKS_MAX, UNKNOWN_MAX
 from p2pmed.replica.transfer.state_parts import PARTS_MAX
@@ -420,6 +420,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (READERS_MAX, "consensus.reads.ReadBarriers _requested _waiting"),
     (PEERS_MAX, "replica.ordering.rule_outlines.RuleOutlines _requests _awaited _halted"),
     (DELAYED_MAX, "replica.network.dispatch.Dispatcher _delayed[]"),
+    (GUESSES_KEPT, "replica.ordering.rule_outlines.RuleOutlines _guessed"),
     (HALTED_PEERS_MAX, "replica.ordering.rule_outlines.RuleOutlines _halted_peers"),
     (COMMANDS_MAX, "replica.ordering.rule_outlines.RuleOutlines _missing _announced"),
     (AUTHOR_LOGS_MAX, "replica.network.reconciliation.Reconciliation _due"),
@@ -448,7 +449,10 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (2 * AUTHOR_LOGS_MAX, "replica.county_sync.whole_logs.shared_logs.SharedLogs _homes"),
     (AUTHOR_LOGS_MAX, "replica.county_sync.whole_logs.shared_logs.SharedLogs _listed_places"),
     (AUTHOR_LOGS_MAX, "replica.county_sync.moved_devices.MovedDevices _moves _vacated"),
-    (2 * CODE_MAX, "kinds.registry.Registry _by_body _kinds"),  # one for each transaction type
+    (
+        2 * CODE_MAX,
+        "kinds.registry.Registry _by_body _kinds unfit",
+    ),  # one for each transaction type
     (PAGE_LOGS_MAX, "replica.county_sync.whole_logs.shared_logs.SharedLogs _announced[]"),
     (PAGE_LOGS_MAX, "gossip.scopes.Scopes opened[]"),
     (
