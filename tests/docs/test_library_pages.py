@@ -263,12 +263,15 @@ class Reading:
 
 
 async def test_topics(join):
-    """The typed message is read, and the question is answered by the other node."""
-    typed, question = FRAGMENTS["topics"]
+    """The typed and the live message are read, and the question is answered by the other node."""
+    typed, live, question = FRAGMENTS["topics"]
     machine, said = (await run(BEDS))["Beds"], []
     declared, answering, asking = question.split("\n\n")
     async with join(machine) as mu, join(machine, "tam", peers=[f"127.0.0.1:{mu.port}"]) as tam:
         await run(typed + "    break\n", node=mu, Reading=Reading, print=said.append)
+        position = dataclasses.make_dataclass("Position", [("lat", float), ("lon", float)])
+        seen = await run(live + "    break\n", node=mu, Position=position, print=lambda *_: None)
+        assert seen["message"].value == position(21.0, 96.1)
         serving = asyncio.create_task(run(f"{declared}\n{answering}", node=mu, shelf={"gloves": 7}))
         names = await run(f"{declared}\n{asking}", node=tam)
     await serving
