@@ -45,6 +45,8 @@ class MapCursor(Value):
     @classmethod
     def from_bytes(cls, raw: bytes) -> Self:
         """Read a cursor; empty bytes stand before all writes. Raises ``Invalid``."""
+        if not isinstance(raw, bytes):
+            raise Invalid("this is not a cursor of a map")
         try:
             plain = cbor.decode(raw, limit=CURSOR_BYTES_MAX) if raw else []
             rows = codec.convert(plain, _Rows)

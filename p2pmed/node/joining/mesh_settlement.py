@@ -175,6 +175,14 @@ def has_three_devices(node: NodePort) -> bool:
     return len(list(islice(own, DEFAULT_SEATS))) == DEFAULT_SEATS
 
 
+def is_founded_with_default(core: Core, home: LocalLedger) -> bool:
+    """Whether a mesh is new enough to get ``DEFAULT_SEATS`` validators without being asked."""
+    elders = [ledger for ledger, _ in core.ledgers.succession.elders(home.founding)]
+    first = (core.chains.founding(elders[-1]) if elders else None) or home.founding
+    rules = kinds_for_edition(core.registry, first.genesis.rules)
+    return rules is None or rules.edition >= DEFAULT_SINCE
+
+
 def is_refused(node: NodePort) -> bool:
     """Whether the only peers in reach have refused this device's credential."""
     inner = node.inner
@@ -463,12 +471,7 @@ class Settler:
             self._node.desk.disk.stage(Space.LOCAL, VALIDATOR_OFFER, value)
 
     def _uses_default(self, home: LocalLedger) -> bool:
-        if not self.may_use_default:
-            return False
-        elders = [ledger for ledger, _ in self._core.ledgers.succession.elders(home.founding)]
-        first = (self._core.chains.founding(elders[-1]) if elders else None) or home.founding
-        rules = kinds_for_edition(self._core.registry, first.genesis.rules)
-        return rules is None or rules.edition >= DEFAULT_SINCE
+        return self.may_use_default and is_founded_with_default(self._core, home)
 
     def _validators(self, home: LocalLedger) -> Request | None:
         """A follower offers itself for a free seat, and the seats take it in."""

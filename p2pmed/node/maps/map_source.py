@@ -9,6 +9,7 @@ from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.maps.reader import MapParts, MapReader
 from p2pmed.mesh.maps.rows import Progress
 from p2pmed.node.maps.owners import mesh_parts, village_parts, village_places
+from p2pmed.replica.county_sync.anchors.followed_mesh import is_following_county
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -62,7 +63,10 @@ class MapSource:
 
     def _parts(self, state: Readable) -> MapParts:
         core = self._node.inner.core
-        if self._place is None:
+        is_following = is_following_county(core.scope.roles)
+        if is_following and not (core.home and core.home.chain.height):
+            raise NotFound("nothing of the adopted mesh has arrived yet")
+        if self._place is None or is_following:
             return mesh_parts(core, state)
         if self._place not in (known := village_places(core, state)):
             raise NotFound(

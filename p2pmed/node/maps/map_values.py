@@ -11,7 +11,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.mesh.machines.values import Json, TooLarge, contains_itself
 from p2pmed.mesh.maps.fields import join_fields, split_fields
 from p2pmed.mesh.maps.rules import KEY_BYTES_MAX, SEEN_MAX, VALUE_BYTES_MAX
-from p2pmed.node.topics.typed_data import require_json_form
+from p2pmed.node.topics.typed_data import require_json_form, wrong_type
 from p2pmed.sentences import say
 from p2pmed.wire.text import nfc_text
 
@@ -37,11 +37,8 @@ class MapValues:
             raise too_large(error) from None
         except RecursionError:
             raise contains_itself("value") from None
-        except TypeError, ValueError, msgspec.MsgspecError:  # its text may quote the value
-            hint = say("a {0} was given", type(value).__name__)
-            raise InvalidTransaction.of(
-                "value", "a value is of the wrong type", hint=hint
-            ) from None
+        except (TypeError, ValueError, msgspec.MsgspecError) as error:
+            raise wrong_type("value", value, error) from None
 
     def decode(self, raw: bytes) -> Any:
         """A stored value. Raises ``InvalidTransaction`` if it does not fit this type."""
@@ -75,11 +72,8 @@ class MapValues:
         try:
             # Through the type, so that 1 and 1.0 are spelt as ``set`` would spell them.
             typed = split_fields(self.encode(self._read.decode(whole))) or {}
-        except ValueError, msgspec.MsgspecError:
-            hint = say("fields: {0}", ", ".join(given))
-            raise InvalidTransaction.of(
-                "value", "a value is of the wrong type", hint=hint
-            ) from None
+        except (ValueError, msgspec.MsgspecError) as error:
+            raise wrong_type("value", given, error) from None
         return {name: typed.get(name, raw) for name, raw in changes.items()}
 
 

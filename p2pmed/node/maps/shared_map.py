@@ -50,15 +50,14 @@ class SharedMap[V]:
         self._is_county = mesh_place(core, core.identity.chain)[1]
         if place is not None and not self._is_county:
             raise ConfigError("only a county keeps maps by place", hint="leave out `place`")
-        is_following = is_following_county(core.scope.roles)
         self.name = nfc_text(name)
         """The map's name."""
         self._node = node
         self._queue = queue
         self._values = MapValues(of)
         self._editor = MapEditor(of)
-        self._source = MapSource(node, self.name, None if is_following else place)
-        self._is_read_only = is_following or place is not None
+        self._source = MapSource(node, self.name, place)
+        self._is_read_only = is_following_county(core.scope.roles) or place is not None
 
     async def get(self, key: str) -> V | None:
         """Return the value of one key, or ``None`` if it has none.
@@ -133,6 +132,8 @@ class SharedMap[V]:
         If the call is cancelled, the write may still be made.
         """
         key = stored_key("key", key)
+        if value is None:  # ``get`` could not tell it from a missing key
+            raise InvalidTransaction.of("value", "a map cannot hold None", hint="use delete()")
         raw = self._values.encode(value)
         return await self._write(
             key, lambda known, shown: self._editor.setting(key, raw, known, shown)

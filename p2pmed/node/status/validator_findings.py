@@ -8,7 +8,14 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.mesh.county import absorbing_ledger
 from p2pmed.mesh.seats import validator_keys
-from p2pmed.node.joining.mesh_settlement import has_three_devices, own_village, runs_machine
+from p2pmed.node.joining.mesh_settlement import (
+    NO_SEATS_GIVEN,
+    has_three_devices,
+    is_founded_with_default,
+    mesh_place,
+    own_village,
+    runs_machine,
+)
 from p2pmed.node.joining.obstacles import absent_validators, names_of
 from p2pmed.replica.maintenance.findings import NodeFinding
 from p2pmed.sentences import say
@@ -63,6 +70,8 @@ def _without_spare(
             names_of(node, away[:1]),
             f'`await node.mesh.remove("{away[0].hex()}")`',
         )
+    elif _grows_by_itself(node):
+        do = say("run three devices at the same time, none of them with {0}", "`vote=False`")
     elif own_village(node.sessions.folder):
         do = say("run three devices at the same time, each opened with {0}", "`join(..., seats=3)`")
     else:
@@ -72,6 +81,14 @@ def _without_spare(
             "`await node.mesh.add(key)`",
         )
     return NodeFinding("mesh", "no_spare_validator", "warn", says, do)
+
+
+def _grows_by_itself(node: NodePort) -> bool:
+    core, village = node.inner.core, own_village(node.sessions.folder)
+    is_county = mesh_place(core, core.identity.chain)[1]
+    if village is None or village.seats != NO_SEATS_GIVEN or core.home is None or is_county:
+        return False
+    return is_founded_with_default(core, core.home)
 
 
 async def log_validator_findings(node: NodePort) -> None:

@@ -30,9 +30,8 @@ class TypedData:
             raise self._too_long() from None
         except RecursionError:
             raise contains_itself("data") from None
-        except TypeError, ValueError, msgspec.MsgspecError:  # its text may quote the value
-            hint = say("a {0} was given", type(value).__name__)
-            raise InvalidTransaction.of("data", "a value is of the wrong type", hint=hint) from None
+        except (TypeError, ValueError, msgspec.MsgspecError) as error:
+            raise wrong_type("data", value, error) from None
         if len(raw) > self._bytes_max:
             raise self._too_long()
         return raw
@@ -49,6 +48,14 @@ class TypedData:
             raise InvalidTransaction.of(
                 "data", "a value is of the wrong type", code="wrong-type"
             ) from None
+
+
+def wrong_type(argument: str, value: object, cause: Exception) -> InvalidTransaction:
+    """The refusal of a value that does not fit its type, which never quotes the value."""
+    # These texts of msgspec name only types and fields; its others may quote what was given.
+    is_about_types = str(cause).startswith(("Expected `", "Expected a ", "Only dicts with"))
+    hint = str(cause) if is_about_types else say("a {0} was given", type(value).__name__)
+    return InvalidTransaction.of(argument, "a value is of the wrong type", hint=hint)
 
 
 def require_json_form(of: Any) -> None:

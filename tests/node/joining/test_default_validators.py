@@ -164,7 +164,7 @@ async def test_three_laptops_of_which_only_one_is_ever_on(tmp_path, caplog):
             await net.stop(name)
         assert (await net.call("a"), net.validators()) == (1, "a")
         finding = net.finding("a")
-        assert (finding["code"], "seats=3" in finding["do"]) == ("no_spare_validator", True)
+        assert (finding["code"], "vote=False" in finding["do"]) == ("no_spare_validator", True)
         assert finding["says"] in caplog.text
         await net.stop("a")
         await net.open("b")

@@ -86,3 +86,17 @@ def test_a_clock_that_is_years_ahead_deletes_nothing_and_keeps_nothing_for_years
             assert await left_after(6, move_wall, node, before, misdated) == [False, False]
 
     skipping_time.run(main, 1)
+
+
+def test_an_idle_devices_last_message_expires_too(tmp_path):
+    async def main(move_wall):
+        async with Network(tmp_path, seats=1) as net:
+            await net.start("a", Store)
+            last = await net.nodes["a"].topic("orders", int, keep_days=2).publish(1)
+            await last.final()
+            await net.stop("a")
+            move_wall(int(2.5 * DAY_MS))
+            await net.start("a", Store)
+            await until(lambda: net.nodes["a"].find(last.id) is None, "its expiry")
+
+    skipping_time.run(main, 1)

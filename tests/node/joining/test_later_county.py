@@ -241,6 +241,8 @@ async def test_a_following_county_reads_a_map_that_came_by_drive_after_its_expir
     (drive := Path("drive")).mkdir()
     async with depot() as first, county() as shan:
         office, vans = await adopted(shan), first.map("vans", str)
+        with pytest.raises(p2pmed.NotFound):
+            await office.map("vans").read()
         expired = await vans.set("V1", "booked")
         await (await vans.set("V2", "free")).final()
         await first.inner.ask(lambda request: Prune(request, {"map.write": 0}, 0, False))

@@ -348,10 +348,16 @@ async def test_what_cannot_be_stored_is_refused_and_nothing_is_written(lone):
         lambda: plain.set("k", _containing_itself()),
         lambda: plain.set("k", "\ud800"),
         lambda: plain.set("k", object()),
+        lambda: plain.set("k", None),
         lambda: plain.update("n", count=1),
     ):
         with pytest.raises(p2pmed.Invalid):
             await call()
+    with pytest.raises(p2pmed.Invalid):
+        typed.watch(after="abcd")
+    with pytest.raises(p2pmed.Invalid) as raised:
+        await typed.set("k", Strict("a secret"))
+    assert ("count" in raised.value.hint, "secret" in raised.value.hint) == (True, False)
     with pytest.raises(p2pmed.NotFound):
         await typed.update("absent", count=1)
     for arguments in (("",), ("x" * 129,), ("m", asyncio.Lock)):
