@@ -256,7 +256,8 @@ def _refuse_undecided(held: Holdings, successor: bytes | None) -> None:
     if others := [plain(each) for each in held.admitted if each.device != successor]:
         raise Conflict(
             say(
-                "nothing is revoked yet: {0} has admitted {1}. Say which stay in the clinic",
+                "nothing is revoked yet: {0} has admitted {1}, directly or through others. "
+                "Say which stay in the clinic",
                 held.holder.name,
                 device_names_text(others),
             ),

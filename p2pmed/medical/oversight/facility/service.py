@@ -20,7 +20,7 @@ from p2pmed.errors import (
 from p2pmed.functions.argument_types import DeviceKey, NamedFacility
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
-from p2pmed.functions.partly_saved import note_saved_so_far
+from p2pmed.functions.partly_saved import note_saved_so_far, undone
 from p2pmed.functions.roles import ADMIN_ROLES, ALL_STAFF
 from p2pmed.functions.typed_lookups import find_by_digits, own_place
 from p2pmed.functions.upkeep import JobWaker
@@ -239,6 +239,7 @@ class Facilities:
                 return
             self._must_be_free_for(place)
             await presented.send(place)
+            undone()  # the request is no work of the user's, so a refusal is no partial save
             if refusing_clinic(desk):
                 raise CredentialError(
                     "the clinic has refused this admission: it was used already, or is too old",

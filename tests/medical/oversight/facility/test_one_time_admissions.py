@@ -49,6 +49,7 @@ async def refusal_of(joining):
     with pytest.raises(p2pmed.P2pmedError) as raised:
         async with joining:
             pass
+    assert raised.value.written == (), "a refusal is no partial save"
     return type(raised.value), raised.value.code
 
 
