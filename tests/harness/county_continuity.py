@@ -22,6 +22,7 @@ PROGRESS = {"level", "height", "ledger"}
 """Fields that say how far a transaction has come."""
 AFTER_A_REVOCATION = {
     "patient.reads.cards[].name": "only a computer knows its own staff's names",
+    "cashier.verify.issued.cashier": "the same",
     "emergency.holder.holder": "is the signed-in person's key",
     "qual.list.qualifications": "a lost kit's first person is qualified anew",
     "supervision.show.lapsed": "lists that qualification",
