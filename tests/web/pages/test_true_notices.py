@@ -4,6 +4,15 @@ from datetime import date
 
 from situations import words_of
 
+from p2pmed.errors import Invalid
+from p2pmed.medical.pages.record_translation import ClinicLanguage
+
+
+def test_an_error_and_its_hint_are_two_sentences():
+    for message in ("No USB drive is plugged in", "No USB drive is plugged in."):
+        shown = ClinicLanguage("en").told(Invalid(message, hint="plug one in").with_hint)
+        assert shown == "No USB drive is plugged in. Plug one in"
+
 
 async def test_the_report_names_the_vaccines_that_it_leaves_out(clinic):
     page = words_of(await clinic.get(f"/reports?period={date.today():%Y%m}"))

@@ -98,7 +98,13 @@ class Language:
 
     def error(self, english: str) -> str:
         """An error's message or hint, without the flags that only a terminal needs."""
-        return self._for_page(english, self._catalogue.error(without_hidden_id(english), self.term))
+        text = without_hidden_id(english)
+        said = self._catalogue.error(text, self.term)
+        if isinstance(text, Sentence) and text.english == "{0}. {1}":  # its hint begins a sentence
+            hint = self._catalogue.error(text.values[1], self.term)
+            if said.endswith(hint) and not hint.startswith("p2pmed"):
+                said = said.removesuffix(hint) + hint[:1].upper() + hint[1:]
+        return self._for_page(english, said)
 
     def _for_page(self, english: str, translated: str) -> str:
         said = self._with_fields(translated)
