@@ -13,7 +13,7 @@ from p2pmed.functions.function import Function
 
 FUNCTION: Final = Function(
     name="facility",
-    help="make several computers one clinic",
+    help="admit and remove the computers of one clinic",
     service="p2pmed.medical.oversight.facility.service:Facilities",
     attribute="facility",
     context="records",

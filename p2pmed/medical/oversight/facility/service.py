@@ -95,6 +95,11 @@ PAUSE_S: Final = 0.3
 _change = find_by_digits(CHANGES, "change", "see `p2pmed facility show`")
 ChangeId: TypeAlias = Annotated[IdOrHex, Says(help="the change's reference number", find=_change)]
 
+REMOVAL: Final = say(
+    "That computer keeps the records that it has, but cannot read anything recorded from now on. "
+    "It can be admitted again later."
+)
+
 
 class Facilities:
     """``node.facility``: make several computers one clinic."""
@@ -306,7 +311,8 @@ class Facilities:
         ADMIN_ROLES,
         name="put-out",
         example="'Mu clinic, desk'",
-        does="Put it out",
+        does="Remove the computer",
+        warns=(("device", REMOVAL),),
         words=clinic_lines,
         reads_to="list",
         partly=True,

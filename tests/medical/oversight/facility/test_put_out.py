@@ -11,6 +11,7 @@ from p2pmed.app.health.observations import places_of
 from p2pmed.errors import Conflict, Denied
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.oversight.facility.service import REMOVAL
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.consent import EPOCHS, AccessRevoke
 from p2pmed.medical.record.emergency import Reason
@@ -50,7 +51,9 @@ async def test_one_press_puts_out_and_only_an_admission_brings_back(laptops):
     with pytest.raises(Conflict, match="cannot remove itself from the clinic"):
         await a.facility.put_out(a.key)
     async with pages_of(a) as pages:
-        assert (await pages.post("/acts/facility.put-out", device=b.key.hex()))[0] == 200
+        assert REMOVAL in (await pages.post("/acts/facility.put-out", device=b.key.hex()))[2]
+        agreed = {"device": b.key.hex(), "agreed": REMOVAL}
+        assert (await pages.post("/acts/facility.put-out", **agreed))[0] == 200
     await a.facility.put_out(b.key)  # a second press
     await a.consent.renew()
     await a.visits.record(patient, diagnoses=["Gout"])
@@ -308,7 +311,7 @@ async def test_nobody_is_warned_of_a_laptop_that_is_out_or_offered_a_wrong_one(l
     async with pages_of(a) as pages:
         offered = re.findall('<option value="(.+?)"', await pages.get("/acts/facility.put-out"))
         assert offered == [b.key.hex()]
-        page = (await pages.post("/acts/facility.put-out", device=b.key.hex()))[2]
+        page = (await pages.post("/acts/facility.put-out", device=b.key.hex(), agreed=REMOVAL))[2]
     assert re.search("Removed from this clinic: (<bdi>)?B", page)
     await laptops.sync(county, a, b)
     [place] = (each for each in places_of(county) if each.place == place_of(a))
