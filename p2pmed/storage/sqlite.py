@@ -163,7 +163,7 @@ class SqliteDisk:
         self._unfolded = 0
         """Commits on a slow disk since the last checkpoint in a rest."""
         self._rest_timer: asyncio.TimerHandle | None = None
-        self._closing = False
+        self._closing, self._waits_for_locks = False, True
         self._lock = asyncio.Lock()
         self._writing: set[asyncio.Task[Any]] = set()
         self._broken: StorageError | None = None
@@ -371,6 +371,10 @@ class SqliteDisk:
         piece.done()
         return took
 
+    def stop_waiting_for_locks(self) -> None:
+        """Before closing: a commit that another program has locked out for seconds now fails."""
+        self._waits_for_locks = False
+
     async def _when_unlocked(self, work: Callable[[Writer], None], *, at_once: bool) -> None:
         """Do ``work``, and wait for as long as another program holds the write lock."""
         began = time.monotonic()
@@ -382,7 +386,7 @@ class SqliteDisk:
                     await on_thread(self._writer, self._raw, work)
             except sqlite3.OperationalError as error:
                 is_long = time.monotonic() - began > LOCK_NAMED_S
-                if not is_locked_out(error) or (self._closing and is_long):
+                if not is_locked_out(error) or (is_long and not self._waits_for_locks):
                     raise
                 if is_long and not self.is_locked_out:
                     self.is_locked_out = True
@@ -533,7 +537,7 @@ class SqliteDisk:
 
     async def _close(self) -> None:
         """End the running commit, empty the journal and the WAL, close both connections."""
-        self._closing = True
+        self._closing, self._waits_for_locks = True, False
         if self.copies is not None:
             self.copies.close()
         try:

@@ -378,11 +378,18 @@ def test_the_bucket_can_stand_in_the_hosts_name_and_one_object_is_deleted_alone(
             self.send_response(204)
             self.end_headers()
 
+        def do_GET(self):
+            self.send_error(404, explain="NoSuchKey")
+
+    def delete_and_confirm():
+        proxy.handle_request()
+        proxy.handle_request()
+
     with HTTPServer(("127.0.0.1", 0), Proxy) as proxy:
         access = Access("http://oss.test/shan/in", "a", "b", key="0" * 64)
         access = replace(access, proxy=f"127.0.0.1:{proxy.server_port}")
         for in_host in (False, True):
-            threading.Thread(target=proxy.handle_request, daemon=True).start()
+            threading.Thread(target=delete_and_confirm, daemon=True).start()
             Store(replace(access, bucket_in_host=in_host), patience_s=5).delete("x")
     assert asked == ["http://oss.test/shan/in/x", "http://shan.oss.test/in/x"]
 

@@ -21,6 +21,7 @@ from p2pmed.node.status.old_programs import clear_outdated_list
 from p2pmed.node.status.validator_findings import log_validator_findings
 from p2pmed.replica.county_sync.anchors.followed_mesh import is_following_county
 from p2pmed.storage.row_repair import MARK
+from p2pmed.storage.sqlite import SqliteDisk
 
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
@@ -50,6 +51,8 @@ async def running(
             from p2pmed.node.control.control_server import serve_embedded
 
             await stack.enter_async_context(serve_embedded(node, node.sessions.folder))
+        if isinstance(disk := node.inner.world.disk, SqliteDisk):
+            stack.callback(disk.stop_waiting_for_locks)  # first, for every later step may write
         yield
 
 

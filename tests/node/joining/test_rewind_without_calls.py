@@ -7,6 +7,7 @@ import pytest
 
 import p2pmed
 from p2pmed.errors import Conflict, LocalProtocolError
+from p2pmed.mesh.machines.brought_rows import row_digest
 from p2pmed.node.machines import binding
 from p2pmed.replica.events import Prune
 from p2pmed.replica.maintenance.pruner import Pruning
@@ -132,6 +133,22 @@ def test_a_maps_expired_writes_merge_and_reach_a_watch(tmp_path):
         assert dict(await old.read()) == dict(await new.read()) == {"own": 1, "both": 2}
         changes = {(each := await anext(watch)).key: each.has_conflict for _ in range(2)}
         assert changes == {"own": False, "both": True}
+
+    play(tmp_path, case)
+
+
+@pytest.mark.promise("threats.md", "a member that claims to rewind")
+def test_a_mesh_that_was_never_recovered_takes_no_brought_rows(tmp_path):
+    async def case(story):
+        await story.regroup({"both": ["a"]})
+        node = story.nodes["a"]
+        await node.machine(Depot).put("kept", 1)
+        rows = ((b"forged", b"7", row_digest(b"")),)
+        body = node.desk.kind("depot.calls.brought", 1).body(node.ledger, 1, (), (), rows, True)
+        with pytest.raises(p2pmed.P2pmedError) as raised:
+            await (await node.submit(body)).final()
+        assert raised.value.code == "refused"
+        assert await node.machine(Depot).get("forged") is None
 
     play(tmp_path, case)
 

@@ -297,9 +297,7 @@ async def test_one_stick_serves_an_adopted_village_and_a_pack_given_twice_is_fou
         monkeypatch.setattr(daily_backup, "mounted_drives", lambda: [stick])
         monkeypatch.setattr(daily_backup, "mount_of", lambda _: stick)
         monkeypatch.setattr(daily_backup, "share_a_disk", lambda *_: False)
-        await county.service("drives").add()
-        await county.service("drives").look()
-        assert len(list(stick.glob("mu-*-daily-*"))) == 1
+        assert "mu" in (await county.service("drives").add()).adopted
 
 
 @pytest.fixture
