@@ -149,7 +149,7 @@ def record_type[T](
         hint = say("one of {0}", ", ".join(allowed))
         raise InvalidArgument.of("category", say("no such choice"), hint=hint)
 
-    def declare(cls: type[T]) -> type[T]:
+    def declare(cls: type[Any]) -> type[T]:
         fields = {each.name: each for each in _fields_of(cls)}
         declared = RecordType(
             name=name,
