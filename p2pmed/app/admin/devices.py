@@ -159,12 +159,11 @@ class Devices:
         await self._node.catch_up()
         body = Revocation(subject=device, serial=EVERY_SERIAL, reason=reason, text=text)
         held = await self.holds(device)
-        if keep and keep_none:
-            raise InvalidArgument.of("keep_none", "either name those that stay, or keep none")
+        is_decided = _says_who_stays(keep, keep_none=keep_none)
         if successor is not None:
             self._check_successor(device, successor, must_be_known=False)
         is_theft = reason not in ORDERLY and not is_distrusted(self._node.state(), device)
-        if is_theft and not (keep or keep_none):
+        if is_theft and not is_decided:
             _refuse_undecided(held, successor)
         decision = self._decision(held, keep, successor, is_due=is_theft or keep_none)
         decision += answer_at_revocation(
@@ -249,6 +248,13 @@ class Devices:
             )
         self._check_successor(old, new, must_be_known=True)
         return await self._succeed(old, new)
+
+
+def _says_who_stays(keep: tuple[bytes, ...], *, keep_none: bool) -> bool:
+    """Whether the caller has said who stays. Raises if the two arguments contradict each other."""
+    if keep and keep_none:
+        raise InvalidArgument.of("keep_none", "either name those that stay, or keep none")
+    return bool(keep) or keep_none
 
 
 def _refuse_undecided(held: Holdings, successor: bytes | None) -> None:
