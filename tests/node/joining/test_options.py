@@ -35,7 +35,7 @@ def test_join_and_open_node_have_the_same_options_and_defaults():
     assert options.NetworkOptions.__annotations__.keys() == set(options.Options.__struct_fields__)
     opened |= asdict(options.Options())
     join |= {name: opened[name] for name in options.HostingOptions.__annotations__}
-    enrolling = {"folder", "invitation", "name", "recovery_words"}
+    enrolling = {"folder", "invitation", "name", "admission", "recovery_words"}
     assert join.keys() - opened.keys() == {*enrolling, "hosting"}
     assert opened.keys() - join.keys() == {"home", "network", "medicine", "options"}
     differing = {name for name in join.keys() & opened if join[name] != opened[name]}
