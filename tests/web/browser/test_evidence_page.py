@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from p2pmed.identity.persons import PersonKeys
+from p2pmed.testing import local_network
 from tests.medical.oversight.cases.test_sequels import operated
 
 sys.path.extend(str(Path(__file__).parents[2] / each) for each in ("node/proof", "ledger"))
@@ -117,14 +118,15 @@ async def test_a_page_refuses_what_was_left_out_or_ended_with_its_root(browser, 
     assert await hold(browser, files) == [True] + [False] * len(lacking)
 
 
-async def test_a_case_may_have_what_became_of_its_operation(browser, tmp_path, opened_at):
-    node = await opened_at("hospital", "hospital", "shan/county")
-    patient, _ = await node.patients.register(family="Sato")
-    surgery, amended = await operated(node, patient)
-    await node.patients.take_back(patient, amended, reason="wrong-patient")
-    expert = PersonKeys.generate(node.desk.entropy)
-    case = await node.cases.open(reviewers=[expert.box_public], reason="death", surgery=surgery)
-    raw = open_sealed_case(await node.cases.export(case.id, reveal=True), expert.box_secret)
+async def test_a_case_may_have_what_became_of_its_operation(browser, tmp_path):
+    async with local_network("hospital") as network:
+        [node] = network.nodes
+        patient, _ = await node.patients.register(family="Sato")
+        surgery, amended = await operated(node, patient)
+        await node.patients.take_back(patient, amended, reason="wrong-patient")
+        expert = PersonKeys.generate(node.desk.entropy)
+        case = await node.cases.open(reviewers=[expert.box_public], reason="death", surgery=surgery)
+        raw = open_sealed_case(await node.cases.export(case.id, reveal=True), expert.box_secret)
     path = tmp_path / "evidence.html"
     assert "all signatures hold" in await heading(browser, path, as_named(path, raw))
     assert "Right foot" in await browser.text("main")
