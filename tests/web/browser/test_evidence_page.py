@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.testing import local_network
 from tests.medical.oversight.cases.test_sequels import operated
 
 sys.path.extend(str(Path(__file__).parents[2] / each) for each in ("node/proof", "ledger"))

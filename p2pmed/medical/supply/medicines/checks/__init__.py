@@ -12,6 +12,7 @@ from typing import Final
 
 from p2pmed.medical.catalogue.medicines import ProductCode
 from p2pmed.medical.supply.medicines import starter
+from p2pmed.medical.supply.medicines.answers import CheckResult
 from p2pmed.medical.supply.medicines.checks.allergies import check_allergies, check_never
 from p2pmed.medical.supply.medicines.checks.combinations import (
     ask_if_over,
@@ -30,7 +31,6 @@ from p2pmed.medical.supply.medicines.checks.findings import (
     NO_RULE,
     Checked,
     CheckedOrder,
-    CheckResult,
     Look,
     SafetyFinding,
     about_medicines,
