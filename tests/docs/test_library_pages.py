@@ -76,6 +76,7 @@ def test_no_page_has_fragments_that_do_not_run():
         "laptops",
         "questions",
         "topics",
+        "maps",
         "testing",
     }
 
@@ -276,6 +277,42 @@ async def test_topics(join):
         names = await run(f"{declared}\n{asking}", node=tam)
     await serving
     assert (said, names["count"]) == ([4.5], 7)
+
+
+@dataclasses.dataclass
+class Ambulance:
+    status: str = "free"
+
+
+async def test_maps(tmp_path, monkeypatch):
+    """A script changes the board of a running node, which watches it."""
+    watching, conflicts, script, _ = FRAGMENTS["maps"]
+    monkeypatch.chdir(tmp_path)
+    invitation, said = p2pmed.invite("mu"), []
+    async with p2pmed.join("mu", invitation, config=QUIET) as mu:
+        board = mu.map("ambulances", Ambulance)
+        await board.set("A1", Ambulance("busy"))
+        show = {"print": lambda *values: said.append(values), "board": board}
+        watcher = asyncio.create_task(run(watching + "    break\n", **show))
+        near = functools.partial(p2pmed.join, config=QUIET, peers=[f"127.0.0.1:{mu.port}"])
+        monkeypatch.setattr(p2pmed, "join", near)
+        await run(script, invitation=invitation, asyncio=asyncio, Ambulance=Ambulance, **show)
+        await watcher
+        await run(conflicts, **show)
+    assert said == [({"A1": Ambulance("busy")},), ("A1", Ambulance("free"))]
+
+
+async def test_maps_at_the_county():
+    *_, reading = FRAGMENTS["maps"]
+    said = []
+    async with local_network("clinic", "county") as network:
+        clinic, county = network.nodes
+        for node in network.nodes:
+            await network.found_mesh(node)
+        written = await clinic.map("ambulances", Ambulance).set("A1", Ambulance())
+        await until(lambda: county.find(written.id), "the write")
+        await run(reading, county=county, Ambulance=Ambulance, print=lambda *e: said.append(e))
+    assert said == [("county/village", {"A1": Ambulance()})]
 
 
 async def test_testing():
