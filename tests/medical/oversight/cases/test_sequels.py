@@ -71,6 +71,7 @@ async def test_versions_disputes_implants_and_the_withdrawal(opened_at, tmp_path
         await verified(node, surgery, path)
 
 
+@pytest.mark.promise("privacy.md", "Of an operation they also see")
 async def test_a_referred_patients_case_has_them_too(opened_at, meet, tmp_path):
     mu, hospital = await opened_at("mu"), await opened_at("h", "hospital", "shan/h")
     await meet(mu, hospital)
@@ -78,6 +79,8 @@ async def test_a_referred_patients_case_has_them_too(opened_at, meet, tmp_path):
     await mu.referrals.send(patient, "shan/h", reason="Gangrene")
     await meet(mu, hospital)
     surgery, _ = await operated(hospital, patient)
+    in_clear = [body for _, body in hospital.surgery.entries(surgery)]
+    assert (in_clear[1].step, in_clear[2].outcome) == ("implant", "complication")
     checked = await verified(hospital, surgery, tmp_path / "a.case")
     printed = "\n".join(formatters.case(checked))
     assert ("Right foot" in printed, "Hip nail" in printed) == (True, True)

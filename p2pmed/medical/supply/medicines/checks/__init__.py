@@ -7,12 +7,11 @@ read as "none". Pure.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from operator import attrgetter
 from typing import Final
 
 from p2pmed.medical.catalogue.medicines import ProductCode
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.answers import CheckResult
 from p2pmed.medical.supply.medicines.checks.allergies import check_allergies, check_never
 from p2pmed.medical.supply.medicines.checks.combinations import (
     ask_if_over,
@@ -134,8 +133,9 @@ def check_order_safety(order: CheckedOrder, known: PatientFacts, book: RuleBook)
     # A name within a word may be another substance: 红霉素 in 罗红霉素.
     words = map(codes.product, order.medicine.split())
     is_named = not unsure or any(map(codes.is_in_tables, words))
+    outcomes = dict(zip(looks, map(attrgetter("outcome"), checks), strict=True))
     compared = (name for name, e in looks.items() if (e.found or e.rule) and not e.gaps)
-    compared = (name for name in compared if _had_its_facts(name, known, checks))
+    compared = (name for name in compared if _had_its_facts(name, known, outcomes[name]))
     checked = Checked(
         found=gravest_first(
             (*found, *(each for look in looks.values() for each in (*look.found, *look.questions)))
@@ -239,9 +239,8 @@ def _about(name: str, hidden: list[str], closed: list[str]) -> list[str]:
     return [*map(about_medicines, hidden), *closed] if name in _OF_HER_MEDICINES else hidden
 
 
-def _had_its_facts(name: str, known: PatientFacts, results: Iterable[CheckResult]) -> bool:
-    is_unknown = any(each.name == name and each.outcome == "unknown" for each in results)
-    if is_unknown and name in _OF_HER_MEDICINES:
+def _had_its_facts(name: str, known: PatientFacts, outcome: str) -> bool:
+    if outcome == "unknown" and name in _OF_HER_MEDICINES:
         return False
     return name in ("dose", "age") or not known.missing
 
