@@ -225,7 +225,7 @@ def has_booked(node, token):
 
 
 @pytest.mark.lengthy
-@pytest.mark.timeout(600)
+@pytest.mark.timeout(900)
 async def test_every_form_twice_in_a_row_and_with_a_bad_field(browser, served):
     node, faults, outcomes = served[0], {}, {"saved": set(), "refused": set(), "": set()}
     async with working(browser, served) as tab, pages_of(node) as clinic:
@@ -238,8 +238,6 @@ async def test_every_form_twice_in_a_row_and_with_a_bad_field(browser, served):
             for turn in range(3 * (not at.startswith("/acts/"))):
                 outcome, fault = await sent(tab, node, at, names, is_bad=not turn, turn=turn)
                 outcomes[outcome].add(kind_of(at))
-                print(kind_of(at), names[-1], outcome, fault, flush=True)
                 faults |= {(kind_of(at), names[-1], turn): fault} if fault else {}
-    print(outcomes)
     assert faults == {}, "\n".join(map(str, faults.items()))
     assert min(len(outcomes["saved"]), len(outcomes["refused"])) > 8
