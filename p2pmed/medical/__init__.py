@@ -33,7 +33,7 @@ if TYPE_CHECKING:
         PrescriptionGive,
         PrescriptionIssue,
     )
-    from p2pmed.medical.care.referrals.contents import ChartPart
+    from p2pmed.medical.care.referrals.chart_part import ChartPart
     from p2pmed.medical.care.referrals.rules import ReferralAccept, ReferralClose
     from p2pmed.medical.care.surgery.checklist import Phase, TeamRole
     from p2pmed.medical.care.vaccines.doses import NotVaccinated, VaccineSite

@@ -18,7 +18,7 @@ from raw_copy import RawCopy, box_of
 from p2pmed.errors import Denied
 from p2pmed.functions.answers import plain
 from p2pmed.medical import Category
-from p2pmed.medical.care.referrals.contents import ChartPart
+from p2pmed.medical.care.referrals.chart_part import ChartPart
 
 CLINIC, HOSPITAL = "shan/mu", "shan/town"
 HOMES = {"first": CLINIC, "second": CLINIC, "theirs": HOSPITAL}

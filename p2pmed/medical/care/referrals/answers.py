@@ -10,7 +10,7 @@ from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.care.inbox import InboxItem
-from p2pmed.medical.care.referrals.contents import ChartPart
+from p2pmed.medical.care.referrals.chart_part import ChartPart
 from p2pmed.medical.care.referrals.delivery import ReferralDelivery
 from p2pmed.medical.care.referrals.exams import Warned
 from p2pmed.medical.record.keys.keyring import Category

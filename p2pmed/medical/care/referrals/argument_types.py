@@ -12,7 +12,7 @@ from p2pmed.functions.function import Says
 from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
-from p2pmed.medical.care.referrals.contents import ChartPart
+from p2pmed.medical.care.referrals.chart_part import ChartPart
 from p2pmed.medical.care.referrals.exam_windows import DAYS_MAX
 from p2pmed.medical.care.referrals.views import REFERRALS_VIEW
 from p2pmed.medical.record.referrals import REFERRAL_TABLE, Urgency

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
-from enum import StrEnum
 from typing import Any, Final
 
 from p2pmed.aio.threads import in_thread_if_large
+from p2pmed.medical.care.referrals.chart_part import ChartPart
 from p2pmed.medical.care.visits import day_sent_on, recent_doses
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.sections import section_of
@@ -19,14 +19,6 @@ from p2pmed.values import Redacted
 
 KEYS_MAX: Final = 100
 """Entries with a key: a letter has room for 128, and also says who the patient is."""
-
-
-class ChartPart(StrEnum):
-    """A part of the chart that goes with every referral unless it is left out."""
-
-    ALLERGIES = "allergies"
-    MEDICINES = "medicines"
-    ILLNESSES = "illnesses"
 
 
 PART_OF_SECTION: Final = {

@@ -16,7 +16,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.partly import skipping_unreachable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.referrals.contents import ChartPart
+from p2pmed.medical.care.referrals.chart_part import ChartPart
 from p2pmed.medical.care.referrals.later_entries import due_entries, followed_parts
 from p2pmed.medical.care.referrals.later_stops import LaterStops, may_be_stop
 from p2pmed.medical.care.referrals.lent_keys import copy_of, quoted

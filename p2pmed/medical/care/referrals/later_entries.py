@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import REQUEST_ERRORS, DecodeError
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.referrals.contents import ChartPart, current_entries
+from p2pmed.medical.care.referrals.chart_part import ChartPart
+from p2pmed.medical.care.referrals.contents import current_entries
 from p2pmed.medical.care.referrals.lent_keys import copy_of
 from p2pmed.medical.patient.chart import Chart, NamedIllness, OpenedChart
 from p2pmed.medical.record.access.addenda import NewVersion

@@ -24,10 +24,10 @@ from p2pmed.kinds.roles import CARE_ROLES, role_texts
 from p2pmed.medical import DiagnosticReport
 from p2pmed.medical.care.inbox import ANSWER, INBOX
 from p2pmed.medical.care.referrals.answers import ReferralCase
+from p2pmed.medical.care.referrals.chart_part import ChartPart
 from p2pmed.medical.care.referrals.contents import (
     KEYS_MAX,
     PART_OF_SECTION,
-    ChartPart,
     Contents,
     choose_contents,
     omitted_names,

@@ -58,12 +58,8 @@ from p2pmed.medical.care.referrals.argument_types import (
     Window,
 )
 from p2pmed.medical.care.referrals.arrival import patient_of_arrived
-from p2pmed.medical.care.referrals.contents import (
-    ChartPart,
-    choose_contents,
-    omitted_names,
-    skimmed_lines,
-)
+from p2pmed.medical.care.referrals.chart_part import ChartPart
+from p2pmed.medical.care.referrals.contents import choose_contents, omitted_names, skimmed_lines
 from p2pmed.medical.care.referrals.delivery import ReferralDelivery, delivery_of, remedy_for
 from p2pmed.medical.care.referrals.denials import without_denials
 from p2pmed.medical.care.referrals.endings import (
