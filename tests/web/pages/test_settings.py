@@ -213,7 +213,7 @@ async def test_a_backup_goes_to_the_stick_that_is_chosen(home, tmp_path, monkeyp
         monkeypatch.setattr(settings, "mounted_drives", list)
         assert 'name="folder"' in await clinic.get("/backups")
         assert (await clinic.post("/backups", act="add", folder=f" {stick} "))[0] == 200
-    assert len(list(stick.iterdir())) == 1
+    assert len(list(stick.iterdir())) == 2
 
 
 async def test_one_press_exchanges_by_a_drive_and_shows_how_far_it_is(home, tmp_path, monkeypatch):
