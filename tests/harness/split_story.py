@@ -65,6 +65,7 @@ class Story:
         self.answered, self.step = Answered(), 0
         self.has_county = seed % 2 == 0
         self.seats = 3 if seed >= 18 else 1
+        self.rests = seed in (3, 8, 11)
         self.deletes = self.dice.choice([["purge"], ["days"], ["purge", "days"], []])
         self.told: list[str] = []
 
@@ -190,6 +191,7 @@ class Story:
         self.move_wall(20 * 24 * HOUR_MS)
         await self.start("a", [])
         await self.do("publish", "a", "both")
+        await self.do("put", "a", "both")  # a log's last entry never expires
         await self.nodes["a"].service("clock").confirm(date.fromtimestamp(time.time()))
         await self.nodes["a"].prune()
         await self.regroup(self.sides)
@@ -210,7 +212,7 @@ class Story:
         if self.has_county:
             await self.adopt()
         await self.work(self.dice.randrange(8))
-        if self.seats == 1 and self.dice.random() < 0.25:
+        if self.rests:
             await self.rest()
         await self.level()
         splits = [(["a"], ["b", "c"]), (["a", "c"], ["b"])]

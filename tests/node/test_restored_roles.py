@@ -29,8 +29,8 @@ OF_THE_MACHINE = re.compile(
     r"|attach\.status|security\.log|patient\.reads"
 )
 """Operations about this computer's disk, connections and ledger, or about the readings before."""
-OF_THE_MOMENT = {"news"}
-"""Fields with the time of the last block."""
+OF_THE_MOMENT = {"news", "at"}
+"""Fields with the time of the last block, or of the call."""
 
 
 async def readings(node, patient):
@@ -99,7 +99,7 @@ def test_a_role_reads_and_invites_as_before(tmp_path, role):
             assert await read(node) == PICTURE
             after = await readings(node, patient)
         assert len(before) > (100 if role != "device" else 0)
-        assert [name for name in before if after[name] != before[name]] == []
+        assert [(before[e], after[e]) for e in before if after[e] != before[e]] == []
 
     (tmp_path / "old").mkdir()
     skipping_time.run(main, 1)

@@ -48,7 +48,9 @@ class Colleagues:
         is_county, is_other_county = (not COUNTY_ROLES.isdisjoint(e.roles) for e in (this, other))
         if is_county or is_other_county:
             return is_county and is_other_county
-        if not self._has_medicine or this.place == other.place:
+        # A laptop that a first device invited has a place below that one's.
+        outer, inner = sorted((this.place, other.place), key=len)
+        if not self._has_medicine or inner == outer or inner.startswith(f"{outer}/"):
             return True
         return is_at_facility(self._state, this.place, other.place)
 
