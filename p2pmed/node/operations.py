@@ -99,7 +99,6 @@ async def _carry_out(
         _require_rights(function, operation, node)
     is_own = any(each.name == "once_key" for each in operation.parameters)  # an application's
     once = "" if is_own else arguments.text("once_key", "", limit=255)
-    person = node.sessions._actor if once else b""
     # The request opens before the arguments are parsed: finding a name is a reading too.
     with (
         nullcontext() if way_in() is PAGE else opening(OpenRequest(way=COMMAND)),
@@ -108,7 +107,9 @@ async def _carry_out(
         is_change = bool(operation.does) and not operation.writes
         call.must_flush = leaves_rows(function, operation) or (is_change and bool(once))
         async with (
-            only_once(node, operation.operation, once, person) if once else nullcontext(),
+            only_once(node, operation.operation, once, node.sessions._actor)
+            if once
+            else nullcontext(),
             around_operation(node, operation, call),
         ):
             answer = await _answer(node, operation, service, arguments, report, call.notes)

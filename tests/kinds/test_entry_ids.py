@@ -47,7 +47,8 @@ IssueReceipt.sealed JournalPart.sealed NameShred.secret QuarterSeal.sealed Rebat
 RebateOffer.sealed SettleHandOver.sealed
 """
 NO_ENTRY_IDS = {
-    *(KEYS + LEDGERS_AND_NETWORKS + HASHES_AND_DERIVED_NAMES + SECRETS_AND_CIPHERTEXTS).split()
+    *(KEYS + LEDGERS_AND_NETWORKS + HASHES_AND_DERIVED_NAMES + SECRETS_AND_CIPHERTEXTS).split(),
+    *("BroughtKeys.keys", "KeyWrite.changed"),  # an application's data
 }
 
 

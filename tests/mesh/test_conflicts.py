@@ -15,6 +15,7 @@ import pytest
 
 from p2pmed.ledger.epochs import begin
 from p2pmed.ledger.state import BlockContext, Effects, EmptyState, Layer
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh import county, discrepancies, nested_imports
 from p2pmed.mesh.machines import answers, conflicts, groups, rows, shadows
 from p2pmed.mesh.membership import MEMBER_TABLE
@@ -73,6 +74,7 @@ class Ledger:
         envelope = SimpleNamespace(wall=next(NUMBERS))
         sent = SimpleNamespace(id=new_id(), author=device, envelope=envelope, ledger=self.line[0])
         sent.kind, sent.body, sent.commands = kind, body, commands
+        sent.log_key = LogKey(device, bytes(16))
         self.judge.times.update((name, envelope.wall) for name, _ in commands)
         self.execute(sent)
         return sent
@@ -260,7 +262,7 @@ def by_call_only(report, _, real=conflicts._fingerprint):
 PLANTED = {
     "a replaced row is not compared": (conflicts, "_written_row", blind),
     "a row that is read is not compared": (conflicts, "READ_ROWS_MAX", 0),
-    "a deletion is forgotten": (groups._Execution, "_note_deleted", lambda *_: None),
+    "a deletion is forgotten": (rows, "note_deleted", lambda *_: None),
     "a recovery's shadow is trusted": (rows, "checksum_of", lambda _: 0),
     "a recovery's shadow begins empty": (shadows, "_COPIED", ()),
     "a second merge forgets the first": (shadows, "for_group", outer_only),

@@ -33,8 +33,10 @@ NEW_FACTS = """
 NOT_THE_CLINICS = (
     *("audit.", "county.", "credential.", "device.health", "device.succeed", "entry.", "evidence."),
     *("facility.", "log.", "mesh.", "place.", "program.", "roots.", "sum.", "time.", "trial."),
+    "map.",
 )
-"""Types about a device, its ledger or its membership, and those that their own readers judge."""
+"""Types about a device, its ledger, its membership or the maps of the whole mesh, and those that
+their own readers judge."""
 
 
 @pytest.fixture
