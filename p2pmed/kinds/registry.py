@@ -205,6 +205,8 @@ class Registry:
         self.unfit: set[str] = set()
         """Internal: an application's types that may give another result here than on other nodes,
         since one of its classes differs from the ledger's."""
+        self.unconfirmed: set[str] = set()
+        """Internal: those that may do so, because the ledger's field types are not known yet."""
         for kind in next(editions_of(self._all)):
             if (kind.name, kind.version) in self._kinds or kind.body in self._by_body:
                 raise ConfigError(say("transaction type {0} is registered twice", repr(kind.name)))

@@ -419,6 +419,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (ROUND_VILLAGES_MAX, "replica.county_sync.anchors.rounds.AnchorRounds _written"),
     (READERS_MAX, "consensus.reads.ReadBarriers _requested _waiting"),
     (PEERS_MAX, "replica.ordering.rule_outlines.RuleOutlines _requests _awaited _halted"),
+    (PEERS_MAX, "replica.transfer.shape_confirmation.ShapeConfirmation _asks_left"),
     (DELAYED_MAX, "replica.network.dispatch.Dispatcher _delayed[]"),
     (GUESSES_KEPT, "replica.ordering.rule_outlines.RuleOutlines _guessed"),
     (HALTED_PEERS_MAX, "replica.ordering.rule_outlines.RuleOutlines _halted_peers"),
@@ -451,7 +452,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (AUTHOR_LOGS_MAX, "replica.county_sync.moved_devices.MovedDevices _moves _vacated"),
     (
         2 * CODE_MAX,
-        "kinds.registry.Registry _by_body _kinds unfit",
+        "kinds.registry.Registry _by_body _kinds unconfirmed unfit",
     ),  # one for each transaction type
     (PAGE_LOGS_MAX, "replica.county_sync.whole_logs.shared_logs.SharedLogs _announced[]"),
     (PAGE_LOGS_MAX, "gossip.scopes.Scopes opened[]"),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import ConfigError, Conflict
 from p2pmed.kinds.registry import Kind
@@ -17,6 +17,9 @@ from p2pmed.wire.codec import Wire
 if TYPE_CHECKING:
     from p2pmed.node.ports import NodePort
 
+SHAPES_S: Final = 5.0
+"""How long a submission waits for peers that were asked for the ledger's field types."""
+
 
 def is_in_rules(node: NodePort, kind: Kind[Any]) -> bool:
     """Whether the ledger has this type, and not only an earlier edition with other fields."""
@@ -25,6 +28,13 @@ def is_in_rules(node: NodePort, kind: Kind[Any]) -> bool:
         return False
     has_same_fields = ruling.body.__struct_fields__ == kind.body.__struct_fields__
     return has_same_fields or ruling.since == kind.since
+
+
+async def wait_for_shapes(node: NodePort, bodies: Iterable[Wire]) -> None:
+    """Let the peers tell a newcomer the ledger's field types before it signs its own type."""
+    outlines = node.inner.core.component(RuleOutlines)
+    if outlines.awaits_shapes and any(is_own_type(node.desk.kind_of(each)) for each in bodies):
+        await node.inner.until(lambda: not outlines.awaits_shapes, SHAPES_S)
 
 
 def must_fit_ledger(node: NodePort, bodies: Iterable[Wire]) -> None:

@@ -21,7 +21,7 @@ from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.successors import succession_refs
-from p2pmed.node.writing.ledger_types import is_in_rules, must_fit_ledger
+from p2pmed.node.writing.ledger_types import is_in_rules, must_fit_ledger, wait_for_shapes
 from p2pmed.node.writing.receipt_source import NodeReceiptSource
 from p2pmed.node.writing.repeats import books, noting
 from p2pmed.replica import events
@@ -68,6 +68,7 @@ class Submissions:
         check_types(said)
         bodies = [*(each.body for each in drafts if isinstance(each.body, Wire)), said]
         await self._until_adopted(said)
+        await wait_for_shapes(node, bodies)
         node.desk.must_know(bodies)
         must_fit_ledger(node, bodies)
         self._must_not_be_a_reading(bodies)

@@ -429,7 +429,7 @@ class LocalLedger:
         """Whether other code of the application may explain another result for this block."""
         if self.assumes_rules or self.chain.unexplained == height:
             return True
-        varying = self._skippable | self._registry.unfit
+        varying = self._skippable | self._registry.unfit | self._registry.unconfirmed
         return bool(varying) and not (varying | _RUN_AGAIN).isdisjoint(kinds)
 
     @property

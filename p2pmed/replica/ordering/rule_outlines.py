@@ -37,7 +37,13 @@ from p2pmed.replica.county_sync.scope import SyncScope
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.events import LinkUp
 from p2pmed.replica.ordering.local_ledger import OTHER_RULES, LocalLedger
-from p2pmed.replica.ordering.stored_outlines import store_outline, stored_outline, stored_shapes
+from p2pmed.replica.ordering.stored_outlines import (
+    is_confirmed,
+    store_outline,
+    stored_outline,
+    stored_shapes,
+)
+from p2pmed.replica.transfer.shape_confirmation import ShapeConfirmation
 from p2pmed.sentences import say
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 from p2pmed.world import Space
@@ -87,6 +93,8 @@ class RulesShapes(Wire, tag=100):
     rules: Bytes32
     commands: Outline
     shapes: Shapes
+    confirmed_in: Bytes32 | None = None
+    """The sender's ledger, if it is known to have these field types."""
 
 
 class RuleOutlines(Component):
@@ -122,6 +130,7 @@ class RuleOutlines(Component):
         """The rules and outlines for which shapes were guessed in vain: peers answer again."""
         self._misfit, self._is_misfit_announced = "", True
         """How a class of this program differs from the ledger's type, if one does."""
+        self._confirmation = ShapeConfirmation(basics)
         if any(map(is_applications, basics.registry)):
             for rules in basics.registry.editions.values():
                 store_outline(self._disk, rules)
@@ -139,6 +148,34 @@ class RuleOutlines(Component):
         home = self._ledgers.home
         shapes = stored_shapes(self._disk, home.chain.rules) if home else ()
         return next((e for e in shapes if (e.name, e.version) == (name, version)), None)
+
+    @property
+    def awaits_shapes(self) -> bool:
+        """Whether a peer's answer may change ``ledger_shape`` in a moment."""
+        return self._confirmation.is_pending
+
+    def _confirm_shapes(self, effects: StepEffects) -> None:
+        """Confirm this node's shapes for the home ledger's rules, or ask the peers for theirs."""
+        if self._confirmation.needs_review and (home := self._ledgers.home):
+            peers = [peer for peer in self._links if effects.can_send(peer, RulesShapes)]
+            if self._confirmation.review(effects, peers):
+                self._spread_shapes(effects, home.chain.rules)
+            self._compare_types(home.chain.rules)
+        for peer, rules in self._confirmation.due_requests(effects):
+            effects.send(peer, RulesRequest(rules), control=False)
+
+    def _spread_shapes(self, effects: StepEffects, rules: bytes) -> None:
+        """Tell all peers of shapes that were just confirmed: some may have asked too early."""
+        if message := self._shapes_message(rules, stored_outline(self._disk, rules).commands):
+            for peer in self._links:
+                effects.send(peer, message, control=False)
+
+    def _shapes_message(self, rules: bytes, commands: Outline) -> RulesShapes | None:
+        home, shapes = self._ledgers.home, stored_shapes(self._disk, rules)
+        if not shapes:
+            return None
+        ledger = home.ledger if home and is_confirmed(self._disk, home.ledger, shapes) else None
+        return RulesShapes(rules, commands, shapes, ledger)
 
     def _compare_types(self, rules: bytes) -> None:
         """Note if a class of this program is not the one that these rules have."""
@@ -276,6 +313,10 @@ class RuleOutlines(Component):
     @property
     def deadline(self) -> Instant | None:
         """When there is something to try, to ask or to tell."""
+        times = self._rules_deadline(), self._confirmation.deadline
+        return min((each for each in times if each is not None), default=None)
+
+    def _rules_deadline(self) -> Instant | None:
         home = self._without_rules()
         if self._missing != self._announced or not self._is_misfit_announced:
             return Instant(0)
@@ -289,7 +330,8 @@ class RuleOutlines(Component):
 
     def on_deadline(self, effects: StepEffects) -> None:
         """Try the outlines at hand, ask the peers, or give up."""
-        if not effects.due(self.deadline):
+        self._confirm_shapes(effects)
+        if not effects.due(self._rules_deadline()):
             return
         self._announce(effects)
         if (home := self._without_rules()) is None or self._is_resuming:
@@ -320,12 +362,15 @@ class RuleOutlines(Component):
 
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Ask a new peer too."""
+        if up.version >= SHAPES:
+            self._confirmation.add_peer(up.peer, effects.now)
         if self._without_rules():
             self._requests[up.peer], self._request_at = REQUESTS_MAX, effects.now
             self._halted_peers.pop(up.peer, None)  # after a restart it may have followed further
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """It will not answer."""
+        self._confirmation.drop_peer(peer)
         self._requests.pop(peer, None)
         self._awaited.pop(peer, None)
         self._halted.pop(peer, None)
@@ -356,8 +401,8 @@ class RuleOutlines(Component):
         else:
             commands = stored_outline(self._disk, rules).commands
             answer = RulesOutline(rules, commands, self._last_height(rules))
-        if shapes := stored_shapes(self._disk, rules):
-            effects.send(peer, RulesShapes(rules, answer.commands, shapes), control=False)
+        if shapes := self._shapes_message(rules, answer.commands):
+            effects.send(peer, shapes, control=False)
         effects.send(peer, answer, control=False)
 
     def _last_height(self, rules: bytes) -> int | None:
@@ -372,7 +417,14 @@ class RuleOutlines(Component):
         return None if home.assumes_rules else home.chain.height
 
     def take_shapes(self, effects: StepEffects, peer: bytes, answer: RulesShapes) -> None:
-        """Store the shapes if they give the rules that were asked for; ``take`` then uses them."""
+        """Store the shapes if they give the rules that were asked for; ``take`` then uses them.
+
+        Field types that the peer has confirmed replace this node's unconfirmed ones.
+        """
+        ledger = answer.confirmed_in
+        if ledger and self._confirmation.learn(effects, ledger, answer.rules, answer.shapes):
+            self._compare_types(answer.rules)
+            self._spread_shapes(effects, answer.rules)
         if self._awaited.get(peer) == answer.rules and not stored_shapes(self._disk, answer.rules):
             commands = [answer.commands]
             if found := outlines.rebuilt(self._registry, answer.rules, commands, (), answer.shapes):
@@ -380,6 +432,7 @@ class RuleOutlines(Component):
 
     def take(self, effects: StepEffects, peer: bytes, answer: RulesOutline) -> None:
         """Rebuild the rules that were asked for, and resume the home ledger if they are its own."""
+        self._confirmation.take_answer(peer, answer.rules)
         if self._awaited.get(peer) != answer.rules:
             return
         del self._awaited[peer]

@@ -8,8 +8,10 @@ import pytest
 import p2pmed
 from p2pmed.kinds import Table, Wire, transaction
 from p2pmed.node.writing import submissions
+from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.ordering import stored_outlines
-from p2pmed.testing import local_network
+from p2pmed.replica.ordering.rule_outlines import RulesShapes
+from p2pmed.testing import local_network, until
 from tests.node.joining.test_missing_classes import registers
 from tests.node.joining.test_villages import Beds, invite, joined, quick  # noqa: F401
 
@@ -49,6 +51,11 @@ async def refusal(node, body):
     assert refused.value.code == "type-unfit"
     assert "version=2, since=2" in refused.value.hint
     return refused.value
+
+
+def sending_no_shapes(effects, peer, message, send=StepEffects.send, **options):
+    if not isinstance(message, RulesShapes):
+        send(effects, peer, message, **options)
 
 
 async def founded(old):
@@ -109,15 +116,62 @@ async def test_an_older_follower_goes_on_under_a_changed_validator(row, new_row,
             assert [each.is_sterile for each in new.rows(east)] == [False, False]
 
 
-async def test_a_newcomer_learns_the_ledgers_type_from_a_peer():
-    old, (new, values, field) = Release(NUMBER), CHANGES["renamed"]
+@pytest.mark.parametrize("change", ["renamed", "retyped"])
+async def test_a_newcomer_learns_the_ledgers_type_from_a_peer(change):
+    old, (new, values, field) = Release(NUMBER), CHANGES[change]
     text = await founded(old)
     async with (
         joined("east", text, kinds=old.kinds) as east,
         joined("north", text, kinds=new.kinds, near=[east]) as north,
     ):
         assert (await refusal(north, new.Kit(*values))).field == field
+        assert await verdict(east, old.Kit(3)) == "applied"
         assert await registers(north)
+        assert "type_unfit" in [each.kind for each in north.alarms]
+    async with joined("north", text, kinds=new.kinds) as north:
+        assert (await refusal(north, new.Kit(*values))).field == field
+
+
+async def test_a_type_that_was_added_later_is_learnt_and_passed_on():
+    old, (new, values, field) = Release(NUMBER), CHANGES["retyped"]
+    text = invite("east", "clinic", "shan")
+    async with joined("east", text) as east:
+        assert await registers(east)
+    async with joined("east", text, kinds=old.kinds) as east:
+        assert await verdict(east, old.Kit(1)) == "applied"
+        async with (
+            joined("north", text, kinds=new.kinds, near=[east]) as north,
+            joined("south", text, kinds=old.kinds, near=[north]) as south,
+        ):
+            assert (await refusal(north, new.Kit(*values))).field == field
+            assert await verdict(south, old.Kit(2)) == "applied"
+            assert await registers(north)
+            assert not [*east.alarms, *south.alarms]
+
+
+async def test_a_peer_that_has_only_its_own_class_teaches_nobody(monkeypatch):
+    """``north`` joins while nobody sends shapes, as among laptops of the last release."""
+    old, (new, values, field) = Release(NUMBER), CHANGES["retyped"]
+    text = invite("east", "clinic", "shan")
+    with monkeypatch.context() as patch:
+        patch.setattr(StepEffects, "send", sending_no_shapes)
+        async with (
+            joined("east", text, kinds=old.kinds) as east,
+            joined("north", text, kinds=new.kinds, near=[east]) as north,
+            joined("south", text, kinds=old.kinds, near=[east]) as south,
+        ):
+            assert (await registers(north), await registers(south)) == (True, True)
+    async with (
+        joined("north", text, kinds=new.kinds) as north,
+        joined("south", text, kinds=old.kinds, near=[north]) as south,
+    ):
+        await until(lambda: north.key in south.inner.core.links, "the channel")
+        receipt = await south.submit(old.Kit(1))
+        async with joined("east", text, kinds=old.kinds, near=[north, south]):
+            assert (await receipt.decided(timeout=60)).verdict.applied
+            await until(lambda: "type_unfit" in [e.kind for e in north.alarms], "the alarm")
+            assert (await refusal(north, new.Kit(*values))).field == field
+            assert not south.alarms
 
 
 async def test_folders_of_the_last_release_go_on_and_the_remedy_works(monkeypatch):
