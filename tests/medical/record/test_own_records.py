@@ -289,6 +289,9 @@ async def test_an_export_is_imported_whole_by_a_program_without_the_class(
     sample = await other.charts.newest(match.patient, Sample)
     assert other.patients._category_of(other.find(sample.record)) is Category.LABORATORY
     assert sum(bool(each.record_type) for each in await other.patients.timeline(match.patient)) == 3
+    before = len(await node.patients.timeline(patient))
+    await node.imports.fhir(tmp_path / "out")  # at home it adds nothing, also for the corrected one
+    assert len(await node.patients.timeline(patient)) == before
 
 
 async def test_her_page_shows_the_title_and_the_fields(clinic):

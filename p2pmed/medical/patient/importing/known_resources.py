@@ -7,7 +7,8 @@ takes it out; an older version never wins. What does not hold is kept beside the
 
 The journal has a row for each resource that this device imported. What came otherwise, by an older
 program, another device, a card or a person, is read from the ledger when a file first speaks of the
-patient.
+patient. A correction that a person made here has no row, since it is no version of a file's
+resource; but a resource that says just the same, as in this node's own export, is in already.
 """
 
 from __future__ import annotations
@@ -132,6 +133,8 @@ class Known:
         self._node = node
         self._journal = journal
         self._learned: set[bytes] = set()
+        self._corrections: dict[tuple[bytes, bytes], list[bytes]] = {}
+        """The records that people corrected here, by the row and content that they would have."""
 
     # --- learning -----------------------------------------------------------------------------
 
@@ -148,11 +151,14 @@ class Known:
         entries = [
             entry
             for entry in self._node.patients.about(patient)
-            if entry.kind in KINDS and entry.id not in held and self._is_imported(entry)
+            if entry.kind in KINDS and entry.id not in held and not entry.is_blank
         ]
         with reads_to("select"):
             async with self._node.reader.reading(entries):
                 opened = {e.id: found for e in entries if (found := await self._opened(e.id))}
+        for entry in filter(self._is_correction, entries):
+            if found := opened.pop(entry.id, None):
+                await self._note_correction(patient, entry.id, found[0], found[1])
         places = self._places(opened)
         for record, (kind, raw, _) in opened.items():
             if "/" in kind and kind != FORMER_TYPE:
@@ -173,12 +179,29 @@ class Known:
         found = Imported(record=record, content=bytes(16), server=bytes(8))
         return self._journal.resource(patient, f"frame {record.hex()}"), found.pack()
 
-    def _is_imported(self, entry: Entry) -> bool:
-        """Whether it may be a file's word: what a person corrected here is no version of it."""
-        if entry.is_blank or entry.kind != "record.amend":
-            return not entry.is_blank
+    def _is_correction(self, entry: Entry) -> bool:
+        """Whether an entry is an amendment that no import wrote."""
+        if entry.kind != "record.amend":
+            return False
         body = self._node.body(entry)
-        return isinstance(body, RecordAmend) and body.reason == IMPORTED
+        return not (isinstance(body, RecordAmend) and body.reason == IMPORTED)
+
+    async def _note_correction(self, patient: bytes, record: bytes, kind: str, raw: bytes) -> None:
+        if "/" in kind or kind == "Patient":  # the plan compares a Patient with all her details
+            return
+        resource = await self._node.desk.by_size(len(raw), reread_resource, raw)
+        step = self._named(Item(patient=patient, resource=resource, url="", server=""))
+        self._corrections.setdefault((step.row, step.content), []).append(record)
+
+    def _take_equal(self, step: Step, versions: _Versions, taken: set[bytes]) -> bytes:
+        """An imported or corrected record that says the same, and is not in ``taken`` yet."""
+        if record := versions.take(step.content, taken):
+            return record
+        for record in reversed(self._corrections.get((step.row, step.content), ())):
+            if record not in taken:
+                taken.add(record)
+                return record
+        return b""
 
     @staticmethod
     def _places(
@@ -242,7 +265,7 @@ class Known:
             versions = rows.get(key) or _Versions(self._of_one_server(step))
             if versions.count > 1:  # equal resources without an id share a row: it is read once
                 rows[key] = versions
-            if equal := versions.take(step.content, taken):
+            if equal := self._take_equal(step, versions, taken):
                 steps[index] = replace(step, record=equal)
                 continue
             if there := None if step.former else self._elsewhere(items[index], step):

@@ -104,3 +104,33 @@ async def test_the_own_export_adds_nothing_at_home(
         assert types == [
             *("Composition", "Device", "Observation", "Observation", "Organization", "Patient")
         ]
+
+
+@pytest.mark.parametrize("name", [{}, {"id": "lab-1"}], ids=["without an id", "with an id"])
+async def test_the_own_export_repeats_no_corrected_record(
+    opened_at: Any, tmp_path: Path, name: dict[str, str]
+) -> None:
+    """Nor does an earlier export undo a later correction. What is really new still comes in."""
+    clinic = await opened_at("clinic")
+    who = Demographics(patient=clinic.patients.new_pseudonym(), names=(PatientName(text="Li"),))
+    patient, _ = await clinic.patients.register(who)
+
+    def result(value: str) -> bytes:
+        return json.dumps({**LAB, **name, "valueString": value}).encode()
+
+    async def results() -> list[tuple[str, Any]]:
+        rows = (await ask(clinic, "patient.timeline", patient=patient.hex()))["records"]
+        return [(row["text"], row["marks"]) for row in rows if row["type"] == "Observation"]
+
+    receipt = await clinic.patients.add(result("5.1"), patient=patient)
+    for value in ("6.1", "7.1"):
+        receipt = await clinic.patients.amend(receipt.id, result(value), reason="mistake")
+        await ask(clinic, "export.fhir", folder=str(tmp_path / value))
+    before = await results()
+    for value in ("7.1", "6.1"):
+        await ask(clinic, "import.fhir", paths=[str(tmp_path / value)])
+        assert await results() == before
+    (file,) = (tmp_path / "7.1").iterdir()
+    file.write_text(file.read_text().replace('"7.1"', '"8.1"'))
+    await ask(clinic, "import.fhir", paths=[str(file)])
+    assert "HbA1c: 8.1" in [text for text, _ in await results()]
