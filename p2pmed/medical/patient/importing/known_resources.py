@@ -159,6 +159,11 @@ class Known:
         for entry in filter(self._is_correction, entries):
             if found := opened.pop(entry.id, None):
                 await self._note_correction(patient, entry.id, found[0], found[1])
+        await self._add_to_journal(patient, opened)
+
+    async def _add_to_journal(
+        self, patient: bytes, opened: Mapping[bytes, tuple[str, bytes, int | None]]
+    ) -> None:
         places = self._places(opened)
         for record, (kind, raw, _) in opened.items():
             if "/" in kind and kind != FORMER_TYPE:
