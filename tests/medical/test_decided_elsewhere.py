@@ -29,6 +29,7 @@ NOT_SHOWN_ELSEWHERE = {
     *("vaccine.open", "vaccine.count"),  # a place lists only its own vials
     *("policy.issue", "claim.submit", "claim.adjudicate", "claim.withdraw"),  # "not known here"
     "county.anchor",
+    "map.brought",  # a county reads each village's maps by themselves
 }
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, cast
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 import msgspec
 
@@ -93,7 +93,7 @@ class Itself:
 
     def __init__(self, node: NodePort) -> None:
         self._node = node
-        devices: Devices = cast("Any", node).devices
+        devices: Devices = node.devices  # type: ignore[attr-defined]  # ports know no service
         # Released programs call these three here.
         self.holds = devices.holds
         self.revoke = devices.revoke

@@ -59,7 +59,7 @@ from p2pmed.world import Disk, Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
-    from p2pmed.replica.membership.deleted_calls import DeletedCalls
+    from p2pmed.replica.lost_work.deleted_calls import DeletedCalls
     from p2pmed.replica.ordering.ledgers import Ledgers
 
 LOOK_MS: Final = 500
@@ -115,7 +115,7 @@ class Restart(Component):
     @cached_property
     def _deleted_calls(self) -> DeletedCalls:
         # Not imported before a rewind: a program without machines need not load their code.
-        from p2pmed.replica.membership.deleted_calls import DeletedCalls
+        from p2pmed.replica.lost_work.deleted_calls import DeletedCalls
 
         return DeletedCalls(
             disk=self._disk,

@@ -10,8 +10,8 @@ from p2pmed.errors import Conflict, LocalProtocolError
 from p2pmed.mesh.machines.brought_rows import row_digest
 from p2pmed.node.machines import binding
 from p2pmed.replica.events import Prune
+from p2pmed.replica.lost_work import deleted_calls
 from p2pmed.replica.maintenance.pruner import Pruning
-from p2pmed.replica.membership import deleted_calls
 from p2pmed.replica.ordering.block_time import TrustedTime
 from tests.harness import skipping_time, split_story
 from tests.harness.split_story import Depot, Story

@@ -576,7 +576,7 @@ async def storekeeper_with_a_shipment(day: Day) -> None:
         await me.send("[value=paid]", "a price is noted", **price, serial="A3")
         await me.go("/acts")
         await me.send("[role=search] button", "acts are looked for", look="drugs.ship")
-        await me.press("[href='/acts/drugs.ship']", "a form with a place to pick")
+        await me.go("/acts/drugs.ship", "a form with a place to pick")
         await me.fill("[name=serials]", "A3")
         await me.go("/drafts")
         await until(lambda: day.clinic.visits._unfinished.forms(b"draft"), "the draft")

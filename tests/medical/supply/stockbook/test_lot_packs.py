@@ -160,7 +160,7 @@ async def test_a_prescription_names_its_lot_and_is_filled_in_boxes(node):
         assert "or the lot: A, B" in (await pages.post("/dispense", **give))[2]
         order = {"medicine": NAME, "dose": "1", "times": "1", "days": "5", "quantity": "1 box"}
         assert (
-            "do you mean? type" in (await pages.post(f"{await pages.find('Li')}/visit", **order))[2]
+            "do you mean? Type" in (await pages.post(f"{await pages.find('Li')}/visit", **order))[2]
         )
         await pages.post("/dispense", lot="B", **give)
         assert shelf(node)["B"] == "192 tablets (4 boxes)"
