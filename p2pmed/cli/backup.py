@@ -135,6 +135,9 @@ def _rights_lines(answer: Mapping[str, Any]) -> list[str]:
 
 def restore_lines(answer: Mapping[str, Any], *, moved: bool = False) -> list[str]:
     """What a restore says."""
+    from p2pmed.node.home.kinds import has_medicine
+
+    medicine = has_medicine(Path(answer["home"]))
     again = answer["load_again"]
     missing = [f"not in the backup, load it again: {name}" for name in again or ()]
     if again is None:
@@ -158,17 +161,21 @@ def restore_lines(answer: Mapping[str, Any], *, moved: bool = False) -> list[str
             for name in answer["damaged_files"]
         ),
         *_ended_lines(answer["ended_tokens"], answer["ended_staff"]),
-        *_rights_lines(answer),
-        *_next_lines(moved=moved),
+        *(_rights_lines(answer) if medicine or answer["valid_tokens"] else ()),
+        *_next_lines(moved=moved, medicine=medicine),
     ]
 
 
-def _next_lines(*, moved: bool) -> list[str]:
+def _next_lines(*, moved: bool, medicine: bool) -> list[str]:
     if moved:
         return ["start it and go on working; delete the old home, which has the same keys"]
-    return [
+    lines = [
         "start it and go on working: what it had passed on after the backup comes back from the "
-        "other computers, by line or by drive; anything else of that time is lost",
-        "each earlier patient's chart names that time as a gap; after the first sync, "
-        "`p2pmed gaps show` asks the one question that can end it",
+        "other computers, by line or by drive; anything else of that time is lost"
     ]
+    if medicine:
+        lines.append(
+            "each earlier patient's chart names that time as a gap; after the first sync, "
+            "`p2pmed gaps show` asks the one question that can end it"
+        )
+    return lines
