@@ -11,7 +11,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.mesh.machines.values import Json, TooLarge, contains_itself
 from p2pmed.mesh.maps.fields import join_fields, split_fields
 from p2pmed.mesh.maps.rules import KEY_BYTES_MAX, SEEN_MAX, VALUE_BYTES_MAX
-from p2pmed.node.topics.typed_data import require_json_form, wrong_type
+from p2pmed.node.topics.typed_data import require_json_form, require_known_fields, wrong_type
 from p2pmed.sentences import say
 from p2pmed.wire.text import nfc_text
 
@@ -32,13 +32,15 @@ class MapValues:
     def encode(self, value: Any) -> bytes:
         """A value as JSON. Raises ``InvalidTransaction`` if it has another type or is too long."""
         try:
-            return self._written.encode(value)
+            raw = self._written.encode(value)
         except TooLarge as error:
             raise too_large(error) from None
         except RecursionError:
             raise contains_itself("value") from None
         except (TypeError, ValueError, msgspec.MsgspecError) as error:
             raise wrong_type("value", value, error) from None
+        require_known_fields("value", raw, self._written)
+        return raw
 
     def decode(self, raw: bytes) -> Any:
         """A stored value. Raises ``InvalidTransaction`` if it does not fit this type."""
@@ -74,6 +76,7 @@ class MapValues:
             typed = split_fields(self.encode(self._read.decode(whole))) or {}
         except (ValueError, msgspec.MsgspecError) as error:
             raise wrong_type("value", given, error) from None
+        require_known_fields("value", join_fields(typed | changes), self._read)
         return {name: typed.get(name, raw) for name, raw in changes.items()}
 
 

@@ -36,6 +36,8 @@ def validator_finding(node: NodePort) -> NodeFinding | None:
     home = core.home
     if not runs_machine(node) or home is None or home.halted or core.is_placing:
         return None
+    if core.trust.is_revoked(node.key):
+        return None  # no validator answers it, and the status says why
     if absorbing_ledger(home.epoch) or core.ledgers.succession.rivals(home):
         return None  # it is moving to other validators
     validators = validator_keys(home.epoch)

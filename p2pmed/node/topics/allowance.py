@@ -12,8 +12,9 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import REQUEST_ERRORS, DiskFull
+from p2pmed.errors import REQUEST_ERRORS, Denied, DiskFull
 from p2pmed.functions.receipts import Receipt
+from p2pmed.mesh.membership import is_turned_away
 from p2pmed.replica.maintenance.pruner import Pruning
 from p2pmed.sentences import say
 from p2pmed.storage.sqlite import SqliteDisk
@@ -44,7 +45,8 @@ class Allowance:
         """The database's size, and when it had that."""
 
     async def submit(self, body: Wire, size: int, actor: bytes = b"") -> Receipt:
-        """Write ``body``, whose content has ``size`` bytes. Raises ``DiskFull``."""
+        """Write ``body``, whose content has ``size`` bytes. Raises ``DiskFull`` or ``Denied``."""
+        self._refuse_if_revoked()
         size += ENVELOPE_BYTES
         if not self._fits(size):
             await self._prune()
@@ -64,6 +66,18 @@ class Allowance:
     def is_full(self) -> bool:
         """Whether a message of the largest size would be refused, unless expiry makes room."""
         return not self._fits(LARGEST_BYTES + ENVELOPE_BYTES)
+
+    def _refuse_if_revoked(self) -> None:
+        node = self._node
+        node.inner.refuse_if_stopped()
+        is_revoked = node.inner.core.trust.is_revoked(node.key)
+        # The work of a device whose invitation was closed too early counts once it is admitted.
+        if is_revoked and not is_turned_away(node.state(), node.key):
+            raise Denied(
+                "this device has been revoked, so what it writes reaches nobody",
+                code="revoked",
+                hint="join with a new folder and an open invitation",
+            )
 
     def _fits(self, size: int) -> bool:
         inner = self._node.inner

@@ -3,7 +3,7 @@
 import asyncio
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, TypedDict
 
 import msgspec
 import pytest
@@ -366,6 +366,64 @@ async def test_what_cannot_be_stored_is_refused_and_nothing_is_written(lone):
     with pytest.raises(p2pmed.ConfigError):
         lone.map("typed", place="elsewhere")
     assert (await typed.read()).cursor == cursor
+
+
+class Depot(msgspec.Struct, tag=True, rename="camel", omit_defaults=True):
+    first_unit: Unit = msgspec.field(default_factory=Unit)
+    spare_units: dict[int, list[Unit]] = {}
+
+
+class Named(TypedDict, total=False):
+    name: str
+
+
+@pytest.mark.parametrize(
+    ("of", "good", "bad"),
+    [
+        (Unit, {"status": "out"}, {"stauts": "out"}),
+        (Unit, Unit("out"), Strict(1)),
+        (Depot, Depot(Unit("out")), Depot({"stauts": "out"})),
+        (Depot, {"spareUnits": {}}, Depot(spare_units={1: [Strict(1)]})),
+        (Named, {"name": "Li"}, {"nmae": "Li"}),
+    ],
+)
+async def test_a_value_that_would_lose_a_field_is_refused(lone, of, good, bad):
+    board, topic = lone.map("board", of), lone.topic("news", of)
+    await board.set("A1", good)
+    await topic.publish(good)
+    before = await board.get("A1")
+    for call in (lambda: board.set("A1", bad), lambda: topic.publish(bad)):
+        with pytest.raises(p2pmed.Invalid):
+            await call()
+    assert await board.get("A1") == before
+
+
+async def test_an_update_that_would_lose_an_inner_field_is_refused(lone):
+    depots = lone.map("depots", Depot)
+    await depots.set("V1", Depot())
+    await depots.update("V1", first_unit={"status": "out"})
+    with pytest.raises(p2pmed.Invalid):
+        await depots.update("V1", first_unit={"stauts": "free"})
+    assert await depots.get("V1") == Depot(Unit("out"))
+
+
+async def test_a_device_that_knows_of_its_revocation_writes_nothing(tmp_path, monkeypatch):
+    monkeypatch.setenv("P2PMED_CHEAP_KEYSTORE", "1")
+    invitation = p2pmed.invite(tmp_path / "first")
+    async with (
+        p2pmed.join(tmp_path / "first", invitation, loopback=True) as first,
+        p2pmed.join(tmp_path / "lost", invitation, loopback=True) as lost,
+    ):
+        lost.dial(f"127.0.0.1:{first.port}")
+        board = lost.map("board")
+        await (await board.set("A1", 1)).final(timeout=30)
+        await first.submit(Revocation(lost.key, EVERY_SERIAL, RevocationReason.KEY_COMPROMISED, ""))
+        await until(lambda: lost.inner.core.trust.is_revoked(lost.key), "the revocation")
+        for call in (lambda: board.set("A1", 2), lambda: lost.topic("news").publish(b"")):
+            with pytest.raises(p2pmed.Denied) as raised:
+                await call()
+            assert raised.value.code == "revoked"
+        assert await board.get("A1") == 1
 
 
 async def test_a_value_of_another_type_is_an_error_that_names_no_value(lone):
