@@ -414,7 +414,7 @@ async def test_a_bad_invitation_is_named_and_changes_nothing(tmp_path: Path) -> 
     flipped = text[:20] + "AB"[text[20] == "A"] + text[21:]
     for folder, given, why in (
         ("b", "hello", "not an invitation"),
-        ("b", None, "not an invitation"),
+        ("b", None, "needs an invitation"),
         ("b", text[:-9], "damaged"),
         ("b", flipped, "damaged"),
         ("a", other, "another network"),

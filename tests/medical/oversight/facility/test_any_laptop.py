@@ -144,8 +144,9 @@ def readings():
 def comparable(value, own_words):
     """An answer without the ids, times and names that differ between any two runs."""
     if isinstance(value, dict):
-        if "takings" in value:  # each laptop has its own cash box; their sum is compared
-            value = {**value, "devices": None}
+        # Each laptop has its own cash box, and signs where no person does; their sum is compared.
+        if "takings" in value:
+            value = {**value, "devices": None, "cashiers": None}
         return {k: comparable(v, own_words) for k, v in value.items() if k not in OWN_FIELDS}
     if isinstance(value, list | tuple):
         return sorted((comparable(each, own_words) for each in value), key=str)
