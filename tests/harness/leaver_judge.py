@@ -43,17 +43,17 @@ class LeaverWorld(World):
         *("put_out", "put_out", "steal", "first_card", "meddle", "meddle_unheard", "link"),
     )
 
-    async def begin_with(self, hospital, names="ABC"):
+    async def begin_with(self, hospital, names="ABC", *, waiting=""):
         self.hospital, self.far = hospital, await self.laptops.open("Far", "shan/tam")
         self.cases, self.kept_keys, self.refusals = [], {}, []
-        await self.begin(names)
+        await self.begin(names + waiting)
         for name in names[1:]:
             await self.take("admit", name)
 
     async def sync(self):
         await self.laptops.sync(self.county, self.hospital, self.far, *self.nodes.values())
         for name in self.model.clinic:
-            self.kept_keys[name] = self.nodes[name].opener.secrets()
+            self.kept_keys[name] = self.nodes[name].opener.case_secrets()
 
     async def generated_faults(self, seed):
         self.dice.seed(seed)
@@ -104,6 +104,11 @@ class LeaverWorld(World):
             second = await self._register(node)
             case.link = (await node.linking.link(second, case.id, reason="same-person")).id
         return bool(case)
+
+    async def settle(self, at=""):
+        """What a running laptop does by itself after an admission, such as handing on old keys."""
+        await self._at(at).facility.settle()
+        return True
 
     async def note(self, at=""):
         for case in self.cases:

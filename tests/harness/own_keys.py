@@ -8,6 +8,7 @@ from p2pmed.errors import P2pmedError
 from p2pmed.medical.record.access.fresh_keys import derived_key
 from p2pmed.medical.record.drafts import wraps_in
 from p2pmed.medical.record.keys.case_keys import open_case
+from p2pmed.medical.record.keys.colleague_keys import ColleagueKey
 from p2pmed.medical.record.keys.fresh_secrets import AccessSecret
 from p2pmed.medical.record.keys.key_custody import join_master, open_share, open_vault
 from p2pmed.medical.record.keys.keyring import KeyRing
@@ -49,7 +50,12 @@ def _keys_in(body, secrets, patient, network):
     for grantee, wrapped, purpose in wraps_in(body):
         if (secret := secrets.get(grantee)) is None:
             continue
-        if isinstance(secret, bytes):
+        if isinstance(secret, ColleagueKey):
+            with suppress(P2pmedError):  # it opens only the wraps that were handed on
+                yield from KeyRing.open(
+                    wrapped, secret, patient=patient, network=network, purpose=purpose
+                )
+        elif isinstance(secret, bytes):
             yield from KeyRing.open(
                 wrapped, secret, patient=patient, network=network, purpose=purpose
             )

@@ -116,7 +116,7 @@ class SecretSharing:
         found = list[bytes]()
         for entries in filter(None, (cases, *([each] for each in ours if each))):
             given = {wrap.grantee for wrap in self._wraps(entries)}
-            is_exposed = any(each in exposed for each in given)
+            is_exposed = exposed.opens_case(given)
             if is_exposed or exposed.holds_patient_key(patient_keys(state, patient), given):
                 found.append(getattr(node.body(entries[0]), "sealed").key_id)  # noqa: B009
         return tuple(found)

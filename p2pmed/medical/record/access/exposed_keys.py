@@ -6,7 +6,7 @@ Implements ``spec/facilities.md``, section 7.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -57,6 +57,20 @@ class ExposedKeys:
         lost = lost_keys(self._state)
         taken = keys_of_left_out_pharmacies(self._state, self._me.place if self._me else "")
         return replace(lost, exposed=lost.exposed | taken) if taken else lost
+
+    def opens_case(self, grantees: Collection[bytes]) -> bool:
+        """Whether a device that has left may hold a case's key, which was wrapped to these ids.
+
+        An admission hands on all that its clinic can open, in entries that the other party does not
+        follow. So a wrap to one laptop is exposed once any laptop has left that clinic, unless the
+        clinic's own key got a wrap too: then that key says whether the leaving came first.
+        """
+        if any(each in self for each in grantees):
+            return True
+        with_shared_key = {facility_of_key(self._state, each) for each in grantees}
+        places = {self.place_of(each) for each in grantees} - with_shared_key - {""}
+        shared_keys = (row.public for place in places for row in facility_keys(self._state, place))
+        return any(public_key_id(each) in self for each in shared_keys)
 
     def has_left(self, key_id: bytes) -> bool:
         """Whether a working laptop holds the key that its clinic has put out or left out."""

@@ -3,6 +3,7 @@
 import pytest
 from leaver_judge import HOSPITAL, LeaverWorld
 from leaver_operations import Meddler
+from own_keys import decrypted
 from reader_histories import History
 
 from p2pmed.kinds.roles import CARE_ROLES
@@ -62,6 +63,18 @@ async def test_a_leaver_has_no_key_of_a_patient_without_a_card(world):
 async def test_an_open_referral_is_answered_under_a_fresh_key(world, leaving):
     steps = ("cardless B", "refer B", "answer", leaving, "answer", "first_card A")
     assert await play(world, "AB", *steps) == []
+
+
+@pytest.mark.parametrize("leaving", ["put_out A B", "steal B"])
+async def test_so_is_a_referral_from_before_the_leavers_admission(world, leaving):
+    await world.begin_with(world.hospital, "A", waiting="B")
+    for step in ("cardless A", "refer A", "admit B", "settle B", "settle A", "answer"):
+        await world.take(*step.split())
+    (case,) = world.cases
+    assert next(iter(case.words)) in decrypted(world.kept_keys["B"], [world.nodes["B"]], case.id)
+    for step in (leaving, "answer"):
+        await world.take(*step.split())
+    assert await world.judge() == []
 
 
 async def test_a_visitors_entries_are_closed_before_her_home_has_heard(world):
