@@ -311,7 +311,7 @@ class DayTakings(Value, kw_only=True):
     takings: tuple[Takings, ...]
 
 
-class CashMonth(NotedAnswer, kw_only=True):
+class CashMonth(PatientsAnswer, kw_only=True):
     """What patients paid at this facility in one month, less what was given back."""
 
     first_day: str

@@ -148,7 +148,7 @@ class UncountedCase(Redacted, kw_only=True):
     """``undiagnosed`` or ``imported``, as in ``NotCounted``; or ``unclear``, of a test's result."""
 
 
-class UncountedCases(NotedAnswer, Redacted):
+class UncountedCases(PatientsAnswer, Redacted):
     """Those of a period, the newest first."""
 
     cases: tuple[UncountedCase, ...]

@@ -20,6 +20,7 @@ from p2pmed.functions.answers import plain
 from p2pmed.functions.argument_types import Day
 from p2pmed.functions.as_of import NewsGap
 from p2pmed.functions.calendars import DAY_ZERO, Calendar
+from p2pmed.functions.completeness import reasons_from
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.lock_modes import TurnMode
@@ -412,10 +413,12 @@ class Reports:
         span = self.period(period)[0]
         span = span if period else replace(span, first=day - timedelta(UNCOUNTED_DAYS), last=day)
         await node.codes.current()
-        await node.views.refresh(REPORT_FACTS_VIEW, patience_s=patience_s)
+        unread = await node.views.refresh(REPORT_FACTS_VIEW, patience_s=patience_s)
         found = [
             each async for each in period_reader.uncounted(node, span) if not each[1].is_closed
         ]
+        closed = node.views.closed(REPORT_FACTS_VIEW, ours=True)
+        reasons = reasons_from(more=len(found) > AUDITED_AT_ONCE, closed=closed, unread=unread)
         found = sorted(found, key=lambda each: -each[1].day)[:AUDITED_AT_ONCE]
         async with node.reader.reading([*filter(None, (node.find(e.record) for _, e in found))]):
             await node.reader.reading(
@@ -435,7 +438,7 @@ class Reports:
             )
             for who, fact in found
         )
-        return UncountedCases(tuple(cases))
+        return UncountedCases(tuple(cases), incomplete_because=reasons)
 
     async def paper_referrals(self, days: int, patience_s: float) -> list[tuple[bytes, date]]:
         """Who got a letter on paper here in the last ``days``, and when; the newest first."""

@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.completeness import PatientsAnswer
-from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.patient.closing import StillRead
 from p2pmed.medical.patient.search import PersonFound
 from p2pmed.values import Redacted
@@ -47,7 +46,7 @@ class NewPatient(tuple[bytes, "Receipt"]):
     """Who was here already and may be the same person, the likeliest first."""
 
 
-class Alike(NotedAnswer, Redacted):
+class Alike(PatientsAnswer, Redacted):
     """Who is here already and may be the person who is to be registered."""
 
     alike: tuple[PersonFound, ...]

@@ -16,6 +16,7 @@ from p2pmed.functions.answers import notes_of
 from p2pmed.functions.argument_types import Resource as ResourceFile
 from p2pmed.functions.argument_types import UncheckedCard
 from p2pmed.functions.as_of import NOT_CHECKED
+from p2pmed.functions.completeness import reasons_from
 from p2pmed.functions.function import Says, act, counts_as_operation
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
@@ -84,6 +85,7 @@ from p2pmed.medical.patient.search import (
     must_have_own_number,
     note_if_uncompared,
 )
+from p2pmed.medical.patient.search.names import NAMES
 from p2pmed.medical.patient.timelines import TimelineItem
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.colleague_notes import submit_if_noted, submit_noted
@@ -700,7 +702,8 @@ class Registration:
     ) -> Alike:
         """Find possible duplicates among registered patients, before a new registration."""
         who = self._typed(fhir, typed, clock_behind=clock_behind)
-        return Alike(await self._namesakes(who, another_person=False))
+        alike = await self._namesakes(who, another_person=False)
+        return Alike(alike, incomplete_because=reasons_from(closed=self._node.views.closed(NAMES)))
 
     async def _namesakes(
         self, who: Demographics | bytes, *, another_person: bool

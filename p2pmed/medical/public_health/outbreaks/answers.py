@@ -174,7 +174,7 @@ class Contact(Redacted, kw_only=True):
     """``due`` today, ``seen`` today, ``ill``, ``case``, ``died``, ``completed``, ``lost``."""
 
 
-class Contacts(NotedAnswer, kw_only=True):
+class Contacts(PatientsAnswer, kw_only=True):
     """The contacts of one illness's cases."""
 
     contacts: tuple[Contact, ...]

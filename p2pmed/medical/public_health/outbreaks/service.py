@@ -14,6 +14,7 @@ from p2pmed.aio.write_locks import WorkLock
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Day, Patient
 from p2pmed.functions.calendars import DAY_ZERO
+from p2pmed.functions.completeness import reasons_from
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.cells import invalid_cell_error
 from p2pmed.functions.importing.published_loads import write_table
@@ -715,8 +716,9 @@ class Outbreaks:
             )
             found.append(contact)
         read = filter(None, map(node.find, dict.fromkeys(records)))
+        reasons = reasons_from(closed=node.views.closed(CONTACTS, ours=True))
         async with node.reader.reading(read, purpose=Purpose.EMERGENCY):
-            return Contacts(contacts=tuple(found))
+            return Contacts(contacts=tuple(found), incomplete_because=reasons)
 
 
 def _period(week: int) -> str:

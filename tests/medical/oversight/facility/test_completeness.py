@@ -16,6 +16,9 @@ QUESTIONS = {
     "everybody": lambda node: node.patients.everybody(),
     "referrals": lambda node: node.referrals.overview(),
     "report": lambda node: node.reports.show(),
+    "uncounted": lambda node: node.reports.uncounted(),
+    "duplicates": lambda node: node.patients.compare(family="Devi", age="40"),
+    "takings": lambda node: node.cashier.month(),
 }
 TUBERCULOSIS = ClinicVisit(diagnoses=(VisitDiagnosis("Pulmonary tuberculosis", "A15.0"),))
 
