@@ -102,7 +102,7 @@ class LossStory(Story):
         world = self.world
         with pytest.MonkeyPatch.context() as patch:
             if self.twist == "revoked by 0.8.0" and lost.name not in self.revoked:
-                patch.setattr("p2pmed.app.admin.node_commands.note_loss", _nothing)
+                patch.setattr("p2pmed.app.admin.devices.note_loss", _nothing)
             await world.do(
                 world.county, "general.revoke", device=lost.key, keep=[stays.key], **more
             )
