@@ -86,8 +86,11 @@ async def give_back_vote(node: OperatorPort) -> None:
     """Before a passing program closes: leave the validators as they were before it came."""
     vote = node.inner.own_vote
     try:
-        with suppress(P2pmedError), node.sessions.unattended():  # such as a node that has stopped
-            node.inner.refuse_if_stopped()
+        node.inner.refuse_if_stopped()
+    except Exception:  # whatever stopped it has been reported, and closing must go on
+        return
+    try:
+        with suppress(P2pmedError), node.sessions.unattended():
             if not vote.earlier_validators:
                 return
             vote.keep_if_staying()
