@@ -117,11 +117,12 @@ async def join(
     with key_stretching.once(recent_keys.take(home)) as forget_stretched:
         village = await in_thread(_prepare, home, invited, name, passphrase, seats)
         try:
-            settings = loyal(config or read_config(read_home(home, HomeFile.CONFIG)))
             may_move = config is None and port is None and hosting.get("app") is None
             words = invitations.passphrase_for(home, passphrase)
             if recovery_words:
                 await in_thread(take_over, home, recovery_words, words)
+                await in_thread(mesh_settlement.hold_invited_place, home)
+            settings = loyal(config or read_config(read_home(home, HomeFile.CONFIG)))
             more: dict[str, Any] = {**asdict(options), **hosting}
             async with _opened(home, words, settings, more, may_move=may_move) as node:
                 forget_stretched()

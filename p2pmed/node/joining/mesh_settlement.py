@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 import msgspec
 
 from p2pmed.errors import REQUEST_ERRORS, DiskFull
-from p2pmed.identity.credentials import issuers_in, place_covers
+from p2pmed.identity.credentials import credentials_in, issuers_in, place_covers
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.epochs import next_epoch_of
 from p2pmed.ledger.genesis import FoundingProof
@@ -44,6 +44,7 @@ from p2pmed.node.home.config import Config, read_config, write_config
 from p2pmed.node.joining.own_vote import DECLINED, OFFERED, WITHDRAWN
 from p2pmed.node.machines.merge_types import OfferedTypes
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
+from p2pmed.replica.county_sync.scope import VILLAGE_ROLES
 from p2pmed.replica.events import RequestRules
 from p2pmed.replica.maintenance.findings import NodeFinding
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
@@ -106,6 +107,22 @@ def belong(home: Path, village: Village, *, peer: str = "") -> None:
     peers = tuple(dict.fromkeys(filter(None, (*config.peers, peer))))
     replace_file(home / FILE, codec.encode(village))
     write_home(home, HomeFile.CONFIG, write_config(loyal(replace(config, peers=peers))).encode())
+
+
+def hold_invited_place(home: Path) -> None:
+    """Let a stopped spare fetch the part of its whole village, in which the lost laptop wrote.
+
+    An invited laptop has a place of its own, so its county would tell it of no other's records.
+    """
+    config = read_config(read_home(home, HomeFile.CONFIG))
+    village = own_village(home)
+    if village is None or village.founder != ANYBODY or not config.mesh.own_part:
+        return
+    *above, own = credentials_in(codec.decode(read_home(home, HomeFile.CHAIN), list[bytes]))
+    is_invited = bool(above) and above[-1].name == INVITATION
+    if is_invited and VILLAGE_ROLES.issuperset(own.roles) and not config.mesh.hold:
+        widened = replace(config, mesh=replace(config.mesh, hold=above[-1].place))
+        write_home(home, HomeFile.CONFIG, write_config(widened).encode())
 
 
 def loyal(config: Config) -> Config:

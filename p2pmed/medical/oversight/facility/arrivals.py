@@ -11,6 +11,8 @@ from p2pmed.medical.oversight.facility.applicants import is_waiting
 from p2pmed.medical.oversight.facility.changes import count_erased_here
 from p2pmed.medical.oversight.facility.newcomer import open_admission
 from p2pmed.medical.record.access.clinic import clinic_of
+from p2pmed.mesh.membership import MEMBER_TABLE
+from p2pmed.mesh.successors import succession_refs
 
 if TYPE_CHECKING:
     from p2pmed.medical.oversight.facility.context import FacilitiesContext
@@ -33,6 +35,18 @@ def are_colleagues_ahead(node: FacilitiesContext) -> bool:
     """Whether a peer holds entries by this clinic's other devices that have not arrived here."""
     clinic = clinic_of(node.desk)
     return any(author in clinic for author in node.desk.authors_to_come())
+
+
+def is_sole_successor(node: FacilitiesContext) -> bool:
+    """Whether this device replaces its clinic's only laptop, and has that one's records."""
+    desk, state = node.desk, node.state()
+    if not succession_refs(state, node.key) or desk.asking.awaits_records or desk.entries_to_come:
+        return False
+    place = own_place(desk)
+    working = (
+        key for key, row in MEMBER_TABLE.scan(state) if row.place == place and not row.revoked
+    )
+    return all(key == node.key for key in working)
 
 
 async def count_to_come(node: FacilitiesContext) -> int:

@@ -43,7 +43,11 @@ from p2pmed.medical.oversight.facility.applicants import (
     refusing_clinic,
     waiting_at,
 )
-from p2pmed.medical.oversight.facility.arrivals import are_colleagues_ahead, count_to_come
+from p2pmed.medical.oversight.facility.arrivals import (
+    are_colleagues_ahead,
+    count_to_come,
+    is_sole_successor,
+)
 from p2pmed.medical.oversight.facility.changes import (
     decide,
     described,
@@ -405,7 +409,7 @@ class Facilities:
         while True:
             seen = self._desk.changes.count
             await self.settle()
-            if self._is_admitted():
+            if self._is_admitted() or is_sole_successor(self._node):
                 break
             await self._next_change(seen)
         await self._receive_patients()
