@@ -338,6 +338,18 @@ async def test_laptops_with_different_classes_and_a_hospital_with_none(monkeypat
         assert await having(east, factors="Reviewed") == {after}
 
 
+async def test_both_questions_give_the_later_of_two_corrections(opened_at):
+    node = await opened_at("Clinic")
+    for family in ("Devi", "Rai", "Khin", "Wang", "Banda", "Moyo"):
+        patient, _ = await node.patients.register(family=family)
+        saved = await node.patients.add(Risk("low"), patient=patient)
+        await node.patients.amend(saved.id, Risk("high"), reason="typing-error")
+        later = await node.patients.amend(saved.id, Risk("low", ("Twins",)), reason="typing-error")
+        assert (await node.charts.newest(patient, Risk)).record == later.id
+        listed = (await node.charts.find_newest(Risk)).patients
+        assert [each.record for each in listed if each.patient == patient] == [later.id]
+
+
 async def test_a_record_that_was_corrected_apart_matches_both_values(opened_at, meet):
     node, other = await opened_at("East"), await opened_at("West")
     await Laptops("one place", opened_at, meet, None, None, None).admit(node, other)

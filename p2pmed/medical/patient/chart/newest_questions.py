@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import InvalidArgument
@@ -12,7 +12,12 @@ from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.answers import NewestMatch, NewestMatches, NewestRecord
 from p2pmed.medical.patient.chart.index import CLOSED, ChartIndex
-from p2pmed.medical.patient.chart.newest_records import asked_terms, newest_records, record_terms
+from p2pmed.medical.patient.chart.newest_records import (
+    asked_terms,
+    newest_records,
+    record_terms,
+    written_time,
+)
 from p2pmed.medical.patient.chart.sources import FactState
 from p2pmed.medical.patient.search import RecordFound, listed_details
 from p2pmed.medical.record.links import linked_pseudonyms
@@ -38,7 +43,7 @@ async def find[T](
 
     index = await ChartIndex.opened(node)
     page = await index.page(terms[:1], limit, cursor, by_person=True, only=has_all_terms)
-    records = [each[0] for each in page.groups]
+    records = [_written_last(node, each) for each in page.groups]
     details = await listed_details(node, [each.patient for each in records])
     matches = [
         _match(node, declared, each, details.get(each.patient, b"{}"))
@@ -50,6 +55,17 @@ async def find[T](
         cursor=page.cursor,
         incomplete_because=reasons_from(closed=index.has(CLOSED)),
     )
+
+
+def _written_last(node: ChartsContext, matches: Sequence[RecordFound]) -> RecordFound:
+    """Of a person's matching records, the one that ``charts.newest`` would prefer."""
+
+    def age(found: RecordFound) -> tuple[object, int]:
+        entry = node.find(found.record)
+        members = json_members_of(found.text.encode())
+        return written_time(members), entry.envelope.hlc if entry else 0
+
+    return max(matches, key=age) if len(matches) > 1 else matches[0]
 
 
 def _match[T](

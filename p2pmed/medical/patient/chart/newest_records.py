@@ -57,8 +57,7 @@ def _newest(opened: OpenedChart, items: list[TimelineItem], first: Mapping[bytes
     members = opened.said.members
 
     def age(item: TimelineItem) -> tuple[object, ...]:
-        written = decimal_of(extension_value(members[item.id], WRITTEN_URL, "valueDecimal"))
-        return item.occurred_ms or 0, written or 0, first[item.id]
+        return item.occurred_ms or 0, written_time(members[item.id]), first[item.id]
 
     ordered = sorted(items, key=age)[::-1]
     last = ordered[0]
@@ -67,6 +66,11 @@ def _newest(opened: OpenedChart, items: list[TimelineItem], first: Mapping[bytes
     of_visit = [each for each in ordered if visit and origin_event_in(members[each.id]) == visit]
     is_sure = len(versions) == 1 and not _has_closed_since(opened, last.occurred_ms or 0)
     return Newest(of_visit or versions, is_sure)
+
+
+def written_time(members: Mapping[str, Any]) -> object:
+    """When a record's first version was written, as a number to sort by; 0 if it does not say."""
+    return decimal_of(extension_value(members, WRITTEN_URL, "valueDecimal")) or 0
 
 
 def _has_closed_since(opened: OpenedChart, since_ms: int) -> bool:
