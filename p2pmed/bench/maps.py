@@ -18,6 +18,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.mesh.maps.rows import MAP_PREFIXES
 from p2pmed.mesh.maps.rules import MAP_WRITE
 from p2pmed.replica.events import Prune
+from p2pmed.system.processes import start_in_loop
 from p2pmed.world import Space, rows_under
 
 VALUE_BYTES: Final = 500
@@ -96,7 +97,7 @@ async def _ours(folder: Path, count: int) -> dict[str, float]:
 
 async def _pouchdb(folder: Path, count: int) -> dict[str, float]:
     arguments = map(str, (SCRIPT, folder, count, VALUE_BYTES, FIELDS))
-    node = await asyncio.create_subprocess_exec("node", *arguments, stdout=asyncio.subprocess.PIPE)
+    node = await start_in_loop(["node", *arguments])
     printed, _ = await node.communicate()
     if node.returncode:
         hint = f"run `npm install {POUCHDB_PACKAGES}`, and name its node_modules in NODE_PATH"

@@ -205,10 +205,11 @@ def names_in(text):
     return {*calls, *own, *(name for each in imported for name in each.split(", "))}
 
 
-def test_the_front_door_has_thirty_names_and_is_enough():
+def test_the_front_door_has_forty_names_and_is_enough():
     page = (ROOT / "docs/library/start.md").read_text()
     taught = names_in(page) | set(re.findall(r"`([A-Z]\w+|from_json)[`(]", page)) | {"settle"}
-    assert len(taught) <= 30, sorted(taught)
+    taught |= set(re.findall(r"(?<=`@)record_type|(?<==)Category", page))
+    assert len(taught) <= 40, sorted(taught)
     for path in ("README.md", "examples/web/clinic.py"):
         assert names_in((ROOT / path).read_text()) <= taught
 

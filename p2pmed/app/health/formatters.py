@@ -18,6 +18,7 @@ _BY_CODE: Final = {
     "backup_failed": say("its backups are failing"),
     "envelope_exposed": say("a former administrator may know the reset words in the envelope"),
     "envelope_used": say("the passphrase reset envelope has been used"),
+    "database_locked": say("another program has locked its database"),
     "disk_low": say("its disk is nearly full"),
     "disk_full": say("its disk is full"),
     "no_recovery_words": say("its recovery words are not written down"),
