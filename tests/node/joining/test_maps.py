@@ -407,6 +407,7 @@ async def test_an_update_that_would_lose_an_inner_field_is_refused(lone):
     assert await depots.get("V1") == Depot(Unit("out"))
 
 
+@pytest.mark.promise("maps.md", "Once the device knows that it is revoked")
 async def test_a_device_that_knows_of_its_revocation_writes_nothing(tmp_path, monkeypatch):
     monkeypatch.setenv("P2PMED_CHEAP_KEYSTORE", "1")
     invitation = p2pmed.invite(tmp_path / "first")

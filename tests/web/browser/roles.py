@@ -605,7 +605,7 @@ async def doctor_with_a_referred_patient(day: Day) -> None:
         await me.go("/ward", "the hospital, with a patient")
         await me.press("[href^='/refer/']")
         await me.press("[href$='/prescribe']")
-        order = {"medicine": "Paracetamol 500 mg", "dose": "1", "times": "1", "days": "3"}
+        order = {"medicine": "Zinc 20 mg", "dose": "1", "times": "1", "days": "3"}
         await _prescribe(me, "", **order)
         assert await me.printed_code()
         await me.go("/ward")

@@ -44,6 +44,7 @@ TEXTS = several({"type": "string"})
 STANDING = one_of("willing", "learner", "quarantined")
 PAIRS = several(one_of(["字", "字"]))
 FIELDS = {
+    "cashier.month": {"method": {"enum": ["cash"]}},
     "patient.show": {"details": PAIRS, "texts": PAIRS},
     "patient.summary": {"person": having("name birth_date", gender=one_of("male", "unknown"))},
     "payments.check": {"state": one_of(*payments.STATES), "account": one_of(*payments.ACCOUNTS)},

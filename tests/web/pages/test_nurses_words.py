@@ -59,6 +59,7 @@ ELSEWHERE = {
         app/health/metrics.py app/admin/peer_formatters.py app/admin/peer_commands.py
         app/admin/disk_space.py app/admin/roots.py app/updates/node_steps.py
         app/admin/formatters.py replica/maintenance/pruner.py replica/membership/
+        replica/lost_work/deleted_calls.py
         replica/ordering/ app/verify/proofs/ app/drives/ replica/membership/mesh_founding.py""",
 }
 """Modules by whom their sentences are for."""

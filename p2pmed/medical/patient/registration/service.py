@@ -79,13 +79,13 @@ from p2pmed.medical.patient.registration.typed_person import (
 )
 from p2pmed.medical.patient.search import (
     AT_ONCE,
+    NAMES,
     SLICE,
     PersonFound,
     listed_details,
     must_have_own_number,
     note_if_uncompared,
 )
-from p2pmed.medical.patient.search.names import NAMES
 from p2pmed.medical.patient.timelines import TimelineItem
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.colleague_notes import submit_if_noted, submit_noted

@@ -69,7 +69,9 @@ class ExposedKeys:
             return True
         with_shared_key = {facility_of_key(self._state, each) for each in grantees}
         places = {self.place_of(each) for each in grantees} - with_shared_key - {""}
-        shared_keys = (row.public for place in places for row in facility_keys(self._state, place))
+        shared_keys = (
+            row.public for at in sorted(places) for row in facility_keys(self._state, at)
+        )
         return any(public_key_id(each) in self for each in shared_keys)
 
     def has_left(self, key_id: bytes) -> bool:
