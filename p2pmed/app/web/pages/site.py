@@ -166,7 +166,8 @@ async def static_file(request: web.Request) -> web.StreamResponse:
     name = request.match_info["name"]
     if name not in STATIC:
         raise web.HTTPNotFound
-    raw = (HERE / "static" / name).read_bytes()
+    # Without its indentation, which counts against the size of each page's first load.
+    raw = re.sub(rb"(?m)^ +", b"", (HERE / "static" / name).read_bytes())
     headers = {"Cache-Control": "max-age=3600"}
     return web.Response(body=raw, content_type=STATIC[name], charset="utf-8", headers=headers)
 
