@@ -107,7 +107,7 @@ class Wants:
         return sum(count for _, count in self.missing_by_log(peer))
 
     def missing_by_log(self, peer: bytes | None = None) -> Iterator[tuple[LogKey, int]]:
-        """Yield each log's share of ``missing``."""
+        """Yield each log with the number of entries that peers hold and this node lacks."""
         peers = self._sources if peer is None else (peer,)
         for log_key in self._missing_tails:
             if self._arriving(log_key) >= 0:

@@ -32,7 +32,7 @@ FETCH_S: Final = 600
 
 
 class Colleagues:
-    """Tells the devices of the facility of the device ``own``, by a home's disk and its state."""
+    """Decides from a home's stored data which devices share a facility with ``own``."""
 
     def __init__(
         self, disk: Disk, state: Readable, network: bytes, own: bytes, *, has_medicine: bool

@@ -64,7 +64,7 @@ def is_covered(state: Readable, prefix: bytes, entry: Entry) -> bool:
 
 
 def complete_height(state: Readable, prefix: bytes, ledger: bytes) -> int:
-    """The greatest height of a ledger whose rows were all brought; 0 if there is none."""
+    """The block height up to which an abandoned ledger's rows have all been copied, or 0."""
     return int.from_bytes(state.get(prefix + _COMPLETE + ledger) or b"")
 
 

@@ -44,7 +44,7 @@ class MapCursor(Value):
 
     @classmethod
     def from_bytes(cls, raw: bytes) -> Self:
-        """Read a cursor; empty bytes stand before all writes. Raises ``Invalid``."""
+        """Decode a cursor; empty bytes mean the map's beginning. Raises ``Invalid``."""
         if not isinstance(raw, bytes):
             raise Invalid("this is not a cursor of a map")
         try:

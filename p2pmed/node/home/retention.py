@@ -57,7 +57,7 @@ async def keep_pruning(node: OperatorPort) -> None:
 async def _release_last_entry(node: OperatorPort) -> None:
     """Let this device's last transaction expire, if it is due, by writing an empty one after it.
 
-    A log's last transaction is never deleted, so an idle device's last message would stay for ever.
+    A log's last transaction is never deleted, so an idle device's last message would stay forever.
     """
     desk = node.desk
     last = desk.logs.entry(desk.own_log, desk.logs.next_seq(desk.own_log) - 1)

@@ -46,7 +46,7 @@ def village_parts(core: Core, state: Readable, place: str) -> MapParts:
 
 
 def village_places(core: Core, state: Readable) -> list[str]:
-    """At a county: the villages for whose maps a write has arrived, sorted."""
+    """List the villages whose map writes have reached this county, sorted."""
     owners = {owner for _, owner in rows.owners_by_ledger(state)}
     owners.update(owner for owner, _ in _accepted_guests(core, state))
     merged = [

@@ -1,4 +1,4 @@
-"""Collects an operation's sequels from the patient's entries, and opens those that it may."""
+"""Finds an operation's corrections, disputes and implants, and decrypts the readable ones."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ from p2pmed.values import replace
 
 
 class BookLots:
-    """Spells the lots of one form or table as this place's book does."""
+    """Converts typed lot numbers to the spelling that the stock book already has."""
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk

@@ -239,7 +239,7 @@ def lots_ever(desk: Desk, place: str, item: str) -> list[str]:
 
 
 def shelf_names_ever(desk: Desk, place: str, kind: MovementEndKind) -> list[str]:
-    """The name of each ward, or of each team, to or from which a place's book has moved goods."""
+    """List the wards or teams that have ever received or returned goods in a stock book."""
     start = f"{place}\0{chr(kind)}".encode()
     sql = "SELECT DISTINCT goods FROM stock_change WHERE goods > ? AND goods < ?"
     found = desk.views.query(CHANGES, sql, (start, start + b"\xff"))
