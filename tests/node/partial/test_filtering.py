@@ -77,8 +77,10 @@ def test_a_filter_ends_with_its_channel_or_on_request(county):
 def test_a_new_log_is_shown_to_its_own_place_or_to_all(county):
     mu, tam, server = county.mu, county.tam, county.office.core.filter_server
     laptop, maker = county.add("clinic", "shan/mu"), county.add("manufacturer", "shan/town")
+    # Both are cut off before time passes, so that the villages hear only from the county.
     for node in (laptop, maker):
         county.keep_apart(node, mu, tam)
+    for node in (laptop, maker):
         county.publish(node)
     author_logs = [laptop.core.own_log, maker.core.own_log, county.office.core.own_log]
     assert [is_told(county, mu, each) for each in author_logs] == [True, True, True]
