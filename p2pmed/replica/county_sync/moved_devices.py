@@ -67,6 +67,10 @@ class MovedDevices(Component):
             return enrolled
         return replace(enrolled, place=move.place)
 
+    def has_moved(self, device: bytes) -> bool:
+        """Whether a device has joined a clinic at another place than its credential names."""
+        return device in self._moves
+
     def author(self, opening: Entry | None) -> Member | None:
         """Who began a log with this entry, at its present place."""
         return self.placed(opening.author, self._trust.opened_by(opening)) if opening else None

@@ -127,3 +127,26 @@ async def test_of_two_devices_with_one_name_the_lost_one_is_listed_first(invitat
             assert f"; {spare.key.hex()[:8]} at shan/mu/east, last active 2" in told
             assert await at_county("revoke", lost) == 0
             assert await at_county("replace", "east", "east") == 0
+
+
+async def test_a_colleague_that_was_off_learns_that_the_spare_has_joined(invitation):
+    """The spare already takes it for a colleague, while it still takes the spare for a stranger."""
+    async with join("east", invitation) as east:
+        words = east.recovery_words
+        patient, _ = await east.patients.register(family="Devi")
+        admission = await east.facility.new_admission()
+        async with join("west", invitation, admission=admission.text) as west:
+            pass
+    async with join("county") as county, AsyncExitStack() as later:
+        async with join("west") as west:
+            await west.sync.received()
+            await until(lambda: county.desk.describe(west.key).place == "shan/mu/east", "admitted")
+            await county.devices.revoke(east.key, keep=[west.key])
+            await until(lambda: west.status()["seat"] is not None, "west has taken over")
+            spare = await later.enter_async_context(join("spare", invitation, recovery_words=words))
+        await county.devices.revoke(east.key, keep=[west.key], successor=spare.key)
+        await until(lambda: spare.desk.describe(spare.key).place == "shan/mu/east", "it has moved")
+        async with join("west"), asyncio.timeout(60):
+            await spare.facility.admitted()
+        found = await spare.search.find_people("Devi")
+        assert [each.patient for each in found.patients] == [patient]

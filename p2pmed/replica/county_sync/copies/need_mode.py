@@ -25,6 +25,7 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.author_log import is_copy_log
 from p2pmed.ledger.transaction import Entry, LogKey
+from p2pmed.mesh.colleagues import JOIN
 from p2pmed.mesh.copies import TAKE, WANT, EntryWant, entries_taken_by, has_copies
 from p2pmed.mesh.machine import kinds_for_edition
 from p2pmed.mesh.membership import member
@@ -97,7 +98,7 @@ class SyncByNeed:
         self._shared_logs, self._village_blocks = shared_logs, village_blocks
         self._common_wall, self._now, self._on_begun = common_wall, now, on_begun
         self._sync_times = sync_times
-        self._disk = disk
+        self._disk, self._me = disk, basics.me
         self._has_changed_over = disk.get(Space.LOCAL, _CHANGED_OVER) is not None
         self._ledger: tuple[object, bool] = None, False
         """The epoch that was looked at last, and whether its ledger can take copies."""
@@ -241,6 +242,20 @@ class SyncByNeed:
             return ALL_OF_IT
         is_long = self._common_wall() - times.received_ms >= CARRY_AFTER_MS
         return FOR_COUNTY if is_long else 0
+
+    def marks_until_move_is_known(self, colleague: bytes) -> dict[LogKey, int]:
+        """Ask a colleague to fetch this device's logs, if it lacks the entry that moved it here.
+
+        Without that entry it takes this device for another place's, and would never fetch it.
+        """
+        if not self._moved_devices.has_moved(self._me):
+            return {}
+        own_logs = self._logs.of_author(self._me)
+        for log in own_logs:
+            held = self._gossip.peer_next_seq(colleague, log.key)
+            if any(self._logs.of_kinds(log.key, held, log.durable_next, (JOIN,))):
+                return {each.key: ALL_OF_IT for each in own_logs}
+        return {}
 
     def unordered(self) -> dict[LogKey, int]:
         """The ends of the logs of which this device holds more than its ledger has ordered."""

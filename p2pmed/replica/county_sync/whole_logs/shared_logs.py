@@ -724,11 +724,9 @@ class SharedLogs(Component):
             named=named.items() if is_near else (),
             with_copy_logs=is_village,
         )
-        if (
-            is_village
-            and place != own
-            and (mark := self._by_need().own_mark(peer, is_validator=is_validator))
-        ):
+        if place == own:
+            return marks | self._by_need().marks_until_move_is_known(peer)
+        if is_village and (mark := self._by_need().own_mark(peer, is_validator=is_validator)):
             marks |= {log_key: mark for log_key in marks if self.home(log_key.author) == own}
         return marks
 
