@@ -136,6 +136,7 @@ async def test_nothing_is_acknowledged_while_the_database_is_full(county):
 
 
 @pytest.mark.promise("privacy.md", "Nobody without a grant")
+@pytest.mark.promise("privacy.md", "The county stores a copy")
 async def test_a_raw_copy_decrypts_nothing(county, server, tmp_path):
     """Neither a dump nor the server's files hold a name or a key; with a clinic's key, the seat's
     disk opens a record and the database does not.

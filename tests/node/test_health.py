@@ -24,7 +24,7 @@ def problems(node):
     return {row.place: [each.code for each in row.problems] for row in node.findings.places()}
 
 
-@pytest.mark.promise("privacy.md", "Of each device")
+@pytest.mark.promise("privacy.md", "Members can see each device's")
 async def test_the_county_names_the_village_without_a_backup(county, capsys):  # noqa: F811
     """On its page, in its commands and in its metrics; also once it has stopped."""
     office, home = county.office, county.office.sessions.folder
@@ -62,7 +62,7 @@ async def test_the_county_names_the_village_without_a_backup(county, capsys):  #
     assert stopped["devices"][0]["backed_up_ms"] == 0
 
 
-@pytest.mark.promise("privacy.md", "Of each device they see")
+@pytest.mark.promise("privacy.md", "Members can see each device's")
 async def test_a_report_is_written_once_a_day_and_when_it_changes(monkeypatch):
     """By the device and not by a person; the state keeps the last one only."""
     async with local_network("clinic") as network:
@@ -83,7 +83,7 @@ async def test_a_report_is_written_once_a_day_and_when_it_changes(monkeypatch):
         assert first == Trouble("backup", "backup_failed", True)
 
 
-@pytest.mark.promise("privacy.md", "Of each device they see")
+@pytest.mark.promise("privacy.md", "Members can see each device's")
 async def test_a_finding_that_comes_and_goes_fills_no_log(monkeypatch):
     monkeypatch.setattr(reports, "FIRST_LOOK_S", 0)
     monkeypatch.setattr(reports, "DAILY_MAX", 2)
@@ -129,7 +129,7 @@ async def test_a_mesh_with_older_rules_gets_no_report(monkeypatch):
         ("病房", "full", ("other", "full")),
     ],
 )
-@pytest.mark.promise("privacy.md", "Of each device they see")
+@pytest.mark.promise("privacy.md", "Members can see each device's")
 def test_a_report_has_no_free_text_and_no_hint_for_a_thief(check, code, sent):
     finding = NodeFinding(check, code, "warn", "says", "do")
     assert troubles([finding, finding]) == (Trouble(*sent, False),)

@@ -65,7 +65,7 @@ def test_wrap_of_another_patient_stays_shut(entropy: Any) -> None:
         KeyRing.open(wrapped.wrapped, SECRET, patient=PATIENT, network=b"n" * 32, purpose="HRESCH")
 
 
-@pytest.mark.promise("privacy.md", "Of each patient, every device")
+@pytest.mark.promise("privacy.md", "For each patient, every device")
 def test_wrap_does_not_tell_the_category(entropy: Any) -> None:
     """Any single key makes a wrap of one length, whatever the category's name."""
     ring = KeyRing.generate(PATIENT, entropy)
@@ -179,6 +179,7 @@ def test_a_key_follows_from_nothing_that_is_public(entropy: Any) -> None:
 
 
 @pytest.mark.promise("privacy.md", "Nobody without a grant")
+@pytest.mark.promise("privacy.md", "The county stores a copy")
 def test_each_key_is_a_random_draw_of_its_own(entropy: Any) -> None:
     """So nothing that is in clear, such as its name or the pseudonym, gives a part of it."""
     drawn = []

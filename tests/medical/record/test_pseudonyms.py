@@ -21,7 +21,7 @@ def ring(seed: bytes = b"ring") -> KeyRing:
     return KeyRing.generate(PATIENT, SimEntropy(seed))
 
 
-@pytest.mark.promise("privacy.md", "Of each patient, every device")
+@pytest.mark.promise("privacy.md", "For each patient, every device")
 async def test_the_pseudonym_of_a_registration_is_random(opened_at, monkeypatch) -> None:
     """All of it is drawn from the node's entropy, with or without a card."""
     node = await opened_at("mu")
@@ -80,7 +80,7 @@ def test_another_patient_s_keys_make_another() -> None:
     assert one != purpose_pseudonym(ring(b"two"), Purpose.RESEARCH, "study")
 
 
-@pytest.mark.promise("privacy.md", "Of each patient")
+@pytest.mark.promise("privacy.md", "For each patient")
 async def test_a_device_without_a_grant_sees_the_cards_and_the_readers(opened_at, meet) -> None:
     mu, tam, loi = [await opened_at(e, "clinic", f"shan/{e}") for e in ("mu", "tam", "loi")]
     who = b'{"resourceType": "Patient", "name": [{"text": "Htun"}]}'
@@ -93,7 +93,7 @@ async def test_a_device_without_a_grant_sees_the_cards_and_the_readers(opened_at
     assert cards_of(loi.state(), patient) == cards_of(mu.state(), patient) != {}
 
 
-@pytest.mark.promise("privacy.md", "Of each patient")
+@pytest.mark.promise("privacy.md", "For each patient")
 async def test_no_detail_of_a_registration_or_a_visit_is_in_the_log(opened_at) -> None:
     node = await opened_at("mu")
     patient, _ = await node.patients.register(

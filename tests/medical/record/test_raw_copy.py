@@ -103,9 +103,11 @@ async def village(opened_at: Any, meet: Meet, tmp_path: Path) -> Village:
 @pytest.mark.promise("threats.md", "a copy of every disk")
 @pytest.mark.promise("records.md", "Only devices that were given")
 @pytest.mark.promise("privacy.md", "Nobody without a grant")
+@pytest.mark.promise("privacy.md", "The county stores a copy")
 @pytest.mark.promise("privacy.md", "Revoking a grant changes the keys")
 @pytest.mark.promise("privacy.md", "Modified software could still open")
 @pytest.mark.promise("privacy.md", "A grant gives chosen keys")
+@pytest.mark.promise("privacy.md", "When she asks the clinic")
 @pytest.mark.promise("threats.md", "a sealed record moved")
 async def test_the_table_of_who_could_read_what(village: Village) -> None:
     """Grant, revoke, delegate and loss of card: after each, from the bytes alone, the letters of
@@ -219,6 +221,7 @@ def page_table() -> dict[str, list[str]]:
 @pytest.mark.promise("threats.md", "a copy of every disk")
 @pytest.mark.promise("records.md", "Only devices that were given")
 @pytest.mark.promise("privacy.md", "Nobody without a grant")
+@pytest.mark.promise("privacy.md", "The county stores a copy")
 async def test_two_custodians_together_read_and_one_alone_does_not(village: Village) -> None:
     """Any two of clinic, county and family card give the patient's key; each alone nothing."""
     clinic, county = village.clinic, village.county
@@ -245,8 +248,10 @@ async def test_two_custodians_together_read_and_one_alone_does_not(village: Vill
 
 
 @pytest.mark.promise("privacy.md", "A grant gives chosen keys")
+@pytest.mark.promise("privacy.md", "When she asks the clinic")
 @pytest.mark.promise("privacy.md", "Topics are detected")
 @pytest.mark.promise("privacy.md", "The registering clinic gets access")
+@pytest.mark.promise("privacy.md", "Mrs Wang is registered")
 async def test_staff_that_left_get_no_new_epoch(opened_at: Any, meet: Meet, tmp_path: Path) -> None:
     """A facility's key opens on each device of its staff; one that is left out of a renewal, and
     whose patients' keys turned, opens nothing written afterwards; one that joins opens all.
@@ -322,7 +327,7 @@ async def test_a_passphrase_closes_a_category_to_grantees_too(village: Village) 
 
 
 @pytest.mark.promise("threats.md", "a day's grant made permanent")
-@pytest.mark.promise("privacy.md", "What a reader passes on")
+@pytest.mark.promise("privacy.md", "Access that a reader has passed on")
 async def test_a_delegate_grants_and_the_grant_ends_with_the_delegation(village: Village) -> None:
     """A guardian grants in the child's name, one link deep and no deeper; when the delegation is
     revoked, what was given under it is over at once on every node that heard.
@@ -364,6 +369,7 @@ async def test_a_delegate_grants_and_the_grant_ends_with_the_delegation(village:
 
 
 @pytest.mark.promise("privacy.md", "A grant gives chosen keys")
+@pytest.mark.promise("privacy.md", "When she asks the clinic")
 @pytest.mark.promise("threats.md", "a copy of every disk")
 async def test_survivors_of_a_revocation_get_their_own_categories_and_no_more(
     village: Village,
@@ -444,8 +450,9 @@ async def test_everything_is_closed_without_keys(village: Village) -> None:
 
 @pytest.mark.promise("privacy.md", "A record is encrypted")
 @pytest.mark.promise("privacy.md", "A grant gives chosen keys")
-@pytest.mark.promise("privacy.md", "That clinic, any reader with a grant")
-@pytest.mark.promise("privacy.md", "What a reader passes on")
+@pytest.mark.promise("privacy.md", "When she asks the clinic")
+@pytest.mark.promise("privacy.md", "The registering clinic, any reader")
+@pytest.mark.promise("privacy.md", "Access that a reader has passed on")
 async def test_chosen_categories_are_passed_on_and_end_with_the_first_grant(village, opened_at):
     clinic, *readers = nodes = (*village.all, await opened_at("far", "clinic", "shan/far"))
     patient, _ = await clinic.patients.register(person(clinic, "Wang"))
@@ -470,8 +477,11 @@ async def test_chosen_categories_are_passed_on_and_end_with_the_first_grant(vill
 
 @pytest.mark.promise("records.md", "Only devices that were given")
 @pytest.mark.promise("privacy.md", "A grant gives chosen keys")
+@pytest.mark.promise("privacy.md", "When she asks the clinic")
 @pytest.mark.promise("privacy.md", "Nobody without a grant")
+@pytest.mark.promise("privacy.md", "The county stores a copy")
 @pytest.mark.promise("privacy.md", "The registering clinic gets access")
+@pytest.mark.promise("privacy.md", "Mrs Wang is registered")
 async def test_a_named_reader_or_guardian_gets_the_keys_of_one_patient_only(village):
     """Both ways to register name readers, and no two patients share a key."""
     clinic, county, stranger = village.all
@@ -497,6 +507,7 @@ async def test_a_named_reader_or_guardian_gets_the_keys_of_one_patient_only(vill
 
 
 @pytest.mark.promise("privacy.md", "Nobody without a grant")
+@pytest.mark.promise("privacy.md", "The county stores a copy")
 async def test_the_countys_own_key_opens_no_record_that_it_stores(opened_at, meet, tmp_path):
     """The county of ``village`` has only a hospital's role."""
     clinic, county = await opened_at("clinic"), await opened_at("county", "county", "shan")
@@ -513,6 +524,7 @@ async def test_the_countys_own_key_opens_no_record_that_it_stores(opened_at, mee
 
 
 @pytest.mark.promise("privacy.md", "The registering clinic gets access")
+@pytest.mark.promise("privacy.md", "Mrs Wang is registered")
 async def test_each_of_several_named_readers_gets_access(village):
     clinic, *readers = village.all
     named = tuple(each.keys.box_public for each in readers)
@@ -524,6 +536,7 @@ async def test_each_of_several_named_readers_gets_access(village):
 
 
 @pytest.mark.promise("privacy.md", "A grant gives chosen keys")
+@pytest.mark.promise("privacy.md", "When she asks the clinic")
 async def test_a_facility_gets_only_the_chosen_keys(village):
     """From the patient's clinic, and for a day from her card."""
     clinic, host, _ = village.all

@@ -104,7 +104,7 @@ def test_a_record_goes_in_and_comes_out(clinic: Clinic, ring: KeyRing, registere
 
 
 @pytest.mark.promise("privacy.md", "A record is encrypted")
-@pytest.mark.promise("privacy.md", "Of each patient, every device")
+@pytest.mark.promise("privacy.md", "For each patient, every device")
 def test_nothing_in_clear(clinic: Clinic, ring: KeyRing, registered: bytes) -> None:
     """A name, a diagnosis, a type or a category is in no signed byte, row or repr."""
     clinic.write(clinic.draft(ring).added())

@@ -164,7 +164,7 @@ async def test_a_complaint_is_restricted_and_the_visit_still_counts(places, way,
 
 @pytest.mark.parametrize("is_prescribed", [False, True])
 @pytest.mark.promise("privacy.md", "The chart marks")
-@pytest.mark.promise("privacy.md", "To open a medicine")
+@pytest.mark.promise("privacy.md", "To make a medicine ordinary")
 @pytest.mark.promise("privacy.md", "The form of a referral")
 async def test_the_sender_sees_what_a_letter_omits_and_opens_it(places, is_prescribed):
     clinic, patient, elsewhere = places

@@ -71,7 +71,7 @@ async def own_print(node, card):
     ("illness", "medicine", "close"),
     [("Leprosy", "Clofazimine", ["Leprosy"]), ("HIV infection", "Dolutegravir", [])],
 )
-@pytest.mark.promise("privacy.md", "A restriction follows the illness")
+@pytest.mark.promise("privacy.md", "If a diagnosis is confidential")
 @pytest.mark.promise("privacy.md", "By default only the registering clinic")
 @pytest.mark.promise("threats.md", "a refill or a hospital's answer")
 async def test_a_reader_without_the_category_finds_nothing_of_it(

@@ -147,6 +147,7 @@ def test_moved_body_is_refused(field: str) -> None:
 @pytest.mark.promise("records.md", "Only devices that were given")
 @pytest.mark.promise("privacy.md", "A record is encrypted")
 @pytest.mark.promise("privacy.md", "Nobody without a grant")
+@pytest.mark.promise("privacy.md", "The county stores a copy")
 def test_another_key_of_the_same_name_is_refused() -> None:
     """A key's name is no key."""
     other = CategoryKey(category=KEY.category, epoch=KEY.epoch, key_id=KEY.key_id, key=bytes(32))
@@ -171,7 +172,7 @@ def test_length_tells_little() -> None:
     assert len(sizes) <= 2
 
 
-@pytest.mark.promise("privacy.md", "Of each patient")
+@pytest.mark.promise("privacy.md", "For each patient")
 @pytest.mark.promise("threats.md", "a copy of every disk")
 def test_same_content_looks_different_each_time() -> None:
     """Salt, place and key differ, so equal diagnoses cannot be matched without a key."""

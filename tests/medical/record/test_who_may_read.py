@@ -422,10 +422,11 @@ STORIES = {
 @pytest.mark.promise("threats.md", "reception that reads by linking")
 @pytest.mark.promise("threats.md", "reception that opens restricted entries")
 @pytest.mark.promise("threats.md", "reception that reads by making a card")
-@pytest.mark.promise("privacy.md", "That clinic, any reader with a grant")
-@pytest.mark.promise("privacy.md", "What a reader passes on")
+@pytest.mark.promise("privacy.md", "The registering clinic, any reader")
+@pytest.mark.promise("privacy.md", "Access that a reader has passed on")
 @pytest.mark.promise("records.md", "Only devices that were given")
 @pytest.mark.promise("privacy.md", "Nobody without a grant")
+@pytest.mark.promise("privacy.md", "The county stores a copy")
 async def test_devices_and_staff_read_what_the_model_allows(authority: Path, story: str) -> None:
     invitation = p2pmed.invite(authority, role="clinic", place="shan/mu", passphrase=PASSPHRASE)
     world = World(authority, invitation)

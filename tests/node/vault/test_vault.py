@@ -74,6 +74,7 @@ def test_the_words_begin_it_and_others_do_not() -> None:
 @pytest.mark.promise("records.md", "Only devices that were given")
 @pytest.mark.promise("privacy.md", "A record is encrypted")
 @pytest.mark.promise("privacy.md", "Nobody without a grant")
+@pytest.mark.promise("privacy.md", "The county stores a copy")
 def test_a_ring_in_the_vault_does_what_one_in_the_open_does(vault: Vault) -> None:
     """Kept keys derive, mark and wrap as those that they stand for; their bytes stay away."""
     kept = KeyRing.generate(PATIENT, ENTROPY, epoch=3, keeper=vault)

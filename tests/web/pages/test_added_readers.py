@@ -73,7 +73,7 @@ ROUNDS = Function(
 )
 
 
-@pytest.mark.promise("privacy.md", "There, staff roles keep")
+@pytest.mark.promise("privacy.md", "Within the clinic, only staff roles")
 @pytest.mark.promise("threats.md", "an added page or operation")
 async def test_a_storekeeper_reads_by_neither_what_a_nurse_does():
     async with local_network() as network:

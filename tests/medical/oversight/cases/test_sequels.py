@@ -71,7 +71,7 @@ async def test_versions_disputes_implants_and_the_withdrawal(opened_at, tmp_path
         await verified(node, surgery, path)
 
 
-@pytest.mark.promise("privacy.md", "Of an operation they also see")
+@pytest.mark.promise("privacy.md", "For a surgical operation")
 async def test_a_referred_patients_case_has_them_too(opened_at, meet, tmp_path):
     mu, hospital = await opened_at("mu"), await opened_at("h", "hospital", "shan/h")
     await meet(mu, hospital)

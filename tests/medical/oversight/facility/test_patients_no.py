@@ -25,7 +25,7 @@ async def listed(node):
 
 
 @pytest.mark.promise("privacy.md", "If a patient wants to end")
-@pytest.mark.promise("privacy.md", "That closes her record")
+@pytest.mark.promise("privacy.md", "None of the clinic's laptops can then")
 async def test_it_closes_letters_and_leaves_recalls_and_the_hospital(laptops, opened_at):
     a, b, late = [await laptops.open(each) for each in "ABL"]
     hospital = await opened_at("Town", "hospital", "shan/town")
@@ -61,7 +61,7 @@ async def test_it_closes_letters_and_leaves_recalls_and_the_hospital(laptops, op
     assert all([any(await listed(each)) for each in (a, b, late)])
 
 
-@pytest.mark.promise("privacy.md", "It covers her linked")
+@pytest.mark.promise("privacy.md", "This also applies to her linked")
 @pytest.mark.promise("privacy.md", "p2pmed patient allow records")
 async def test_without_a_card_staff_record_her_word_and_her_log_says_so(laptops):
     a = await laptops.open("A")

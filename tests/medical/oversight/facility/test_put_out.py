@@ -158,7 +158,7 @@ async def test_under_edition_11_a_clinic_puts_out_and_a_patient_says_no(laptops,
     assert [await reads(each, leaves) for each in every] == [None] * 3
 
 
-@pytest.mark.promise("privacy.md", "After a laptop is lost or put out")
+@pytest.mark.promise("privacy.md", "After a laptop is lost or removed")
 async def test_after_a_theft_a_colleague_does_not_wait_for_the_registering_laptop(
     laptops, opened_at, meet
 ):

@@ -42,6 +42,7 @@ async def new_patient(node: Node) -> bytes:
 
 
 @pytest.mark.promise("privacy.md", "Nobody without a grant")
+@pytest.mark.promise("privacy.md", "The county stores a copy")
 @pytest.mark.promise("threats.md", "a copy of every disk")
 async def test_an_attachment_travels_and_opens_with_its_record(tmp_path: Path) -> None:
     """Three nodes hold its bytes; only who may read the record reads them; ranges are exact."""
@@ -201,6 +202,7 @@ async def test_an_added_file_is_flushed_whole_and_then_its_folder(opened_at, tmp
 
 
 @pytest.mark.promise("privacy.md", "Nobody without a grant")
+@pytest.mark.promise("privacy.md", "The county stores a copy")
 async def test_equal_files_get_different_secrets(opened_at):
     node = await opened_at("mu")
     one, other = [await node.attachments.add(_once(b"the same")) for _ in range(2)]

@@ -151,7 +151,7 @@ async def test_a_refill_that_an_earlier_version_left_open_is_listed_and_closed(p
     assert "Dolutegravir" not in await on_paper(clinic, patient)
 
 
-@pytest.mark.promise("privacy.md", "There you can also keep")
+@pytest.mark.promise("privacy.md", "On that page you can also keep")
 async def test_a_visited_clinics_entries_stay_off_the_home_clinics_papers(places, meet):
     clinic, north, patient = places
     await clinic.visits.record(patient, diagnoses=["Leprosy"], close=["Leprosy"], at=days_ago(9))

@@ -70,6 +70,7 @@ def test_any_resource_is_filed_by_its_codes_and_words(members: Any, category: st
 
 
 @pytest.mark.promise("privacy.md", "The registering clinic gets access")
+@pytest.mark.promise("privacy.md", "Mrs Wang is registered")
 @pytest.mark.promise("privacy.md", "A patient's forms say")
 async def test_the_writer_sees_the_readers_and_overrules_the_words(
     places: Any, meet: Any, ask: Any

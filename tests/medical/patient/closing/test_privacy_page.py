@@ -55,6 +55,7 @@ def test_a_topic_is_found_in_each_kind_of_free_text():
 
 
 @pytest.mark.promise("privacy.md", "The registering clinic gets access")
+@pytest.mark.promise("privacy.md", "Mrs Wang is registered")
 async def test_named_readers_come_beside_the_clinics_own(opened_at, meet):
     desk, nurse = await opened_at("desk"), await opened_at("nurse")
     north = await opened_at("north", place="shan/north")

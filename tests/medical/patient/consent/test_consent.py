@@ -103,6 +103,7 @@ def desk(ward: Any, entropy: Any) -> Desk:
 
 @pytest.mark.promise("privacy.md", "A record is encrypted")
 @pytest.mark.promise("privacy.md", "A grant gives chosen keys")
+@pytest.mark.promise("privacy.md", "When she asks the clinic")
 def test_a_grant_opens_its_categories_only(desk: Desk) -> None:
     """From the ledger's bytes alone the grantee opens what was granted, and nothing else."""
     desk.write(desk.grant("lab", Category.LABORATORY))
@@ -281,7 +282,7 @@ def test_revoke_refusals(desk: Desk) -> None:
     assert desk.refused(desk.revoke(grant, 4), [grant]) == "applied"
 
 
-@pytest.mark.promise("privacy.md", "Of each patient, every device")
+@pytest.mark.promise("privacy.md", "For each patient, every device")
 def test_no_category_in_clear(desk: Desk) -> None:
     """Neither the signed bytes nor the state say which categories a grant opens."""
     desk.write(desk.grant("insurer", Category.INSURANCE, Category.HIV_STI))

@@ -139,7 +139,7 @@ async def test_a_reader_is_named_in_words(world):
 
 
 @pytest.mark.promise("privacy.md", "p2pmed patient readers, the patient's own page")
-@pytest.mark.promise("privacy.md", "She can end each")
+@pytest.mark.promise("privacy.md", "The patient can end any of them")
 @pytest.mark.parametrize("is_hers", [False, True])
 async def test_both_pages_list_and_end_every_row(world, meet, is_hers):
     clinic, hospital, patient = world
@@ -170,7 +170,7 @@ async def test_both_pages_list_and_end_every_row(world, meet, is_hers):
         assert (status, clinic.opener.grants(patient)) == (200, [])
 
 
-@pytest.mark.promise("privacy.md", "At her own clinic it names the person")
+@pytest.mark.promise("privacy.md", "At the patient's own clinic")
 @pytest.mark.parametrize("is_consultation", [False, True])
 async def test_her_log_names_who_read_at_the_hospital(world, opened_at, meet, is_consultation):
     clinic, hospital, patient = world

@@ -57,7 +57,7 @@ async def test_one_form_shares_the_keys_of_earlier_patients_and_says_who_reads(l
     assert "HIV infection" in [e.name for e in (await doctor.charts.read(patient)).problems.items]
 
 
-@pytest.mark.promise("privacy.md", "Unless you name others")
+@pytest.mark.promise("privacy.md", "Unless you name other categories")
 async def test_the_form_begins_with_the_least_and_the_call_names_what_it_gave(opened_at, meet):
     clinic, hospital = await opened_at("Mu"), await opened_at("town", "hospital", "shan/town")
     await meet(clinic, hospital)

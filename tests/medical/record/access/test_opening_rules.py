@@ -51,6 +51,7 @@ async def test_a_guardian_grants_only_by_her_own_signature_and_her_name_names_th
 
 
 @pytest.mark.promise("privacy.md", "A grant gives chosen keys")
+@pytest.mark.promise("privacy.md", "When she asks the clinic")
 async def test_a_grant_answers_the_request_that_it_names(shared, meet):
     clinic, hospital, patient, _ = shared
     request = await hospital.consent.ask(patient, categories=(Category.HIV_STI,))

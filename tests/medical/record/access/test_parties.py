@@ -134,7 +134,7 @@ async def test_only_who_a_referral_was_sealed_to_answers_it(opened_at, meet):
 
 
 @pytest.mark.promise("threats.md", "a day's grant made permanent")
-@pytest.mark.promise("privacy.md", "What a reader passes on")
+@pytest.mark.promise("privacy.md", "Access that a reader has passed on")
 async def test_a_grant_does_not_exceed_the_day_that_it_came_from(opened_at, meet):
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
     made = await mu.cards.enrol(somebody(mu))
@@ -168,7 +168,7 @@ async def test_a_grant_does_not_exceed_the_day_that_it_came_from(opened_at, meet
 
 
 @pytest.mark.promise("threats.md", "a day's grant made permanent")
-@pytest.mark.promise("privacy.md", "What a reader passes on")
+@pytest.mark.promise("privacy.md", "Access that a reader has passed on")
 async def test_only_a_grant_that_holds_is_passed_on(opened_at, meet):
     """Also by a device that has another, and to a day's grant that has run out."""
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
@@ -188,7 +188,7 @@ async def test_only_a_grant_that_holds_is_passed_on(opened_at, meet):
 
 
 @pytest.mark.promise("threats.md", "a day's grant made permanent")
-@pytest.mark.promise("privacy.md", "What a reader passes on")
+@pytest.mark.promise("privacy.md", "Access that a reader has passed on")
 async def test_the_rules_cut_a_referral_that_its_sender_did_not(opened_at, meet, monkeypatch):
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
     made = await mu.cards.enrol(somebody(mu))
@@ -278,7 +278,7 @@ async def bring(source, target) -> None:
 
 
 @pytest.mark.promise("threats.md", "a day's grant made permanent")
-@pytest.mark.promise("privacy.md", "What a reader passes on")
+@pytest.mark.promise("privacy.md", "Access that a reader has passed on")
 async def test_a_visitors_grant_ends_with_a_card_that_its_ledger_learns_of_later(opened_at, meet):
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
     desk = await opened_at("Desk", place="shan/tam")
@@ -297,7 +297,7 @@ async def test_a_visitors_grant_ends_with_a_card_that_its_ledger_learns_of_later
 
 @pytest.mark.parametrize("whose", ["patient", "guardian"])
 @pytest.mark.promise("threats.md", "a day's grant made permanent")
-@pytest.mark.promise("privacy.md", "What a reader passes on")
+@pytest.mark.promise("privacy.md", "Access that a reader has passed on")
 async def test_a_blocked_card_grants_nothing_where_that_was_not_known(opened_at, meet, whose):
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
     child, mother = [await mu.cards.enrol(somebody(mu)) for _ in range(2)]
@@ -340,7 +340,7 @@ async def test_a_holder_of_an_earlier_key_changes_nothing(opened_at, meet):
 
 
 @pytest.mark.promise("threats.md", "a day's grant made permanent")
-@pytest.mark.promise("privacy.md", "What a reader passes on")
+@pytest.mark.promise("privacy.md", "Access that a reader has passed on")
 async def test_a_grant_ends_with_its_source_however_often_it_was_passed_on(opened_at, meet):
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
     patient, own = (await mu.patients.register(somebody(mu)))[0], tam.keys.box_public

@@ -66,7 +66,7 @@ async def test_name_and_telephone_show_for_a_recall_only_and_are_audited(opened_
     assert await node.messages.recalled_lots() == []
 
 
-@pytest.mark.promise("privacy.md", "Tell the patient, who may decline")
+@pytest.mark.promise("privacy.md", "Tell the patient about this")
 async def test_nothing_is_kept_of_a_patient_who_declines(opened_at, meet):
     node, *_ = await _treated_and_gone(opened_at, no_recall_calls=True)
     await _recall(node, opened_at, meet)
@@ -75,7 +75,7 @@ async def test_nothing_is_kept_of_a_patient_who_declines(opened_at, meet):
     assert not list(kept_lots(node))
 
 
-@pytest.mark.promise("privacy.md", "Tell the patient, who may decline")
+@pytest.mark.promise("privacy.md", "Tell the patient about this")
 async def test_declining_deletes_the_contact_kept_when_she_left_before(opened_at):
     node, patient, card = await _treated_and_gone(opened_at)
     assert list(kept_lots(node))
