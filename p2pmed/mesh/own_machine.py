@@ -99,6 +99,7 @@ from p2pmed.mesh.machines.values import (
     VALUE_BYTES_MAX,
     Json,
     contains_itself,
+    require_known_fields,
     without_defaults,
 )
 from p2pmed.sentences import say
@@ -700,11 +701,13 @@ class Rules:
         each = self.commands[name]
         values = each.bind(args, kwargs)
         try:
-            return each.takes[-1].encode(values)
+            raw = each.takes[-1].encode(values)
         except (TypeError, ValueError, msgspec.MsgspecError) as error:
             raise InvalidTransaction(say("{0}: {1}", name, str(error))) from None
         except RecursionError:
             raise contains_itself(name) from None
+        require_known_fields(name, raw, each.takes[-1])
+        return raw
 
     def keyed(self, name: str, arguments: bytes, key: bytes) -> bytes:
         """The key of ``Machine.once``, after two hashes of its call, of which a repeat shares one.

@@ -114,6 +114,39 @@ class Json:
         return self._decoder.decode(raw)
 
 
+def require_known_fields(argument: str, raw: bytes, json: Json) -> None:
+    """Raise ``InvalidTransaction`` if reading ``raw`` as its type would drop one of its fields.
+
+    Any object fits a class whose fields all have defaults, so a misspelt one would read as empty.
+    """
+    if b"{" in raw and _drops_fields(msgspec.json.decode(raw), json.decode(raw)):
+        raise InvalidTransaction.of(argument, "a value has a field that its type lacks")
+
+
+def _drops_fields(given: Any, read: Any) -> bool:
+    if isinstance(given, list) and isinstance(read, list | tuple):
+        return any(map(_drops_fields, given, read, strict=False))
+    if not isinstance(given, dict):
+        return False
+    if isinstance(read, dict):
+        inner = map(_drops_fields, given.values(), read.values(), strict=False)
+        return len(read) < len(given) or any(inner)
+    attributes = _attributes_by_stored_name(read.__class__)
+    return any(
+        name not in attributes or _drops_fields(part, getattr(read, attributes[name], None))
+        for name, part in given.items()
+    )
+
+
+@cache
+def _attributes_by_stored_name(record_class: Any) -> dict[str, str]:
+    described = type_info(record_class)
+    attributes = {each.encode_name: each.name for each in getattr(described, "fields", ())}
+    if tag_field := getattr(described, "tag_field", None):
+        attributes[tag_field] = tag_field
+    return attributes
+
+
 def without_defaults(value: Any) -> Any:
     """A value without the fields that have their default; ``1.0`` is ``1``."""
     if fields := _fields_of(value.__class__):

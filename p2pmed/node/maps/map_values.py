@@ -8,10 +8,10 @@ import msgspec
 from msgspec import inspect
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.mesh.machines.values import Json, TooLarge, contains_itself
+from p2pmed.mesh.machines.values import Json, TooLarge, contains_itself, require_known_fields
 from p2pmed.mesh.maps.fields import join_fields, split_fields
 from p2pmed.mesh.maps.rules import KEY_BYTES_MAX, SEEN_MAX, VALUE_BYTES_MAX
-from p2pmed.node.topics.typed_data import require_json_form, require_known_fields, wrong_type
+from p2pmed.node.topics.typed_data import require_json_form, wrong_type
 from p2pmed.sentences import say
 from p2pmed.wire.text import nfc_text
 

@@ -131,6 +131,8 @@ def describe_validators(node: NodePort, home: LocalLedger) -> dict[str, Any]:
     following = []
     for device, word in learners(state):
         known = member(state, device)
+        if known and known.revoked:
+            continue
         name = known.name if known else None
         following.append({"device": device.hex(), "name": name, "standing": word})
     return {

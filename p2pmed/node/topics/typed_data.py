@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from functools import cache
 from typing import Any
 
 import msgspec
 
 from p2pmed.errors import ConfigError, InvalidTransaction
-from p2pmed.mesh.machines.values import Json, TooLarge, contains_itself
+from p2pmed.mesh.machines.values import Json, TooLarge, contains_itself, require_known_fields
 from p2pmed.sentences import say
 
 
@@ -59,39 +58,6 @@ def wrong_type(argument: str, value: object, cause: Exception) -> InvalidTransac
     is_about_types = str(cause).startswith(("Expected `", "Expected a ", "Only dicts with"))
     hint = str(cause) if is_about_types else say("a {0} was given", type(value).__name__)
     return InvalidTransaction.of(argument, "a value is of the wrong type", hint=hint)
-
-
-def require_known_fields(argument: str, raw: bytes, json: Json) -> None:
-    """Raise ``InvalidTransaction`` if reading ``raw`` as its type would drop one of its fields.
-
-    Any object fits a class whose fields all have defaults, so a misspelt one would read as empty.
-    """
-    if b"{" in raw and _drops_fields(msgspec.json.decode(raw), json.decode(raw)):
-        raise InvalidTransaction.of(argument, "a value has a field that its type lacks")
-
-
-def _drops_fields(given: Any, read: Any) -> bool:
-    if isinstance(given, list) and isinstance(read, list | tuple):
-        return any(map(_drops_fields, given, read, strict=False))
-    if not isinstance(given, dict):
-        return False
-    if isinstance(read, dict):
-        inner = map(_drops_fields, given.values(), read.values(), strict=False)
-        return len(read) < len(given) or any(inner)
-    attributes = _attributes_by_stored_name(read.__class__)
-    return any(
-        name not in attributes or _drops_fields(part, getattr(read, attributes[name], None))
-        for name, part in given.items()
-    )
-
-
-@cache
-def _attributes_by_stored_name(record_class: Any) -> dict[str, str]:
-    described = msgspec.inspect.type_info(record_class)
-    attributes = {each.encode_name: each.name for each in getattr(described, "fields", ())}
-    if tag_field := getattr(described, "tag_field", None):
-        attributes[tag_field] = tag_field
-    return attributes
 
 
 def require_json_form(of: Any) -> None:

@@ -202,7 +202,7 @@ _REVOKED: Final = NodeFinding(
     "revoked",
     "fail",
     say("this computer has been blocked from the network"),
-    say("record nothing more here, and ask the county to set this computer up again"),
+    say("record nothing more here, and ask whoever blocked this computer to set it up again"),
 )
 
 

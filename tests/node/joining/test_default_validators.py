@@ -216,3 +216,18 @@ def test_as_many_validators_keep_old_calls_as_there_are():
     kept = options.retention(Retention(), [POST], 30, medicine=True)
     assert [kept.keepers_among(count) for count in (1, 2, 3)] == [1, 2, 2]
     assert Retention().keepers_among(1) == 2  # a settings file's number stands
+
+
+@simulated
+async def test_a_revoked_device_is_no_longer_listed_as_a_learner(tmp_path):
+    async with Devices(tmp_path) as net:
+        await net.open("a", "b", "c")
+        await asyncio.sleep(SETTLED_S)
+        first, lost = net.nodes["a"], net.nodes["c"]
+        await net.kill("c")
+        await first.mesh.remove(lost.key)
+        await asyncio.sleep(SETTLED_S)
+        assert "c" in [each.name for each in first.mesh.status().learners]
+        await first.devices.revoke(lost.key)
+        await asyncio.sleep(SETTLED_S)
+        assert "c" not in [each.name for each in first.mesh.status().learners]

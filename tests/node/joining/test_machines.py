@@ -759,3 +759,18 @@ def test_short_ways_stop_a_group_where_the_general_one_does(length, monkeypatch)
     monkeypatch.setattr(groups._Execution, "_outcomes", groups._Execution._run_each)
     assert led == run(general := Effects())
     assert short.made == general.made
+
+
+@pytest.mark.parametrize(
+    "bed", [{"who": "Li", "noet": "by the door"}, NotedBed("Li", "by the door")]
+)
+async def test_an_argument_that_would_lose_a_field_is_refused(tmp_path, bed):
+    def place(self, key: str, bed: Bed) -> None:
+        self.rows[key] = bed
+
+    async with Network(tmp_path) as net:
+        machine = await net.start("a", ward(place=p2pmed.command(place)))
+        await machine.place("1", {"who": "Wang"})
+        with pytest.raises(p2pmed.Invalid):
+            await machine.place("1", bed)
+        assert await machine.get("1") == Bed("Wang")
