@@ -28,7 +28,7 @@ from p2pmed.errors import (
     OutOfReach,
     P2pmedError,
 )
-from p2pmed.functions.completeness import PatientsAnswer, with_completeness
+from p2pmed.functions.completeness import PatientsAnswer, is_about_many, with_completeness
 from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.notes import has_field, with_notes
@@ -90,6 +90,12 @@ class OperationHost(Protocol):
 
     async def awaited(self) -> Collection[Incomplete]:
         """Find what this device still waits for, which any list of patients may therefore lack."""
+
+    def awaited_now(self) -> Collection[Incomplete]:
+        """As ``awaited``, for a synchronous operation: it does not yield to other tasks."""
+
+    def may_lack_patients(self) -> bool:
+        """Whether this facility lost or restored a laptop, and nobody knows what is missing."""
 
     def has_role(self, roles: StaffRoles) -> bool:
         """Whether the person for whom this task works has one of these roles, or is not limited."""
@@ -199,6 +205,11 @@ class _CheckedMethod:
         if own is not None and (request := open_request()) and self._counts_as_done(request.way):
             request.note_change()
 
+    def run(self, method: Callable[..., Any], requested: _Admitted) -> Any:
+        """Call a synchronous method."""
+        answer = method(*requested.by_place, **requested.named)
+        return _saying_if_complete_now(answer, requested.host if self.is_built_in else None)
+
     async def in_turn(self, method: Callable[..., Any], requested: _Admitted) -> Any:
         """Await the method; a built-in one waits for its turn first."""
         host, given = requested.host, self._signature.by_name(requested.by_place, requested.named)
@@ -211,8 +222,7 @@ class _CheckedMethod:
 
     @cached_property
     def _is_about_many(self) -> bool:
-        answer = self._declared.answer if self.is_built_in else None
-        return isinstance(answer, type) and issubclass(answer, PatientsAnswer)
+        return self.is_built_in and is_about_many(self._declared.answer)
 
     def _showing(self, host: OperationHost | None) -> AbstractContextManager[object]:
         """Limit what an application's operation decrypts; lift that for a built-in one's roles."""
@@ -319,14 +329,14 @@ def checking(
         requested = checked.admitted(by_place, named)
         if running_call():
             with checked.running(requested, None):
-                return _noting_partial_save(method(*requested.by_place, **requested.named))
+                return _noting_partial_save(checked.run(method, requested))
         host = requested.host
         with (
             calling(is_built_in=checked.is_built_in) as call,
             host.around(marked, call) if host else nullcontext(),
             checked.running(requested, call),
         ):
-            answer = method(*requested.by_place, **requested.named)
+            answer = checked.run(method, requested)
         return _finished(answer, call)
 
     @wraps(method)
@@ -363,15 +373,15 @@ def checking_as(
     Its result also gets that operation's warnings.
     """
     signature = CheckedSignature(method)
-    is_about_many = _returns_many_patients(method)
+    returns_many = _returns_many_patients(method)
 
     @wraps(method)
     def called(service: object, /, *by_place: Any, **named: Any) -> Any:
         host = HOSTS.get(id(service))
         if host is None or running_call():
-            return method(service, *by_place, **named)
+            return _saying_if_complete_now(method(service, *by_place, **named), host)
         with calling(is_built_in=True) as call, host.around(mark(service), call):
-            answer = method(service, *by_place, **named)
+            answer = _saying_if_complete_now(method(service, *by_place, **named), host)
         return _finished(answer, call)
 
     @wraps(method)
@@ -382,7 +392,7 @@ def checking_as(
         given = signature.by_name((service, *by_place), named)
         write_lock = host.turn(mark(service), method.__name__, given, own_lock_mode)
         ask = partial(method, service, *by_place, **named)
-        if is_about_many:
+        if returns_many:
             ask = partial(_saying_if_complete, ask, host)
         if running_call():
             async with write_lock:
@@ -400,17 +410,31 @@ def _returns_many_patients(method: Callable[..., Any]) -> bool:
     """Only the name is looked up: evaluating all annotations would slow each import."""
     name = str(inspect.get_annotations(method).get("return")).partition("[")[0]
     answer = getattr(method, "__globals__", {}).get(name)
-    return isinstance(answer, type) and issubclass(answer, PatientsAnswer)
+    return is_about_many(answer)
 
 
 async def _saying_if_complete(ask: Callable[[], Awaitable[Any]], host: OperationHost) -> Any:
     # Asked first: what arrives while the method reads may be too late for its answer.
-    reasons = {*await host.awaited()}
-    answer = await ask()
+    awaited = await host.awaited()
+    return _with_devices_reasons(await ask(), host, awaited)
+
+
+def _saying_if_complete_now(answer: Any, host: OperationHost | None) -> Any:
+    if host is None or not isinstance(answer, PatientsAnswer):
+        return answer
+    return _with_devices_reasons(answer, host, host.awaited_now())
+
+
+def _with_devices_reasons(answer: Any, host: OperationHost, awaited: Collection[Incomplete]) -> Any:
+    """Add to a ``PatientsAnswer`` the reasons that hold for every list on this device."""
+    if not isinstance(answer, PatientsAnswer):  # the operation was asked for one of the many
+        return answer
+    reasons = {*awaited}
     notes = call.notes if (call := running_call()) else {}
     if reasons:
         notes["record_incomplete"] = True
-    if is_partial():
+    # A loss sets no note here: those of the records that it concerns have one already.
+    if is_partial() or host.may_lack_patients():
         reasons.add(Incomplete.RECORDS_AWAITED)
     return with_completeness(answer, notes, reasons)
 

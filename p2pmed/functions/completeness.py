@@ -5,7 +5,7 @@ A service returns a ``PatientsAnswer`` with what it knows itself, such as that a
 """
 
 from collections.abc import Iterable, Mapping
-from typing import Any, Self
+from typing import Any, Self, get_args
 
 from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.notes import NotedAnswer
@@ -33,6 +33,12 @@ class PatientsAnswer(NotedAnswer, kw_only=True):
         found = {*self.incomplete_because, *self._implied_reasons(), *reasons}
         ordered = tuple(each for each in Incomplete if each in found)
         return replace(self, is_complete=not ordered, incomplete_because=ordered)
+
+
+def is_about_many(hint: object) -> bool:
+    """Whether a return type is a ``PatientsAnswer``, or a union that has one."""
+    classes = (each for each in (hint, *get_args(hint)) if isinstance(each, type))
+    return any(issubclass(each, PatientsAnswer) for each in classes)
 
 
 def reasons_from(*, more: int = 0, closed: int = 0, unread: int = 0) -> tuple[Incomplete, ...]:

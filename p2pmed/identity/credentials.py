@@ -118,7 +118,7 @@ def sort_roles(roles: Iterable[Role | str]) -> tuple[Role, ...]:
         return tuple(sorted({Role(role) for role in roles}))
     except ValueError:
         raise CredentialError(
-            "an unknown role", hint=say("roles are {0}", ", ".join(Role))
+            "an unknown role", hint=say("roles are {0}", ", ".join(Role)), field="role"
         ) from None
 
 

@@ -149,7 +149,9 @@ def make_request(keys: DeviceKeys, *, name: str, roles: Iterable[Role | str], pl
         _check_request(codec.decode(payload, Request))
     except (DecodeError, InvalidTransaction, CredentialError) as error:
         said = in_words(str(error), Request)
-        raise ConfigError(say("no request can say this: {0}", said), hint=error.hint) from None
+        raise ConfigError(
+            say("the device cannot be enrolled: {0}", said), hint=error.hint
+        ) from None
     return keys.sign(payload, PURPOSE, b"")
 
 

@@ -49,6 +49,9 @@ class Hooks(Protocol):
     async def awaited(self) -> Sequence[Incomplete]:
         """Find what this device waits for before it has all its clinic's patients."""
 
+    def awaited_now(self) -> Sequence[Incomplete]:
+        """As ``awaited``, without yielding to other tasks."""
+
     async def encode(self) -> int:
         """Write the encodings by which duplicate registrations are found; returns how many."""
 

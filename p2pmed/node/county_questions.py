@@ -119,11 +119,22 @@ class CountyQuestions:
     @property
     def awaits_records(self) -> bool:
         """Whether this laptop replaces a lost one, and that one's records have not come yet."""
+        return self._replacement().is_waiting
+
+    def _replacement(self) -> AwaitedRecords:
         if self._awaited is None:
             from p2pmed.node.status.awaited_records import AwaitedRecords
 
             self._awaited = AwaitedRecords(self._node)
-        return self._awaited.is_waiting
+        return self._awaited
+
+    @property
+    def may_lack_patients(self) -> bool:
+        """Whether this facility lost or restored a laptop, and nobody knows what is missing."""
+        if self._replacement().is_loss_unrecorded:
+            return True
+        gaps = self._news.gaps({self._desk.scope.own_place}) if self._news.has_gaps else ()
+        return any(e.answers.later in (LaterWork.UNANSWERED, LaterWork.UNKNOWN) for e in gaps)
 
     @property
     def has_lost(self) -> bool:

@@ -982,6 +982,10 @@ class NodeDesk:
         """Find what this device still waits for, which any list of patients may therefore lack."""
         return ()
 
+    def awaited_now(self) -> Sequence[Incomplete]:
+        """As ``awaited``, without yielding to other tasks."""
+        return ()
+
     def noting(
         self, operation: DeclaredOperation | None, call: OperationCall
     ) -> AbstractContextManager[None]:

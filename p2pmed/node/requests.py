@@ -212,6 +212,12 @@ class ServiceHost:
     async def awaited(self) -> Collection[Incomplete]:
         return await self._node.desk.awaited()
 
+    def awaited_now(self) -> Collection[Incomplete]:
+        return self._node.desk.awaited_now()
+
+    def may_lack_patients(self) -> bool:
+        return self._node.desk.asking.may_lack_patients
+
     def _require_roles(
         self, operation: DeclaredOperation | None, roles: StaffRoles | None = None
     ) -> None:

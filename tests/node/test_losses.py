@@ -514,7 +514,7 @@ async def test_a_named_successor_gets_other_clinics_patients_and_its_facilitys_k
         ours = (await enrolled(desk)).patient
         await exchange(network, tam, desk, new, office)
         assert "not_successor" in findings(new)
-        with pytest.raises(Conflict, match="no working member"):
+        with pytest.raises(Conflict, match="not an active device"):
             await ask(office, "general.replace", old="Mu", new="Tam")
         by_itself = succession(old.key, member(new.state(), old.key), new.key, is_kit=False)
         assert (await new.submit(by_itself)).verdict.code == "issuer_not_above"

@@ -217,14 +217,15 @@ class Devices:
         state = self._node.state()
         gone, heir = member(state, old), member(state, new)
         if gone is None:
-            raise NotFound("no such device is known here", hint="see `p2pmed peers`")
+            said = say("the device {0} is not known here", short_id(old))
+            raise NotFound(said, hint="see `p2pmed peers`")
         if old == self._node.key:
             raise Invalid.of("successor", "no computer confirms itself: do it at the county")
         if heir is None and len(new) == len(old) and not must_be_known:
             return  # the succession counts once its first entry arrives
         if heir is None or heir.revoked or new == old or not self._may_take(new, heir, gone.place):
             raise (NotFound if heir is None else Conflict)(
-                say("the new device is no working member at {0}", gone.place),
+                say("{0} is not an active device of {1}", _name_of(heir, new), gone.place),
                 hint="enrol it for that place, and let it connect or send its drive",
             )
 
@@ -244,10 +245,16 @@ class Devices:
         gone = member(self._node.state(), old)
         if gone is None or not gone.revoked:
             raise (NotFound if gone is None else Conflict)(
-                "the old device is not revoked", hint="first: `p2pmed revoke`"
+                say("{0} is not revoked", _name_of(gone, old)),
+                hint="first: `p2pmed revoke`",
+                field="old",
             )
         self._check_successor(old, new, must_be_known=True)
         return await self._succeed(old, new)
+
+
+def _name_of(who: Member | None, device: bytes) -> str:
+    return who.name if who else short_id(device)
 
 
 def _says_who_stays(keep: tuple[bytes, ...], *, keep_none: bool) -> bool:

@@ -171,6 +171,9 @@ class MedicalDesk(NodeDesk):
     async def awaited(self) -> Sequence[Incomplete]:
         return await self._node.hooks.awaited()
 
+    def awaited_now(self) -> Sequence[Incomplete]:
+        return self._node.hooks.awaited_now()
+
     def noting(
         self, operation: DeclaredOperation | None, call: OperationCall
     ) -> AbstractContextManager[None]:

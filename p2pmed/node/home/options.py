@@ -123,7 +123,7 @@ class Options(Value):
 
 def _check_range(name: str, value: int, most: int) -> None:
     if not isinstance(value, int | float) or not 1 <= value <= most:
-        raise ConfigError(say("{0} is a number from 1 to {1}", name, most))
+        raise ConfigError(say("{0} is a number from 1 to {1}", name, most), field=name)
 
 
 def _has_topics(home: Path, *, wanted: bool) -> bool:

@@ -60,7 +60,7 @@ def read_secrets(text: str) -> list[bytes]:
     raw = read_crockford(text)
     secrets = [raw[at : at + 32] for at in range(0, len(raw), _SECRET_BYTES)]
     if not raw or raw != b"".join(each + _check(each) for each in secrets if len(each) == 32):
-        raise ConfigError("those are not valid recovery words", hint=hint)
+        raise ConfigError("those are not valid recovery words", hint=hint, field="recovery_words")
     return secrets
 
 

@@ -120,14 +120,17 @@ def read_invitation(text: str) -> Invitation:
     """The invitation in ``text``, which may be wrapped in lines. Raises ``ConfigError``."""
     line = "".join(text[:TEXT_CHARS_MAX].split()) if isinstance(text, str) else ""
     if not line.startswith(LABEL):
-        raise ConfigError("this is not an invitation", hint=say("it begins with {0}:", LABEL[:-1]))
+        hint = say("it begins with {0}:", LABEL[:-1])
+        raise ConfigError("this is not an invitation", hint=hint, field="invitation")
     try:
         raw = urlsafe_b64decode(line.removeprefix(LABEL) + "==")
         found = Invitation(raw[:32], CredentialIssuer.from_secret_bytes(raw[32:-CHECK_BYTES]))
     except (*INPUT_ERRORS, ValueError):
         found = None
     if found is None or found.text != line or found.issuer.credential is None:
-        raise ConfigError("the invitation is damaged", hint="copy the whole text again")
+        raise ConfigError(
+            "the invitation is damaged", hint="copy the whole text again", field="invitation"
+        )
     return found
 
 
@@ -190,6 +193,7 @@ def _is_followed(home: Path, wanted: Role) -> bool:
         raise ConfigError(
             say("an invitation cannot give the role {0}", wanted.value),
             hint="a mesh without medicine begins in a folder of its own, and invites a county",
+            field="role",
         )
     return is_plain and wanted is Role.COUNTY
 
@@ -220,6 +224,7 @@ def _terms(own: Credential | None, wanted: Role, place: str) -> tuple[tuple[Role
             raise ConfigError(
                 say("this invitation needs a place within {0}", repr(own.place)),
                 hint=say("such as {0}", example),
+                field="place",
             )
     # At a village's own place, a hospital would be one facility with the village's first clinic.
     has_hospital = wanted is Role.COUNTY and (own is None or is_county)
@@ -246,7 +251,7 @@ def _issuer(home: Path, own: Credential | None, text: str) -> CredentialIssuer:
     if issuing_keys.public_half(home):
         return issuing_keys.open_key(home, text)
     raise ConfigError(
-        say("only a network's first home can invite, and {0} is none", home),
+        say("only a network's first device can invite, and {0} is not its folder", home),
         hint="if it was restored without the folder `root`, copy that back into it",
     )
 

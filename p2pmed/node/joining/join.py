@@ -243,6 +243,7 @@ def _prepare(
     if invited is not None and own.network != invited.issuer.network_id:
         raise ConfigError(
             say("the invitation is for another network than that of {0}", home),
+            field="invitation",
             hint="to come under a county, invite it: `p2pmed mesh adopt --help`"
             if Role.AUTHORITY in own.roles and invited.founder == ANYBODY
             else "choose another folder",
@@ -276,7 +277,7 @@ def _village_of(own: Credential, invited: Invitation | None) -> Village:
     if not SUPERVISOR_ROLES.isdisjoint(own.roles):
         return invitations.village_at(own.place, own.subject)
     if invited is None:
-        raise ConfigError("this folder needs its invitation once more")
+        raise ConfigError("this folder needs its invitation once more", field="invitation")
     return invitations.village_at(invited.credential.place, invited.founder)
 
 

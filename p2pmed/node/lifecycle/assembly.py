@@ -194,8 +194,9 @@ def choose_medicine(opened: Home, wanted: bool | None) -> bool:
         return has
     if wanted or opened.disk.scan(Space.ENTRY, b"", b"\xff" * 64, limit=1):
         raise ConfigError(
-            "a home keeps the choice of its first run: with or without medicine",
-            hint="leave out `medicine=`, or make another home",
+            "a folder keeps the choice of its first run: with or without medicine",
+            hint="leave out `medicine=`, or use another folder",
+            field="medicine",
         )
     replace_file(opened.path / NO_MEDICINE, b"")
     return False

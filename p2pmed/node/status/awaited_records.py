@@ -41,6 +41,18 @@ class AwaitedRecords:
         self._is_over = self._is_over or self._have_come()
         return not self._is_over
 
+    @property
+    def is_loss_unrecorded(self) -> bool:
+        """Whether it has the recovery words of a laptop that is unknown here, or not revoked.
+
+        Only the revocation leaves the gap that says what may be missing.
+        """
+        if not self._lost_keys or succession_refs(self._node.state(), self._node.key):
+            return False
+        members = MEMBER_TABLE.scan(self._node.state())
+        ended = (row for key, row in members if row.revoked or key == self._node.key)
+        return not {public_key_id(row.box_key) for row in ended}.issuperset(self._lost_keys)
+
     def _have_come(self) -> bool:
         core = self._node.inner.core
         if core.component(SyncTimes).received_ms:

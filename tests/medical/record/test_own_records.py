@@ -345,9 +345,11 @@ async def test_both_questions_give_the_later_of_two_corrections(opened_at):
         saved = await node.patients.add(Risk("low"), patient=patient)
         await node.patients.amend(saved.id, Risk("high"), reason="typing-error")
         later = await node.patients.amend(saved.id, Risk("low", ("Twins",)), reason="typing-error")
-        assert (await node.charts.newest(patient, Risk)).record == later.id
+        newest = await node.charts.newest(patient, Risk)
+        assert (newest.record, newest.state) == (later.id, "known")
         listed = (await node.charts.find_newest(Risk)).patients
-        assert [each.record for each in listed if each.patient == patient] == [later.id]
+        assert [(e.record, e.is_sure) for e in listed if e.patient == patient] == [(later.id, True)]
+    assert not (await node.charts.find_newest(Risk, {"level": "high"})).patients
 
 
 async def test_a_record_that_was_corrected_apart_matches_both_values(opened_at, meet):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.values import Value, field
@@ -33,7 +34,7 @@ class ConsultationRow(Value, kw_only=True):
     """Whether it was closed."""
 
 
-class AllConsultations(Value):
+class AllConsultations(PatientsAnswer):
     """List the consultations on this computer."""
 
     consultations: tuple[ConsultationRow, ...]

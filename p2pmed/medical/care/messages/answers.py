@@ -139,7 +139,7 @@ class UnsortedMessage(Redacted, kw_only=True):
     """Whether it is a reading that came without the headers that would show a lost first part."""
 
 
-class Unsorted(NotedAnswer, Redacted):
+class Unsorted(PatientsAnswer, Redacted):
     """All such messages: those that may be urgent first, then the oldest."""
 
     messages: tuple[UnsortedMessage, ...]

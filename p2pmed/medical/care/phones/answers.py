@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.values import Moment, Redacted, Value
 
@@ -79,7 +80,7 @@ class SavedVisit(Redacted, kw_only=True):
     """What to look at: unusual numbers, danger signs, medicines against an allergy."""
 
 
-class CameBack(NotedAnswer, kw_only=True):
+class CameBack(PatientsAnswer, kw_only=True):
     """What became of the visits that phones brought."""
 
     saved: tuple[SavedVisit, ...] = ()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.ledger.state import VerdictStatus
@@ -91,7 +92,7 @@ class ClosedOperation(Value, kw_only=True):
     """The outcome says so; whether the patient is dead, the chart says."""
 
 
-class AllOperations(Value):
+class AllOperations(PatientsAnswer):
     """List the operations known here."""
 
     operations: tuple[OperationRow, ...]

@@ -319,7 +319,7 @@ class TwiceGiven(Redacted, kw_only=True):
     """Place and person, as each record says it."""
 
 
-class VaccineDay(NotedAnswer, Redacted, kw_only=True):
+class VaccineDay(PatientsAnswer, Redacted, kw_only=True):
     """A day's vaccine, team by team, with sums, and who got a dose twice."""
 
     day: str
@@ -387,7 +387,7 @@ class AdverseEvent(Redacted, kw_only=True):
     """Its place or the county has said that it should not count."""
 
 
-class AdverseEvents(NotedAnswer, Redacted, kw_only=True):
+class AdverseEvents(PatientsAnswer, Redacted, kw_only=True):
     """The newest first."""
 
     events: tuple[AdverseEvent, ...]

@@ -362,16 +362,19 @@ class Vaccines:
         when = await self._day(on)
         number = (when - DAY_ZERO).days
         # A dose is written down on its day or later.
-        children = await self.book.vaccinated_since(self._desk.days.begins_ms(number))
+        begins_ms = self._desk.days.begins_ms(number)
+        children = await self.book.vaccinated_since(begins_ms)
         teams = team_days(self._desk, store_place(self._desk), number, _drawn(children))
         doubled = tuple(self._twice(children, when))
         await self._audit([each.patient for each in doubled])
+        closed = self._node.views.closed(DOSES, since_ms=begins_ms, ours=True)
         return VaccineDay(
             day=when.isoformat(),
             teams=tuple(map(self.line_of, teams)),
             sums=tuple(map(self.line_of, summed(teams))),
             twice=doubled,
             protected=self._protected(children, when),
+            incomplete_because=reasons_from(closed=closed),
         )
 
     def _twice(self, children: Sequence[Child], when: date) -> Iterator[TwiceGiven]:

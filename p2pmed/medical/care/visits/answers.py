@@ -80,7 +80,7 @@ class Withheld(Redacted, kw_only=True):
     """What the entry says."""
 
 
-class AllWithheld(NotedAnswer, Redacted, kw_only=True):
+class AllWithheld(PatientsAnswer, Redacted, kw_only=True):
     """Withheld entries, the oldest first."""
 
     entries: tuple[Withheld, ...]

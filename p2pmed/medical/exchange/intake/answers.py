@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from p2pmed.functions.completeness import PatientsAnswer, reasons_from
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.care.inbox import InboxUrgency
 from p2pmed.medical.exchange.fhir_files import Refused
@@ -96,7 +98,7 @@ class UntiedReferral(Redacted, kw_only=True):
     """This facility's own patients who may be the referred one, the likeliest first."""
 
 
-class TiedPatients(NotedAnswer, Redacted, kw_only=True):
+class TiedPatients(PatientsAnswer, Redacted, kw_only=True):
     """The patients referred to this facility, with their medical record numbers.
 
     The newest referral comes first.
@@ -105,6 +107,9 @@ class TiedPatients(NotedAnswer, Redacted, kw_only=True):
     ties: tuple[NumberedPatient, ...]
     of: int
     """How many there are in all."""
+
+    def _implied_reasons(self) -> tuple[Incomplete, ...]:
+        return reasons_from(more=self.of > len(self.ties))
 
 
 class ChangedTie(NotedAnswer, Redacted, kw_only=True):
@@ -124,7 +129,7 @@ class ChangedTie(NotedAnswer, Redacted, kw_only=True):
     """FHIR records that were withdrawn and not filed again, because they no longer open here."""
 
 
-class Waiting(NotedAnswer, Redacted, kw_only=True):
+class Waiting(PatientsAnswer, Redacted, kw_only=True):
     """What waits for a person, the gravest first."""
 
     waiting: tuple[WaitingMessage, ...]
@@ -132,6 +137,9 @@ class Waiting(NotedAnswer, Redacted, kw_only=True):
     """How many wait in all."""
     referrals: tuple[UntiedReferral, ...] = ()
     """The open referrals whose patient has no number, the urgent ones first."""
+
+    def _implied_reasons(self) -> tuple[Incomplete, ...]:
+        return reasons_from(more=self.of > len(self.waiting))
 
 
 class Answered(NotedAnswer, kw_only=True):

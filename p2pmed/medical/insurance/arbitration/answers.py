@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.insurance.arbitration.rules import Side
@@ -153,7 +154,7 @@ class DisputeLine(Redacted, kw_only=True):
     """Whether the dispute waits for this reader."""
 
 
-class Disputes(Redacted):
+class Disputes(PatientsAnswer, Redacted):
     """The disputes in which the reader has a part, those that wait for the reader first."""
 
     disputes: tuple[DisputeLine, ...]

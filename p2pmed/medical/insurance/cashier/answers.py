@@ -288,7 +288,7 @@ class CashierTakings(Value, kw_only=True):
     takings: tuple[Takings, ...]
 
 
-class CashDay(NotedAnswer, kw_only=True):
+class CashDay(PatientsAnswer, kw_only=True):
     """The receipts of one day that open here."""
 
     day: str

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import ClassVar
 
 from p2pmed.functions.answers import Written
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.values import Value
@@ -123,7 +124,7 @@ class Claim(ClaimOverview, kw_only=True):
     lines: tuple[SettledLine, ...]
 
 
-class AllClaims(NotedAnswer):
+class AllClaims(PatientsAnswer):
     """Everything about insurance that is known here."""
 
     products: tuple[InsuranceProduct, ...]

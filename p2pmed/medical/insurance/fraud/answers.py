@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from p2pmed.functions.completeness import PatientsAnswer, reasons_from
 from p2pmed.functions.desk import Device
-from p2pmed.functions.notes import NotedAnswer
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.medical.insurance.fraud.signs import Rule
 from p2pmed.values import Moment, Redacted, Value
 
@@ -56,7 +57,7 @@ class PlaceTotal(Value, kw_only=True):
     """The money concerned by open and confirmed signs, in minor units."""
 
 
-class Summary(Redacted, kw_only=True):
+class Summary(PatientsAnswer, Redacted, kw_only=True):
     """A search, without any claim or member."""
 
     by: Device
@@ -72,8 +73,11 @@ class Summary(Redacted, kw_only=True):
     unchecked: dict[str, int]
     """For how many claims a rule lacked what it needs; under ``all``, those that did not open."""
 
+    def _implied_reasons(self) -> tuple[Incomplete, ...]:
+        return (*super()._implied_reasons(), *reasons_from(closed=self.unchecked.get("all", 0)))
 
-class Findings(Summary, NotedAnswer, kw_only=True):
+
+class Findings(Summary, kw_only=True):
     """A search with its signs: open ones first, the highest score and amount first."""
 
     signs: tuple[Finding, ...]

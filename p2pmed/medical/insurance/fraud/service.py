@@ -318,7 +318,7 @@ class Fraud:
                 claims=report.claims,
                 totals=tuple(PlaceTotal(**asdict(each)) for each in report.totals),
                 unchecked=dict(report.unchecked),
-            )
+            ).with_reasons(())
             for entry, note in await notes.read(self._node)
             if (report := note.report) and self._has(entry.author, Role.INSURER)
         }

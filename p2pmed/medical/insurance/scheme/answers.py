@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import IgnoredContent
 from p2pmed.medical.insurance.scheme.claim_answers import JudgedClaim, JudgedLine
@@ -210,7 +211,7 @@ class Decided(Value, kw_only=True):
     """Those of ``claims`` with a diagnosis that waited to be coded, and may be excluded."""
 
 
-class Listed(NotedAnswer, Redacted, kw_only=True):
+class Listed(PatientsAnswer, Redacted, kw_only=True):
     """Claims."""
 
     claims: tuple[JudgedClaim, ...]
@@ -263,7 +264,7 @@ class PolicyLine(Value, kw_only=True):
     """Whether the insurer has accepted it."""
 
 
-class Policies(Value, kw_only=True):
+class Policies(PatientsAnswer, kw_only=True):
     """An insurer's policies."""
 
     policies: tuple[PolicyLine, ...]

@@ -13,6 +13,7 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.argument_types import Day, Facility, Patient, PatientRecord
+from p2pmed.functions.completeness import reasons_from
 from p2pmed.functions.function import Says, act, counts_as_operation
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.partly_saved import note_saved_so_far
@@ -859,17 +860,14 @@ class Scheme:
 
     def _claims(self, changed: Sequence[JudgedClaim] | None) -> Listed:
         undone = self.undone()
-        found = (
-            *undone,
-            *(changed or ()),
-            *self.book.waiting(LISTED_MAX),
-            *self.book.newest(LISTED_MAX),
-        )
+        newest = self.book.newest(LISTED_MAX + 1)
+        found = (*undone, *(changed or ()), *self.book.waiting(LISTED_MAX), *newest[:LISTED_MAX])
         self.audit(each.claim for each in found if not holds_office(self._desk, each.insurer))
         return Listed(
             claims=tuple({each.claim: self.veiled(each) for each in found}.values()),
             undone=tuple(each.claim for each in undone),
             changed=None if changed is None else tuple(each.claim for each in changed),
+            incomplete_because=reasons_from(more=len(newest) > LISTED_MAX),
         )
 
     def undone(self) -> list[JudgedClaim]:

@@ -26,7 +26,10 @@ FUNCTION: Final = Function(
         "p2pmed.medical.oversight.facility.staff",
         "p2pmed.medical.oversight.facility.staff_applicants",
     ),
-    hooks=("p2pmed.medical.oversight.facility.arrivals:awaited",),
+    hooks=(
+        "p2pmed.medical.oversight.facility.arrivals:awaited",
+        "p2pmed.medical.oversight.facility.arrivals:awaited_now",
+    ),
     tasks=("keep", "keep_due"),
     hears=("heard",),
 )

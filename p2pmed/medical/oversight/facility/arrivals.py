@@ -20,15 +20,36 @@ if TYPE_CHECKING:
 
 async def awaited(node: FacilitiesContext) -> list[Incomplete]:
     """Find what this device waits for before it has all its clinic's patients."""
-    desk, reasons = node.desk, list[Incomplete]()
-    is_catching_up = desk.entries_to_come >= NOTICED_ENTRIES
-    if desk.asking.awaits_records or is_catching_up or are_colleagues_ahead(node):
-        reasons.append(Incomplete.RECORDS_AWAITED)
+    lacks_records = _lacks_records(node)
     await node.catch_up()
-    is_outside = is_waiting(desk, desk.key) or open_admission(desk) is not None
-    if is_outside or await count_to_come(node):
-        reasons.append(Incomplete.KEYS_AWAITED)
-    return reasons
+    lacks_keys = _is_outside(node) or await count_to_come(node) > 0
+    return _reasons(lacks_records=lacks_records, lacks_keys=lacks_keys)
+
+
+def awaited_now(node: FacilitiesContext) -> list[Incomplete]:
+    """As ``awaited``, without yielding to other tasks."""
+    lacks_keys = _is_outside(node) or (
+        _shares_patients(node) and (node.consent.own_place.awaits_any() or count_erased_here(node))
+    )
+    return _reasons(lacks_records=_lacks_records(node), lacks_keys=bool(lacks_keys))
+
+
+def _reasons(*, lacks_records: bool, lacks_keys: bool) -> list[Incomplete]:
+    lacking = {Incomplete.RECORDS_AWAITED: lacks_records, Incomplete.KEYS_AWAITED: lacks_keys}
+    return [reason for reason, is_lacking in lacking.items() if is_lacking]
+
+
+def _lacks_records(node: FacilitiesContext) -> bool:
+    is_catching_up = node.desk.entries_to_come >= NOTICED_ENTRIES
+    return node.desk.asking.awaits_records or is_catching_up or are_colleagues_ahead(node)
+
+
+def _is_outside(node: FacilitiesContext) -> bool:
+    return is_waiting(node.desk, node.desk.key) or open_admission(node.desk) is not None
+
+
+def _shares_patients(node: FacilitiesContext) -> bool:
+    return bool(own_place(node.desk)) and node.consent.facility.is_pooled()
 
 
 def are_colleagues_ahead(node: FacilitiesContext) -> bool:
@@ -51,6 +72,6 @@ def is_sole_successor(node: FacilitiesContext) -> bool:
 
 async def count_to_come(node: FacilitiesContext) -> int:
     """Count the colleagues' patients whose keys have not reached this device."""
-    if not (own_place(node.desk) and node.consent.facility.is_pooled()):
+    if not _shares_patients(node):
         return 0
     return await node.consent.own_place.count_awaited() + count_erased_here(node)

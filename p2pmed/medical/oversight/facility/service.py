@@ -342,8 +342,10 @@ class Facilities:
             await node.consent.turning.run()
             return await self._after_put_out()
         if device not in self._holders():
-            raise (NotFound if member(node.state(), device) is None else Conflict)(
-                "that computer does not belong to this clinic", hint="see `p2pmed facility show`"
+            who = member(node.state(), device)
+            raise (NotFound if who is None else Conflict)(
+                say("{0} does not belong to this clinic", who.name if who else short_id(device)),
+                hint="see `p2pmed facility show`",
             )
         [renewal], refs = node.consent.facility.key_without(device), lookups.facility_refs(node)
         assert isinstance(renewal.body, FacilityKey)
@@ -605,7 +607,7 @@ class Facilities:
         self._desk.must_know([FacilityAdmit(device, b"")])
         if me is None or who is None or device == desk.key or named_clinic(desk, device) != place:
             raise (NotFound if who is None else Conflict)(
-                "that computer has not asked to join this clinic",
+                say("{0} has not asked to join this clinic", who.name if who else short_id(device)),
                 hint=say("run `p2pmed facility join {0}` on it, in this network", place),
             )
         if who.place == place:

@@ -318,8 +318,16 @@ class PlaceReport(Redacted, kw_only=True):
     gaps: tuple[NewsGap, ...] = ()
     """The times in the period for which a lost or restored computer's entries may be missing."""
 
+    def reasons(self) -> tuple[Incomplete, ...]:
+        """Internal: why a total may leave out patients of this place."""
+        if self.state == "closed":
+            return (Incomplete.NO_ACCESS,)
+        if self.state != "signed" or self.gaps:
+            return (Incomplete.RECORDS_AWAITED,)
+        return self.not_counted.reasons() if self.not_counted else ()
 
-class Totals(Redacted, kw_only=True):
+
+class Totals(PatientsAnswer, Redacted, kw_only=True):
     """A county's week or month."""
 
     period: str
@@ -330,6 +338,9 @@ class Totals(Redacted, kw_only=True):
     rows: tuple[ReportRow, ...]
     stock: tuple[StockRow, ...]
     places: tuple[PlaceReport, ...]
+
+    def _implied_reasons(self) -> tuple[Incomplete, ...]:
+        return tuple(reason for each in self.places for reason in each.reasons())
 
 
 class SavedFiles(NotedAnswer, kw_only=True):

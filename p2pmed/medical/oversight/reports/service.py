@@ -604,7 +604,7 @@ class Reports:
             rows=tuple(tally.report_rows(definition, cells, proposed)),
             stock=tuple(tally.stock_rows(cells, names)),
             places=tuple(places),
-        )
+        ).with_reasons(())
 
     def _value_sets(
         self, ids: dhis2.Ids, period: str

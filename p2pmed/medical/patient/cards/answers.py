@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.as_of import AS_OF_OWN_VIEW, AsOf
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.patient.search import PersonFound
@@ -86,7 +87,7 @@ class CardFound(Value, kw_only=True):
     """Whether it is blocked."""
 
 
-class CardsFound(Value):
+class CardsFound(PatientsAnswer):
     """One card, or some to pick from."""
 
     cards: tuple[CardFound, ...]
@@ -158,7 +159,7 @@ class ShareRequest(Value, kw_only=True):
     request: bytes
 
 
-class ShareRequests(Value):
+class ShareRequests(PatientsAnswer):
     """All of them."""
 
     requests: tuple[ShareRequest, ...]

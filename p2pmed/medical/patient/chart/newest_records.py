@@ -59,7 +59,10 @@ def _newest(opened: OpenedChart, items: list[TimelineItem], first: Mapping[bytes
     def age(item: TimelineItem) -> tuple[object, ...]:
         return item.occurred_ms or 0, written_time(members[item.id]), first[item.id]
 
-    ordered = sorted(items, key=age)[::-1]
+    # A laptop knew its earlier correction of a version, so its later one counts, with no conflict.
+    by_age = sorted(items, key=age)
+    counting = {(first[each.id], each.author): each.id for each in by_age}
+    ordered = [e for e in reversed(by_age) if counting[first[e.id], e.author] == e.id]
     last = ordered[0]
     visit = origin_event_in(members[last.id])
     versions = [each for each in ordered if first[each.id] == first[last.id]]

@@ -21,7 +21,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.loop_yield import yield_to_loop
@@ -152,24 +152,33 @@ class OwnPlace:
 
     async def count_awaited(self, colleagues: Iterable[bytes] | None = None) -> int:
         """Count the patients whose keys a colleague, or one of these, has yet to share."""
+        return sum([each async for each in self._node.desk.paced(self._check_awaited(colleagues))])
+
+    def awaits_any(self) -> bool:
+        """Whether a colleague has yet to share any patient's keys."""
+        return any(self._check_awaited(None))
+
+    def _check_awaited(self, colleagues: Iterable[bytes] | None) -> Iterator[bool]:
+        """Yield, for each patient who is not known to be shared, whether her keys are awaited."""
         node, keys = self._node, self._keys()
         stamp = keys, list(JOINED_FACILITY_TABLE.scan(node.state()))
         if stamp != self._counted_under:
             self._counted_under = stamp
             self._maybe_awaited = dict.fromkeys(lookups.known(node))
         if not self._maybe_awaited:
-            return 0
+            return
         holders = node.consent.facility.holders()
         theirs = self._pooled_keys(holders)
         wanted = theirs if colleagues is None else self._pooled_keys(colleagues)
-        shared, count = {public_key_id(row.public) for row in keys}, 0
-        async for patient in node.desk.paced(list(self._maybe_awaited)):
+        shared = {public_key_id(row.public) for row in keys}
+        for patient in list(self._maybe_awaited):
             if self._is_unshared(patient, theirs, shared):
-                count += self._is_unshared(patient, wanted, shared)
+                yield self._is_unshared(patient, wanted, shared)
+                continue
             # A registration that waits for another entry is not in the state yet.
-            elif stamp == self._counted_under and patient_row(node.state(), patient):
+            if stamp == self._counted_under and patient_row(node.state(), patient):
                 self._maybe_awaited.pop(patient, None)
-        return count
+            yield False
 
     def _pooled_keys(self, devices: Iterable[bytes]) -> set[bytes]:
         """The key ids of those other devices that share their patients with the facility."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
-from p2pmed.functions.notes import NotedAnswer
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.values import Moment, Redacted
 
 __all__ = ["DisputeRow", "DisputesFound", "Raised"]
@@ -36,7 +36,7 @@ class DisputeRow(Redacted, kw_only=True):
     """The answer's text."""
 
 
-class DisputesFound(NotedAnswer, Redacted):
+class DisputesFound(PatientsAnswer, Redacted):
     """Objections, the oldest first."""
 
     disputes: tuple[DisputeRow, ...]

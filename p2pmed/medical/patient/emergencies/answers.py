@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.record.emergency import Reason
 from p2pmed.medical.record.keys.keyring import Category
@@ -71,7 +72,7 @@ class EmergencyRow(NotedAnswer, kw_only=True):
     """Nobody reviewed it in time."""
 
 
-class Emergencies(NotedAnswer):
+class Emergencies(PatientsAnswer):
     """Openings, the newest first."""
 
     emergencies: tuple[EmergencyRow, ...]
@@ -113,7 +114,7 @@ class AskRow(Redacted, kw_only=True):
     """When the request ends."""
 
 
-class Asks(NotedAnswer, Redacted):
+class Asks(PatientsAnswer, Redacted):
     """Requests that nobody has seconded, the newest first."""
 
     asked: tuple[AskRow, ...]

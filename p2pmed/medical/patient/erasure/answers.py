@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.record.erasure_rules import ShredReason
 from p2pmed.values import Value
@@ -51,7 +52,7 @@ class ErasureRow(NotedAnswer, kw_only=True):
     """Of a whole record that was erased just now: the linked registrations, which remain."""
 
 
-class AllErasures(NotedAnswer):
+class AllErasures(PatientsAnswer):
     """Erasures, the newest first."""
 
     erasures: tuple[ErasureRow, ...]

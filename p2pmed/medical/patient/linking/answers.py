@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from p2pmed.functions.completeness import PatientsAnswer, reasons_from
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.values import Value
 
@@ -21,7 +23,7 @@ class Candidate(Value, kw_only=True):
     """What the two have in common."""
 
 
-class Candidates(Value, kw_only=True):
+class Candidates(PatientsAnswer, kw_only=True):
     """Pairs that may be one person, the surest first."""
 
     candidates: tuple[Candidate, ...]
@@ -29,6 +31,9 @@ class Candidates(Value, kw_only=True):
     """So many patients were made comparable now."""
     waiting: int
     """Patients of others who are not compared yet."""
+
+    def _implied_reasons(self) -> tuple[Incomplete, ...]:
+        return reasons_from(closed=self.waiting)
 
 
 class LinkRow(Value, kw_only=True):

@@ -65,7 +65,7 @@ class Alert(Value, kw_only=True):
     """Once it is closed: ``true``, ``false`` or ``unknown``."""
 
 
-class Alerts(NotedAnswer, kw_only=True):
+class Alerts(PatientsAnswer, kw_only=True):
     """Alerts that concern this place, the open ones first; and signals that nobody has raised."""
 
     alerts: tuple[Alert, ...]
@@ -75,6 +75,9 @@ class Alerts(NotedAnswer, kw_only=True):
     is_shipped: bool
     """The thresholds are p2pmed's own, which no clinician has confirmed."""
     not_counted: NotCounted = NotCounted()
+
+    def _implied_reasons(self) -> tuple[Incomplete, ...]:
+        return self.not_counted.reasons()
 
 
 class Tally(Value, kw_only=True):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from p2pmed.functions.notes import NotedAnswer
+from p2pmed.functions.completeness import PatientsAnswer
 from p2pmed.values import Redacted
 
 __all__ = ["Indicator", "Indicators", "Measures", "Score", "Waiting"]
@@ -68,7 +68,7 @@ class Waiting(Redacted, kw_only=True):
     """The wait that nine in ten did not exceed."""
 
 
-class Indicators(NotedAnswer, Redacted, kw_only=True):
+class Indicators(PatientsAnswer, Redacted, kw_only=True):
     """A month's indicators."""
 
     place: str
@@ -89,7 +89,7 @@ class Indicators(NotedAnswer, Redacted, kw_only=True):
     """All places together, then each one."""
 
 
-class Measures(NotedAnswer, Redacted, kw_only=True):
+class Measures(PatientsAnswer, Redacted, kw_only=True):
     """Indicators as FHIR R4."""
 
     bundle: dict[str, Any]

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 from p2pmed.errors import Invalid
 from p2pmed.functions.answers import plain
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.incomplete import Incomplete
 from p2pmed.functions.roles import ADMIN_ROLES, CARE
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.clinic_time import clinic_today
@@ -42,7 +43,7 @@ class Quality:
         month, definition = node.reports.period(period)
         if month.is_week:
             raise Invalid.of("period", "write a month as 2027-03")
-        cells, notes, is_whole = await self._cells(month.name, patience_s)
+        cells, notes, is_whole, reasons = await self._cells(month.name, patience_s)
         totals = {at: indicators.by_meaning(definition.lines, each) for at, each in cells.items()}
         sizes = {at: each.get("visits||", 0) for at, each in totals.items()}
         await node.views.refresh(process.SIGNINGS)
@@ -61,6 +62,7 @@ class Quality:
             first=month.first.isoformat(),
             last=month.last.isoformat(),
             complete=is_whole and month.last < clinic_today(node),
+            incomplete_because=reasons,
             notes=tuple(notes),
             report_days=stock_norm_value(node.state(), "quality.report-days"),
             report_days_confirmed=is_published(node.state(), "quality.report-days"),
@@ -77,12 +79,15 @@ class Quality:
     @act(CARE | ADMIN_ROLES, example="2027-03", words=formatters.bundle, reads_to="list")
     async def fhir(self, period: Month = "") -> Measures:
         """Give out a month's indicators as FHIR Measure and MeasureReport."""
-        return Measures(bundle=indicators.bundle(await self.show(period)))
+        shown = await self.show(period)
+        return Measures(
+            bundle=indicators.bundle(shown), incomplete_because=shown.incomplete_because
+        )
 
     async def _cells(
         self, period: str, patience_s: float | None
-    ) -> tuple[dict[str, Cells | None], list[str], bool]:
-        """The cells by place, the report's cautions, and whether the indicators lack nothing.
+    ) -> tuple[dict[str, Cells | None], list[str], bool, tuple[Incomplete, ...]]:
+        """The cells by place, the report's cautions, whether they are whole, and why not.
 
         Cautions about stock, imported history or a newer version's count leave them whole.
         """
@@ -96,10 +101,11 @@ class Quality:
             gaps = replace(report.not_counted, imported=0)
             counted = replace(report, not_counted=gaps, not_deducted=(), stock=(), recounted=())
             notes, doubts = (report_words.cautions(plain(each)) for each in (report, counted))
-            return {own_place(desk): cells}, notes, not doubts
+            return {own_place(desk): cells}, notes, not doubts, report.incomplete_because
         signed = reports.signed(period)
         notes = report_words.absent(plain(signed)) if signed.places else [say("nothing")]
-        return {each.place: each.cells for each in signed.places}, notes, not notes
+        by_place: dict[str, Cells | None] = {each.place: each.cells for each in signed.places}
+        return by_place, notes, not notes, signed.incomplete_because
 
     def _indicator(self, one: Definition, counts: Counts, sizes: Mapping[str, int]) -> Indicator:
         desk, name = self._node.desk, f"quality.target.{one.name}"

@@ -259,7 +259,7 @@ class SafetyReport(Redacted, kw_only=True):
     """The day of the event, if the site gave it; ``day`` is that of the report."""
 
 
-class SafetyReports(Redacted, kw_only=True):
+class SafetyReports(PatientsAnswer, Redacted, kw_only=True):
     """Safety reports for this sponsor or board, the most pressing first."""
 
     reports: tuple[SafetyReport, ...]

@@ -116,10 +116,8 @@ def facility_parties(desk: Desk, place: str) -> list[bytes]:
         found = list(dict.fromkeys((*pharmacy_keys_at(desk, place), *found)))
     if not found:
         raise NotFound(
-            "no clinic, hospital or pharmacy of that place is known here",
-            hint=_hospitals_under(desk, place)
-            or "no data from that facility has arrived yet; "
-            "a county's office treats nobody: refer to its hospital",
+            say("no clinic, hospital or pharmacy at {0} is known here", repr(place)),
+            hint=_why_unknown(desk, place),
         )
     return found[:PARTIES_AT_A_PLACE_MAX]
 
@@ -151,6 +149,19 @@ def readers_at(desk: Desk, place: str) -> list[bytes]:
         return facility_parties(desk, place)
     own = [row.box_key for row in clinic.devices.values() if not is_only_pharmacy(row)]
     return [clinic.key] if clinic.key else own[:PARTIES_AT_A_PLACE_MAX]
+
+
+def _why_unknown(desk: Desk, place: str) -> str:
+    """Say what to do about a place where no facility is known."""
+    if suggestion := _hospitals_under(desk, place):
+        return suggestion
+    rows = (row for _, row in MEMBER_TABLE.scan(desk.state()) if row.place == place)
+    if any(Role.COUNTY in row.roles for row in rows):
+        return say("a county's office treats nobody: refer to its hospital")
+    return say(
+        "if it has just joined, its keys have not arrived yet: "
+        "let both sync with the county, and try again"
+    )
 
 
 def _hospitals_under(desk: Desk, place: str) -> str:
