@@ -73,7 +73,13 @@ async def test_a_program_does_what_its_token_allows(served: Any) -> None:
     node, client = served
     made = node.tokens.create("billing", may=("claim.show", "claim.approve"))
     async with client.post("/v1/claim.show", json={}, headers=by(made.secret)) as answer:
-        assert await answer.json() == {"products": [], "policies": [], "claims": []}
+        assert await answer.json() == {
+            "products": [],
+            "policies": [],
+            "claims": [],
+            "is_complete": True,
+            "incomplete_because": [],
+        }
         assert answer.headers["Cache-Control"] == "no-store"
     wrong: list[tuple[int, str, str, dict[str, Any]]] = [
         (401, "token", "/v1/claim.show", {"json": {}}),
