@@ -37,11 +37,11 @@ if TYPE_CHECKING:
     ) -> Callable[P, Coroutine[Any, Any, Node]]: ...
 
     open_node = _as_block(node.open_node)
-    """Open the node whose data folder is ``home``, and run it until the block ends."""
+    """Run a node from an enrolled data directory, until the ``async with`` block ends."""
     connect = _as_call(node.open_node)
     """Open the node in the folder ``home``, and keep it open until ``node.close()``."""
     join = _as_block(joining.join)
-    """Join a network by an invitation, and run the node until the block ends."""
+    """Join a network, and run this device's node until the ``async with`` block ends."""
 
     class Application(application.Application[Node]):
         """The hooks by which a program takes part in a node's life."""

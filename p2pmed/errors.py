@@ -154,7 +154,7 @@ class P2pmedError(Exception):
 
 
 class Invalid(P2pmedError):
-    """The input is wrong or incomplete in itself."""
+    """The input is wrong or incomplete, whatever has been recorded so far."""
 
     category = "invalid"
 
@@ -172,13 +172,13 @@ class ConfigError(Invalid):
 
 
 class NotFound(P2pmedError):
-    """What the input names is not known to this node."""
+    """The input names something, such as a patient or a record, that this node does not know."""
 
     category = "not-found"
 
 
 class Conflict(P2pmedError):
-    """The input does not fit what is recorded: it is done already, taken, or too late."""
+    """The input contradicts what is recorded: the thing is already done or taken, or too late."""
 
     category = "conflict"
 
@@ -196,7 +196,7 @@ class Locked(P2pmedError):
 
 
 class Unavailable(P2pmedError):
-    """What the call needs is out of reach, or has not arrived yet. A later try may succeed."""
+    """The data or peer that the call needs cannot be reached yet; a later attempt may succeed."""
 
     category = "unavailable"
 
@@ -208,11 +208,11 @@ class Closed(P2pmedError):
 
 
 class Failed(P2pmedError):
-    """A mistake in a program, and not in what its user entered."""
+    """The call failed because of a mistake in a program, not because of its user's input."""
 
 
 class LocalProtocolError(Failed):
-    """The calling program used a call in a way that cannot work; only ``written`` changed."""
+    """The program used the library in a way that cannot work; nothing but ``written`` was saved."""
 
 
 class WrongLoop(LocalProtocolError):
@@ -234,7 +234,7 @@ def wrong_loop() -> LocalProtocolError:
 
 
 class CommandFailed(Invalid):
-    """A command of a ``Machine`` raised, and changed nothing.
+    """A state machine's command raised an exception, and so changed nothing.
 
     Raise it in a command to give the caller a reason and a ``code``. Of other errors only the
     class is passed on, with the code ``raised``.
@@ -242,7 +242,7 @@ class CommandFailed(Invalid):
 
 
 class Denied(P2pmedError):
-    """The reader has no valid grant, and so no key, for this record."""
+    """The caller lacks the staff role for this call, or the grant and key for this record."""
 
     category = "denied"
 
@@ -278,7 +278,10 @@ class DiskFull(StorageError):
 
 
 class OutOfReach(StorageError):
-    """A county's seat has dropped these rows, and no copy answers. Newer ones can be read."""
+    """A county has moved these old rows to storage that it cannot reach now.
+
+    Newer rows can still be read.
+    """
 
     code = "out-of-reach"
 

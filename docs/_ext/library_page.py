@@ -10,22 +10,23 @@ import importlib
 import inspect
 import re
 import textwrap
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import pairwise
 from pathlib import Path
 from pkgutil import resolve_name
 from typing import Any
 
 from docstrings import cell, markdown
+from library_tasks import EVERYDAY_CALLS, NAMES_BY_TASK, everyday_function
 
 from p2pmed.node.functions import AT_HOME, OWN
 
 HEAD = """\
 # The library's Python interface
 
-What `p2pmed` exports, what applications build on in `p2pmed.kinds` and `p2pmed.functions`,
-and the test tools.
-The medical services have [a page each](functions/index.md).
+This page is sorted by task. It begins with the calls that most programs need, and goes on to the
+classes that they return. `help()` shows the same texts.
+Every other method of the medical services is on [that service's page](functions/index.md).
 """
 PACKAGES = ("p2pmed", "p2pmed.kinds", "p2pmed.functions", "p2pmed.testing")
 SERVICES = {
@@ -42,23 +43,56 @@ Definition = ast.FunctionDef | ast.AsyncFunctionDef
 
 def page() -> str:
     """The whole page."""
-    parts, listed = [HEAD], list[Any]()
+    sections = {
+        f"Everyday calls: {task}": [_everyday_call(name) for name in names]
+        for task, names in EVERYDAY_CALLS.items()
+    }
+    sections |= _exported_names()
+    sections["Methods that only programs have"] = [
+        _service(name, resolve_name(path)) for name, path in SERVICES.items()
+    ]
+    contents = "".join(f"- [{title}](#{_anchor(title)})\n" for title in sections)
+    parts = [HEAD, contents]
+    for title, entries in sections.items():
+        parts += [f"## {title}\n", *entries]
+    return "\n".join(parts)
+
+
+def _anchor(title: str) -> str:
+    return re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-")
+
+
+def _everyday_call(name: str) -> str:
+    """The entry of a function or method, under the name by which a program calls it."""
+    return _entry(name, inspect.unwrap(everyday_function(name)))
+
+
+def _exported_names() -> dict[str, list[str]]:
+    """The entries of all that the packages export, by the title of their section."""
+    titles = {name: title for title, names in NAMES_BY_TASK.items() for name in names}
+    sections: dict[str, list[str]] = {title: [] for title in NAMES_BY_TASK}
+    listed = [everyday_function(name) for names in EVERYDAY_CALLS.values() for name in names]
     for package in PACKAGES:
         module = importlib.import_module(package)
-        parts.append(f"## {package}\n")
-        named = {name: getattr(module, name) for name in sorted(module.__all__, key=str.lower)}
-        defined = {
-            name: found
-            for name, found in named.items()
-            if _source_of(found) and found not in listed
-        }
-        listed += defined.values()
-        parts += [_entry(name, found) for name, found in defined.items()]
-        if others := [f"`{name}`" for name in named if name not in defined]:
-            parts.append(f"### Other names of {package}\n\n{', '.join(others)}.\n")
-    parts.append("## Methods that only programs have\n")
-    parts += [_service(name, resolve_name(path)) for name, path in SERVICES.items()]
-    return "\n".join(parts)
+        named = {name: getattr(module, name) for name in module.__all__}
+        is_top = package == "p2pmed"
+        order = [*titles, *sorted(named.keys() - titles.keys())] if is_top else _sorted(named)
+        others = []
+        for name in order:
+            found = named[name]
+            if _source_of(found) and found not in listed:
+                listed.append(found)
+                title = titles.get(name, "Further classes") if is_top else package
+                sections.setdefault(title, []).append(_entry(name, found))
+            elif not is_top:
+                others.append(f"`{name}`")
+        if others:
+            sections[package].append(f"### Other names of {package}\n\n{', '.join(others)}.\n")
+    return sections
+
+
+def _sorted(names: Iterable[str]) -> list[str]:
+    return sorted(names, key=str.lower)
 
 
 def _service(name: str, service: type) -> str:
@@ -136,7 +170,7 @@ def _members(node: ast.ClassDef) -> Iterator[tuple[str, str]]:
     for each, after in pairwise([*node.body, None]):
         if isinstance(each, Definition) and not each.name.startswith("_"):
             if (about := ast.get_docstring(each)) and not about.startswith("Internal"):
-                yield _signature(each), about.partition("\n\n")[0]
+                yield _signature(each), _without_lists_and_code(about)
         elif isinstance(each, ast.AnnAssign | ast.Assign):
             written = ast.unparse(each)
             told = after.value if isinstance(after, ast.Expr) else None
@@ -145,7 +179,24 @@ def _members(node: ast.ClassDef) -> Iterator[tuple[str, str]]:
                 yield written, about
 
 
+def _without_lists_and_code(docstring: str) -> str:
+    """The paragraphs of a docstring that fit into a cell of a table."""
+    paragraphs = docstring.split("\n\n")
+    prose = (each for each in paragraphs if not each.startswith((" ", "- ", "* ", "==")))
+    return " ".join(each for each in prose if not each.endswith("::"))
+
+
+class _PlainTypes(ast.NodeTransformer):
+    """Replaces ``Annotated[T, ...]`` by ``T``: the rest is for commands and forms."""
+
+    def visit_Subscript(self, node: ast.Subscript) -> Any:
+        if ast.unparse(node.value) == "Annotated" and isinstance(node.slice, ast.Tuple):
+            return self.visit(node.slice.elts[0])
+        return self.generic_visit(node)
+
+
 def _signature(node: Definition) -> str:
+    _PlainTypes().visit(node.args)
     returns = ast.unparse(node.returns) if node.returns else ""
     if any("property" in ast.unparse(each) for each in node.decorator_list):
         return f"{node.name}: {returns}"

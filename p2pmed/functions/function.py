@@ -539,7 +539,8 @@ def _declared(function: Function, method: str, value: Any, marked: act) -> Decla
     given = _merged(_parameters_of(value, 1), _parameters_of(marked.within))
     if function.public and all(each.name != "patient" for each in given):
         given = tuple(replace(each, says=replace(each.says, seen_by="members")) for each in given)
-    text = inspect.getdoc(value) or ""
+    # The text also describes the command and the HTTP route, where Python would be out of place.
+    text = (inspect.getdoc(value) or "").partition("\n\nExample::")[0]
     first = text.partition("\n")[0].rstrip(".")
     name = marked.name or method
     said = {**asdict(marked), "name": name, "command": marked.command or name}

@@ -11,7 +11,7 @@ from p2pmed.functions.json_values import from_json, to_json
 
 
 def json_schema(kind: type, *, of: Literal["input", "output"] = "input") -> dict[str, Any]:
-    """The JSON schema of what ``from_json(kind, ...)`` takes, or of what ``to_json`` gives."""
+    """Return the JSON schema of a type, as ``from_json`` accepts it or as ``to_json`` writes it."""
     return schema(kind, is_input=of == "input")
 
 

@@ -39,10 +39,15 @@ _FROM_TEXT: Final[Mapping[object, Callable[[str], object]]] = {
 # called for ``bytes``, so an id in hex is silently read as base64, as another id. Its errors have
 # no field or template, and repeat the wrong key or choice, which may be a patient's name.
 def to_json(value: object) -> Any:
-    """Convert a result, value, receipt or error to dictionaries, lists, texts and numbers.
+    """Convert a result, value, receipt or error to dictionaries, lists, strings and numbers.
 
-    The form is that of the HTTP interface: ids in hex, dates in ISO 8601, and a result's notes,
-    such as ``record_incomplete``, among its members. Raises ``TypeError`` for what is no data.
+    The JSON is the same as that of the HTTP interface: ids are in hex, dates are in ISO 8601, and a
+    result's notes, such as ``record_incomplete``, are among its members. Raises ``TypeError`` for
+    an object that is not data.
+
+    Example::
+
+        chart = p2pmed.to_json(await node.charts.show(patient))
     """
     if value is None or type(value) in (str, int, float, bool):
         return value
@@ -80,11 +85,19 @@ def _notes(notes: RequestNotes) -> Any:
 
 
 def from_json[T](kind: type[T], data: object, *, stored: bool = False) -> T:
-    """Make a value, such as a ``ClinicVisit`` or an ``Observation``, of what ``to_json`` gives.
+    """Build a typed value, such as a ``ClinicVisit`` or an ``Observation``, from JSON.
 
-    ``data`` is parsed JSON, or its text. Raises ``InvalidArgument``, whose ``field`` names the
-    fault, or what the class raises for a wrong value. Pass ``stored`` for a typed record that was
-    read and not entered: it may lack what a writer must give, so only its types are checked.
+    - ``kind``: the class to build.
+    - ``data``: the JSON, parsed or as text, in the form that ``to_json`` produces.
+    - ``stored``: pass ``True`` for a record that you read earlier. It may lack fields that a new
+      record needs, so only its types are checked.
+
+    Raises ``InvalidArgument``, whose ``field`` names the wrong value, or the error that the class
+    itself raises for a wrong value.
+
+    Example::
+
+        visit = p2pmed.from_json(ClinicVisit, {"complaints": ["Cough"]})
     """
     if isinstance(data, str | bytes):
         try:

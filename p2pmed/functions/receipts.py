@@ -142,9 +142,9 @@ class Receipt:
         return place.verdict if place else self._source.provisional_verdict(self._entry)
 
     async def replicated(self, copies: int, *, timeout: float | None = None) -> int:  # noqa: ASYNC109
-        """Wait until ``copies`` other nodes have stored it, and return how many have.
+        """Wait until ``copies`` other nodes have stored the transaction; return how many have.
 
-        Raises ``TimeoutError``.
+        Raises ``TimeoutError`` after ``timeout`` seconds.
         """
         if not isinstance(copies, int):
             raise InvalidArgument.of("copies", say("a number is needed"), code="wrong-type")
@@ -153,17 +153,22 @@ class Receipt:
         return self.copies
 
     async def final(self, *, timeout: float | None = None) -> FinalPlace:  # noqa: ASYNC109
-        """Wait until a quorum of the mesh has certified the transaction.
+        """Wait until a quorum of validators has fixed the transaction's place in the ledger.
 
-        Raises ``Conflict`` with the code ``refused`` if a rule has refused it; ``verdict`` then
-        names the rule. Raises ``TimeoutError``.
+        Raises ``Conflict`` with the code ``refused`` if a rule has refused the transaction;
+        ``verdict`` then names the rule. Raises ``TimeoutError`` after ``timeout`` seconds.
+
+        Example::
+
+            saved = await node.visits.save(patient, ClinicVisit(complaints=("Cough",)))
+            await saved.receipt.final(timeout=60)
         """
         place = await self.decided(timeout=timeout)
         self._raise_if_refused()
         return place
 
     async def decided(self, *, timeout: float | None = None) -> FinalPlace:  # noqa: ASYNC109
-        """Wait as ``final`` does, but raise no refusal: it is the result's ``verdict``."""
+        """Wait until the transaction is final, and return its place and verdict even if refused."""
         place = None
 
         def is_final() -> bool:
@@ -176,7 +181,10 @@ class Receipt:
         return place
 
     async def anchored(self, *, timeout: float | None = None) -> None:  # noqa: ASYNC109
-        """Wait until the county's certified ledger has the transaction. Raises as ``final``."""
+        """Wait until the county's ledger has the transaction, which may take days or weeks.
+
+        Raises the same errors as ``final``.
+        """
         await self._wait(lambda: self._source.is_anchored(self._entry), timeout, "anchored")
         await self._source.fetch_county_verdict(self._entry)
         self._raise_if_refused()

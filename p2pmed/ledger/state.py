@@ -131,7 +131,7 @@ class BlockContext(Value, kw_only=True):
 
 
 class Readable(Protocol):
-    """The state below a layer."""
+    """Read-only access to the ledger's key-value state."""
 
     def get(self, key: bytes) -> bytes | None:
         """The value under ``key``."""

@@ -134,7 +134,7 @@ class Call(Wire):
 
 
 class Rows(dict[str, V]):
-    """What ``Machine.read`` returns: a ``dict`` that knows how new it is."""
+    """The result of ``Machine.read``: a ``dict`` of rows that also has their ``revision``."""
 
     def __init__(
         self,
@@ -283,10 +283,12 @@ class Machine[V]:
         limit: int | None = None,
         local: bool = False,
     ) -> Rows[V]:
-        """The rows whose keys begin with ``prefix``. Linearizable, so it waits for a quorum.
+        """Return the rows whose keys begin with ``prefix``, in the order of their keys.
 
-        It keeps those with ``start <= key < end``, and of them the first ``limit``.
-        With ``local`` it returns at once what is final on this node, which may be stale.
+        - ``start``, ``end``: return only the rows with ``start <= key < end``.
+        - ``limit``: return at most this many rows.
+        - ``local``: return at once what is final on this node, which may be out of date. Without
+          it, the read is linearizable, and waits for a quorum.
         """
         _check_limit(limit, self.rows_max)
         require_text("prefix", prefix)
@@ -357,7 +359,7 @@ class Machine[V]:
         return self._calling().watch(prefix, after)
 
     def once(self, key: str) -> Self:
-        """This machine, for one call that runs only once however often it is repeated with ``key``.
+        """Return this state machine with an idempotency key, so that a repeated call runs once.
 
         A repeat, from any node, gets the outcome of the first call.
         """
@@ -377,7 +379,7 @@ class Machine[V]:
         return self._calling().lease(name, seconds)
 
     def waiting_for(self) -> str:
-        """Why a call cannot finish now, and what helps; empty if nothing is known to be wrong."""
+        """Explain why calls are waiting and what to do about it; empty if no problem is known."""
         return self._calling().waiting_for()
 
     def _calling(self) -> Caller:

@@ -111,7 +111,10 @@ INTERNAL: Final = frozenset(
 
 
 class Node(Reading, Orders):
-    """One node of a network; made by ``open_node``."""
+    """One running device of a network: its storage, its connections and its services.
+
+    Get one from ``join`` or ``open_node``, and use it only on that event loop.
+    """
 
     last_status: dict[str, Any] | None = None
     """What ``status`` said when the node was closed."""
@@ -202,11 +205,14 @@ class Node(Reading, Orders):
         await self.on_close()
 
     async def ended(self, *, at_halt: bool | None = None) -> None:
-        """Wait until the node is closed. Raises what stopped it, if it stopped by itself.
+        """Wait until the node is closed; await this to keep a program running.
 
-        With ``at_halt`` it raises ``Unavailable`` as soon as the ledger halts. That is the
-        default under ``join``, but not under ``open_node``: a halted clinic goes on recording.
-        A program that waits here is meant to stay, so its device keeps its vote when it closes.
+        If the node stopped because of a fault, this raises that error. With ``at_halt``, it also
+        raises ``Unavailable`` as soon as the ledger halts. That is the default under ``join``, but
+        not under ``open_node``, because a clinic keeps recording when its ledger has halted.
+
+        A program that waits here counts as long-running, so its device stays a validator when it
+        closes.
         """
         await self.inner.ended(at_halt)
 
@@ -271,15 +277,25 @@ class Node(Reading, Orders):
     def request(
         self, *, once_key: str = "", by: SignedIn | EllipsisType = ...
     ) -> AbstractAsyncContextManager[RequestNotes]:
-        """Treat the API calls in a ``with`` block as one request, and collect their warnings.
+        """Run the calls of an ``async with`` block as one request, for one person and at most once.
 
-        A command is one request in the same way.
-        With ``once_key``, a block that has changed something under this key in the last week raises
-        ``Conflict`` (code ``repeated``) instead of running again; the code is ``unfinished`` if
-        that block failed half-way, and ``key-reused`` if it ran for another person.
-        With ``by``, from ``sessions.sign_in``, roles, audit and
-        authorship follow that person; it raises ``Locked`` once she has left.
-        Without ``by`` the device acts, with all rights; so ``by=None`` is refused.
+        The block yields a ``RequestNotes``, which collects the warnings of all its calls.
+
+        - ``by``: the person who is working, from ``sessions.sign_in``. Her roles are checked, and
+          she is named as the author and in the audit log. Without ``by``, the device acts, with all
+          rights; so ``by=None`` is refused.
+        - ``once_key``: an idempotency key. If a block has changed something under this key in the
+          last week, this block does not run.
+
+        Raises ``Locked`` if the person has signed out. Raises ``Conflict`` for a key that was used
+        before: its code is ``repeated``, or ``unfinished`` if the earlier block failed half-way, or
+        ``key-reused`` if that block ran for another person.
+
+        Example::
+
+            who = await node.sessions.sign_in(passphrase, "Li")
+            async with node.request(by=who, once_key="form-17"):
+                await node.visits.save(patient, ClinicVisit(complaints=("Cough",)))
         """
         return program_request(self, once_key, by=by)
 
@@ -334,7 +350,10 @@ class Node(Reading, Orders):
 
     @checks_arguments
     def receipt(self, entry_id: bytes) -> Receipt:
-        """The receipt of a transaction or message that is here; else ``NotFound``."""
+        """Return the receipt of an earlier transaction or message, by its id.
+
+        Raises ``NotFound`` if this node does not have it.
+        """
         entry = self.find(entry_id)
         if entry is None:
             raise NotFound("no such transaction is here")
@@ -372,11 +391,22 @@ class Node(Reading, Orders):
     def topic(
         self, name: str, of: Any = bytes, *, live: bool = False, keep_days: int | None = None
     ) -> Topic[Any] | LiveTopic[Any]:
-        """A stream of bytes, or of values of the type ``of``, such as a dataclass.
+        """Open a named stream of messages, on which any member can publish and subscribe.
 
-        Every member stores its messages: those published here for ``keep_days``, by default the
-        node's. A ``live`` topic's messages reach only the members in reach now, and are not stored.
-        Raises ``ConfigError`` if this node has no stored topics, or the type no JSON form.
+        - ``of``: the type of the messages, such as a dataclass. The default is bytes.
+        - ``live``: if true, messages reach only the members that are connected now, and are not
+          stored. Otherwise every member stores them.
+        - ``keep_days``: how long the messages that are published through this object are kept. The
+          default is the node's ``keep_days``.
+
+        Raises ``ConfigError`` if stored topics are not turned on for this node, or if ``of`` cannot
+        be written as JSON.
+
+        Example::
+
+            news = node.topic("news", str)
+            await news.publish("The vaccines have arrived")
+            message = await anext(news.subscribe("screen"))
         """
         from p2pmed.node.topics.live_topic import LiveTopic
         from p2pmed.node.topics.topic import Topic
@@ -392,11 +422,18 @@ class Node(Reading, Orders):
     @overload
     def map(self, name: str, of: type[T], *, place: str | None = None) -> SharedMap[T]: ...
     def map(self, name: str, of: Any = Any, *, place: str | None = None) -> SharedMap[Any]:
-        """A map from text keys to values that all members share, and can change while apart.
+        """Open a named key-value map that all members share, and can change while offline.
 
-        ``of`` is the type of the values, such as a dataclass; without it they are plain JSON.
-        At a county, ``place`` gives that village's map, to read and watch.
-        Raises ``ConfigError`` if the type has no JSON form.
+        - ``of``: the type of the values, such as a dataclass. Without it, values are plain JSON.
+        - ``place``: at a county, the village whose map you want to read and watch.
+
+        Raises ``ConfigError`` if ``of`` cannot be written as JSON.
+
+        Example::
+
+            board = node.map("ambulances", str)
+            await board.set("A1", "busy")
+            status = await board.get("A1")
         """
         from p2pmed.node.maps.shared_map import SharedMap
 
@@ -415,7 +452,7 @@ class Node(Reading, Orders):
     def question(
         self, name: str, asked: Any = bytes, answered: Any = bytes
     ) -> PeerQuestion[Any, Any]:
-        """A question to ask one connected peer, or to answer, with the types of both values."""
+        """Declare a remote call to one connected peer, with the types of its request and answer."""
         from p2pmed.node.topics.peer_questions import PeerQuestion
 
         return PeerQuestion(self._question_post, name, asked, answered)
@@ -437,11 +474,18 @@ class Node(Reading, Orders):
         return Files(self)
 
     def machine(self, machine: type[M], *, place: str | None = None) -> M:
-        """The replicated state machine of this class, whose commands are awaited.
+        """Return the replicated state machine of a class, on which you await commands and reads.
 
-        A command returns its result once it is final, and waits while there is no quorum. A
-        cancelled one may still be run later. Raises ``ConfigError`` if the class is not registered.
-        At a county, ``place`` gives the rows of that village, to read and watch.
+        A command returns its result once it is final, and waits while there is no quorum. A command
+        that you cancel may still run later. At a county, ``place`` selects a village, whose rows
+        you can read and watch.
+
+        Raises ``ConfigError`` if the class was not passed to ``join`` or ``open_node``.
+
+        Example::
+
+            beds = node.machine(Beds)
+            holder = await beds.take("B3", "Wang")
         """
         from p2pmed.node.machines.binding import bind
 
@@ -582,24 +626,32 @@ async def open_node(
     commands: bool = True,
     **options: Unpack[NetworkOptions],
 ) -> AsyncIterator[Node]:
-    """Open the node whose data folder is ``home``, and run it until the block ends.
+    """Run a node from an enrolled data directory, until the ``async with`` block ends.
 
-    ``kinds`` adds transaction types of your own, ``functions`` services with commands and forms;
-    those of installed applications are found anyway. ``applications`` hook into the node's life.
-    ``config`` overrides ``p2pmed.toml``. ``app`` is your ``aiohttp.web.Application``, not yet
-    started, on whose port peers shall connect. ``network=False`` works on the disk only.
-    ``medicine=False`` at a node's first run leaves out all medical types and services, for good.
-    With ``commands`` a node that is on the network answers ``p2pmed status`` and the others.
-    ``options`` are those of ``join``, from ``machines`` to ``loopback``.
+    Most programs use ``join`` instead, which also enrols a new directory.
 
-    With ``unlock`` records are open from the start if ``passphrase`` also opens the staff member
-    that was created with the node; without it, or where there is none, ``node.sessions.unlock``
-    opens them. ``apart`` keeps the decryption keys in a separate process, and ``idle_s`` locks
-    after so many seconds without ``node.sessions.touch``. ``patience_s`` is how long to wait if
-    another command is using the folder.
+    - ``home``: the node's data directory.
+    - ``passphrase``: decrypts the device's keys.
+    - ``kinds``, ``functions``: your own transaction types, and your own services with commands and
+      forms. Those of installed applications are found without being named here.
+    - ``applications``: plug-ins whose hooks run during the node's life.
+    - ``config``: settings that override ``p2pmed.toml``.
+    - ``app``: your ``aiohttp.web.Application``, not yet started, on whose port peers connect.
+    - ``network``: pass ``False`` to work on the disk only, without any peer.
+    - ``medicine``: pass ``False`` at a node's first run to leave out all medical types and services
+      permanently.
+    - ``commands``: whether a node that is on the network answers ``p2pmed status`` and other
+      commands.
+    - ``unlock``: whether records can be read from the start. That needs ``passphrase`` to be that
+      of the staff member who was created with the node; otherwise call ``node.sessions.unlock``.
+    - ``apart``: keeps the decryption keys in a separate process.
+    - ``idle_s``: locks the node after this many seconds without ``node.sessions.touch``.
+    - ``patience_s``: how long to wait if another process is using the directory.
+    - ``options``: the options of ``join``, from ``machines`` to ``loopback``.
 
-    Raises ``ConfigError`` (no data folder, in use, a port taken, a wrong setting), ``Locked`` (the
-    passphrase), ``CredentialError``, ``StorageError``. Cancelling closes everything in order.
+    Raises ``ConfigError`` if the directory is missing or in use, a port is taken or a setting is
+    wrong; ``Locked`` for a wrong passphrase; ``CredentialError``; and ``StorageError``. If the call
+    is cancelled, everything is closed in order.
     """
     folder, chosen, passphrase = (
         Path(home),

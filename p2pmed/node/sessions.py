@@ -439,10 +439,11 @@ class Sessions:
         return self._status_of(who)
 
     async def sign_in(self, passphrase: str, name: str) -> SignedIn:
-        """Sign a person in by PIN or passphrase, for pages and ``node.request(by=...)``.
+        """Sign a staff member in by name and passphrase or PIN, for ``node.request(by=...)``.
 
-        Others stay signed in. If the node was locked, commands run as this person too. Raises as
-        ``unlock``, but ``Locked`` for an unknown name, and never tells the staff's names.
+        Other people stay signed in. If the node was locked, this unlocks it, and commands then run
+        as this person too. Raises the same errors as ``unlock``, except that an unknown name raises
+        ``Locked``, so that no error reveals the staff's names.
         """
         self._refuse_if_closed()
         async with self._changing:

@@ -45,6 +45,7 @@ PROGRAMS = sorted(
 )
 
 
+@pytest.mark.timeout(300)  # the tutorial starts a dozen nodes, twice
 @pytest.mark.parametrize("page", PROGRAMS)
 def test_the_programs_of_a_page_run(page: str, tmp_path: Path) -> None:
     """All Python of a page, in order, is one program that runs twice without a warning."""

@@ -157,8 +157,10 @@ class AccessRevoke(Wire):
 
 
 class AccessRotate(Wire):
-    """``access.rotate``: replaces a patient's keys without ending a grant, such as after a lost
-    card or an emergency. With the current key epoch, it gives existing readers further keys.
+    """``access.rotate``: replaces a patient's keys without ending any grant.
+
+    It is written after a lost card or an emergency, for example. With the current key epoch, it
+    gives existing readers further keys.
     """
 
     reason: ReasonCode

@@ -20,7 +20,7 @@ class Answer[R](Redacted, kw_only=True):
 
 
 class Outcome(Redacted, kw_only=True):
-    """How one run of a call ended."""
+    """The result of one run of a state machine's call, as shown in an ``Overturned`` report."""
 
     what: Literal["returned", "failed", "not run", "unknown"]
     """How it ended; ``unknown`` if the result was not kept, or cannot be decoded."""
@@ -63,7 +63,7 @@ class RowConflict(Redacted, kw_only=True):
 
 
 class Overturned(Redacted, kw_only=True, dict=True):
-    """A call whose answer may no longer hold, from ``Machine.overturned``."""
+    """A report of a state machine's call whose result a merge or a recovery may have changed."""
 
     discrepancy: bytes
     """The id (32 bytes) by which it is resolved; calls that a county reports together share it."""

@@ -27,7 +27,7 @@ __all__ = [
 
 
 class Holding(StrEnum):
-    """Whose entries a device fetches."""
+    """Which places' transactions a device fetches: those that concern its own place, or all."""
 
     OWN = "own"
     """Its place's, and those that its patients and deliveries need."""

@@ -137,17 +137,27 @@ def read_invitation(text: str) -> Invitation:
 def invite(
     folder: str | Path, *, role: str = "device", place: str = "", passphrase: str | None = None
 ) -> str:
-    """Create an invitation with which other programs ``join`` the network in ``folder``.
+    """Return an invitation, with which other devices can ``join`` the network in ``folder``.
 
-    A new folder starts a new network, and is its first device. With the role ``"county"`` it is a
-    county, which invites each village by its ``place``. ``folder`` may also be an authority's
-    folder, or the home of a county that may issue credentials.
+    Keep the invitation secret: anybody who has it can join with that role, in that place. Repeated
+    calls return the same text until the invitation is closed. This function blocks.
 
-    Keep the invitation secret: whoever has it can join with ``role``, in ``place``. The role
-    ``"device"`` runs without the medical features, and all others need a ``passphrase``. The first
-    device of any mesh can invite the role ``"county"``, for ``mesh.adopt``. Repeated
-    calls return the same text until the invitation is closed.
-    Blocking. Raises ``ConfigError``, ``CredentialError`` or ``Locked``.
+    - ``folder``: a new folder, which starts a new network and becomes its first device. It can also
+      be that device's existing folder, an authority's folder, or the data directory of a county
+      that may issue credentials.
+    - ``role``: the role of the invited devices. The role ``"device"`` runs without the medical
+      features. With ``"county"``, a new folder becomes a county. The first device of any mesh can
+      also invite the role ``"county"``, for ``mesh.adopt``.
+    - ``place``: where the invited devices are, such as ``"shan/mu"``. A county invites each village
+      by its place.
+    - ``passphrase``: the passphrase of ``folder``. Every role but ``"device"`` needs one.
+
+    Raises ``ConfigError``, ``CredentialError`` or ``Locked``.
+
+    Example::
+
+        p2pmed.invite("shan", role="county", place="shan", passphrase=passphrase)
+        invitation = p2pmed.invite("shan", role="clinic", place="shan/mu", passphrase=passphrase)
     """
     with recent_keys.kept(Path(folder)):
         return _invite(Path(folder), role, place, passphrase)

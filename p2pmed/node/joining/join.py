@@ -80,33 +80,47 @@ async def join(
     patience_s: float = 120,
     **hosting: Unpack[HostingOptions],
 ) -> AsyncIterator[Node]:
-    """Run a node of the network of ``invitation`` in ``folder``, until the block ends.
+    """Join a network, and run this device's node until the ``async with`` block ends.
 
-    A new folder is enrolled under ``name``, or its own name. Invited by a county, it follows its
-    village's ledger or founds one; otherwise it waits up to ``patience_s`` for a member. Later runs
-    need no peer and no invitation. ``machines`` are the same ``Machine`` classes on every node, and
-    ``topics`` gives a medical folder topics for good. The founder picks the consensus ``engine``
-    (default ``"bft"``).
-    Up to ``seats`` members become validators, and the folder remembers that number. Without one,
-    a new network that runs a machine gets three, and any other has one. A device with
-    ``vote=False`` is not among them.
-    Messages and commands are deleted after ``keep_days``, and new ones are
-    refused while the database has ``max_mb`` megabytes.
+    Only the first run needs the invitation. If a county issued it, the node follows its village's
+    ledger, or creates one. Otherwise the first run waits for a member of the network.
 
-    A medical folder is a clinic of its own. To make it a further laptop of another clinic, pass
-    the text of that clinic's ``facility.new_admission()`` as ``admission``. The block then begins
-    once it is admitted, and has the patients of the colleagues that are running.
+    - ``folder``: the node's data directory, which is created at the first run.
+    - ``invitation``: the text that ``invite`` returned.
+    - ``machines``: your ``Machine`` classes, which must be the same on every node.
+    - ``engine``: the consensus engine, ``"bft"`` (the default) or ``"raft"``. The first device
+      decides.
+    - ``seats``: how many members become validators; the folder remembers it. By default, a new
+      network that runs a state machine gets three, and any other has one.
+    - ``vote``: pass ``False`` to keep this device from being a validator.
+    - ``passphrase``: encrypts the device's keys. A medical role requires one.
+    - ``name``: the name under which a new device is enrolled; by default, that of the folder.
+    - ``admission``: the text of a clinic's ``facility.new_admission()``, which makes this device a
+      further laptop of that clinic. The block then begins once the device is admitted, and has the
+      patients of the clinic's running laptops. Without it, a medical device is a clinic of its own.
+    - ``recovery_words``: the recovery phrase of a lost device, so that a new folder can read what
+      that device could. A medical device gets its own phrase at its first run, as
+      ``node.recovery_words``.
+    - ``topics``: turns topics on, permanently, for a medical device.
+    - ``keep_days``: after how many days messages and commands are deleted.
+    - ``max_mb``: the database size at which new messages and commands are refused.
+    - ``port``, ``peers``: nodes on one LAN find each other by themselves. Beyond it, one node
+      listens on a fixed ``port``, and the others name it in ``peers`` as ``"host:port"``.
+    - ``loopback``: listens and looks for peers on this computer only.
+    - ``config``: settings that override ``p2pmed.toml``.
+    - ``patience_s``: how long a first run waits for a member.
+    - ``hosting``: the other options of ``open_node``.
 
-    A medical folder's first join yields ``node.recovery_words``. With those of a lost device as
-    ``recovery_words``, a new folder reads what that one could.
+    Raises ``ConfigError`` if the invitation is damaged or from another network, or if no member
+    answers. Raises ``CredentialError`` if the invitation is closed, or the admission is used or
+    expired. Also raises the errors of ``open_node``. A first run that fails leaves no folder,
+    unless only its admission failed.
 
-    Nodes on one LAN find each other. Beyond it, one listens on a fixed ``port``, and the others
-    name it in ``peers`` as ``"host:port"``. ``loopback`` keeps the node on this machine.
-    ``config`` overrides ``p2pmed.toml``, and ``hosting`` has the other options of ``open_node``.
+    Example::
 
-    Raises ``ConfigError`` (a damaged invitation, one of another network, nobody in reach),
-    ``CredentialError`` (a closed invitation, a spent or late admission) and what ``open_node``
-    raises. A first join that fails leaves no folder, unless only its admission has failed.
+        invitation = p2pmed.invite("mu")
+        async with p2pmed.join("mu", invitation, loopback=True) as mu:
+            await mu.topic("news").publish(b"hello")
     """
     home = Path(folder)
     invited = _invited(home, invitation)

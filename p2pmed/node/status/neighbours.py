@@ -129,7 +129,7 @@ class Neighbours:
         """When each was last told; the oldest first."""
 
     def now(self) -> list[Neighbour]:
-        """The connected peers, the longest connected first."""
+        """List the peers that are connected now, starting with the one that connected first."""
         node = self._node
         found = []
         for view in node.inner.core.gossip.peers():
@@ -200,7 +200,9 @@ class Neighbours:
         return [(alarm, now - at) for alarm, at in self._last.items() if now - at < within_ms]
 
     def events(self) -> AsyncGenerator[NeighbourEvent]:
-        """Peers that come, go, fall behind and catch up, and alarms; ends with the node.
+        """Iterate over alarms, and over peers that connect, leave, fall behind or catch up.
+
+        The iteration ends when the node closes.
 
         It begins with a ``PeerUp`` for everybody who is connected. A peer that was gone and back
         between two iterations yields both events. Raises what stopped the node.

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class Status(AttributeDict):
-    """What ``Node.status`` returns: a ``dict`` whose keys are also typed attributes."""
+    """A node's status, from ``Node.status``: a ``dict`` whose keys are also typed attributes."""
 
     running: bool
     """Whether the node runs."""

@@ -38,7 +38,7 @@ class Sync:
         return self._node.inner.core.component(SyncTimes)
 
     def now(self) -> SyncStatus:
-        """The two times as they stand."""
+        """Return how far this node is in sync with its county, in each direction."""
         oldest = self._times.oldest_unanchored()
         return SyncStatus(
             received_ms=self._times.received_ms or None,
@@ -46,10 +46,12 @@ class Sync:
         )
 
     async def received(self, time_ms: int | None = None) -> SyncStatus:
-        """Wait until all is here that the county had for this place at ``time_ms``, or has now.
+        """Wait until this node has everything that the county now holds for this place.
 
-        It waits for as long as that takes, so use ``asyncio.timeout``. Raises what stops the node,
-        and ``ConfigError`` without medicine: a county sends such a mesh nothing but anchors.
+        With ``time_ms``, wait only for what the county held at that time. There is no time limit,
+        so use ``asyncio.timeout``. Raises the error that stops the node, if one does. Raises
+        ``ConfigError`` on a node without the medical features, because a county sends such a mesh
+        nothing but anchors.
         """
         inner = self._node.inner
         if not self._node.has_medicine and not inner.core.watches:
@@ -64,9 +66,10 @@ class Sync:
         return self.now()
 
     async def anchored(self, time_ms: int | None = None) -> SyncStatus:
-        """Wait until all is anchored that this place wrote by ``time_ms``, or has written by now.
+        """Wait until the county has anchored everything that this place has written so far.
 
-        It waits for as long as that takes, also for a county to become known.
+        With ``time_ms``, wait only for what was written up to that time. There is no time limit,
+        even while no county is known, so use ``asyncio.timeout``.
         """
         inner = self._node.inner
         wanted = inner.world.clock.wall_ms() if time_ms is None else time_ms

@@ -114,13 +114,17 @@ class Files:
                 yield block
 
     async def get(self, file: str) -> bytes:
-        """All of a file in memory; otherwise like ``stream``."""
+        """Return a whole file's bytes, after fetching it from a peer if it is not on this disk.
+
+        Raises the same errors as ``stream``.
+        """
         return b"".join([block async for block in self._read_blocks(file)])
 
     async def delete(self, file: str) -> None:
-        """Take back this device's ``put``; nodes delete a file once all who put it have done so.
+        """Release a file that this device stored, so that all nodes can delete their copies.
 
-        Raises ``Invalid`` if this device did not put it.
+        The file is deleted once every ``put`` of it has been released. Raises ``Invalid`` if this
+        device did not store it.
         """
         node, names = self._node, [name for name, _ in _parts(file)]
         if not all(FILE_TABLE.get(node.state(), name, node.key) for name in names):

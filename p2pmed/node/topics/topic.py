@@ -81,19 +81,22 @@ class Topic[T]:
         self.name = topic_name(name)
 
     async def publish(self, data: T) -> Receipt:
-        """Send a message; it is on this disk on return, also without any peer.
+        """Publish a message, and return once it is on this disk, even if no peer is connected.
 
-        Raises ``InvalidTransaction`` for another type or beyond 64 KiB, ``DiskFull`` beyond
-        ``join``'s ``max_mb``, and what ``Node.submit`` raises.
+        Raises ``InvalidTransaction`` if the message has the wrong type or is larger than 64 KiB,
+        ``DiskFull`` if the database has reached ``max_mb``, and the errors of ``Node.submit``.
         """
         return await self._outbox.put(self.name, self._typed.encode(data), self._keep_days)
 
     def subscribe(self, reader: str = "") -> AsyncGenerator[Message[T]]:
-        """Iterate over messages, this node's own included, until the node closes.
+        """Iterate over the topic's messages, including this node's own, until the node closes.
 
-        A named ``reader`` gets each at least once, from the oldest one here, and resumes after a
-        restart. Without a name it gets those that arrive from this call on. Raises ``Compacted``
-        once if messages may have expired before the reader came to them; subscribe again to go on.
+        With a ``reader`` name, you get each message at least once, starting with the oldest one on
+        this node, and resume after a restart. Without a name, you get the messages that arrive
+        after this call.
+
+        Raises ``Compacted`` once if messages may have expired before the reader got them. Subscribe
+        again to continue.
         """
         require_text("reader", reader or "")
         if not reader:

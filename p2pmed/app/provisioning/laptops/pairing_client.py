@@ -35,7 +35,7 @@ CLOCKS_APART_MS_MAX: Final = 3_600_000
 
 
 class Pairing:
-    """An enrolment that waits for its codes; made by ``pair``."""
+    """A laptop's enrolment at a county, waiting for both sides to confirm their codes."""
 
     def __init__(
         self, home: Path, passphrase: str, core: Newcomer, socket: sockets.Socket, peer: str

@@ -630,6 +630,11 @@ class Visits:
 
         ``shown`` are the records of the day's test results that a form has shown. With it, or after
         a check-in, a colleague's other results of that day are new in ``today``.
+
+        Example::
+
+            visit = ClinicVisit(complaints=("Cough",), takes=("Warfarin 5 mg",))
+            saved = await node.visits.save(patient, visit)
         """
         must_fit(visit)
         overrides = Overrides(because, second, happened, seen)
@@ -722,6 +727,12 @@ class Visits:
         Unchanged parts stay, and earlier versions remain readable. ``to_do`` lists what a person
         must still do. Raises ``Against``, and writes nothing, until the warnings of every new or
         changed order are answered; and ``Conflict`` if ``record`` was corrected meanwhile.
+
+        Example::
+
+            saved = await node.visits.save(patient, ClinicVisit(complaints=("Cough",)))
+            stored = await node.visits.read(saved.receipt.id)
+            await node.visits.amend(stored.record, replace(stored.visit, note="Since Monday"))
         """
         must_fit(visit)
         with self._node.reader.once():

@@ -101,9 +101,7 @@ class ClaimLine(Wire):
 
 
 class ClaimSubmit(Wire):
-    """``claim.submit``: asks the insurer to pay for services given in some encounters, under a
-    policy.
-    """
+    """``claim.submit``: asks the insurer to pay for the services of visits, under a policy."""
 
     policy: EntryId
     encounters: Annotated[

@@ -37,7 +37,7 @@ STAY_DAYS_MAX: Final = 366
 
 
 class Rule(StrEnum):
-    """What a sign is of."""
+    """The kind of fraud or waste that a warning sign points to."""
 
     AFTER_DEATH = "after-death"
     TWO_PLACES = "two-places"

@@ -275,7 +275,9 @@ class Attachments:
         kind: Code = "",
         **options: Any,
     ) -> tuple[Attached, Receipt]:
-        """Store a file (``options`` as in ``add``) and write the record of ``patient`` about it.
+        """Encrypt and store a file, and add a record about it to the patient's timeline.
+
+        ``options`` are those of ``add``, such as ``title``.
 
         ``source`` is a path, bytes, an open binary file, or an asynchronous iterator of bytes.
         A ``Media`` for pictures, films and sounds, a ``DocumentReference`` for all else, or
@@ -729,7 +731,7 @@ class Attachments:
         return SavedFile(file=str(file), bytes=attached.link.size, type=attached.type)
 
     async def read(self, patient: Patient, attachment: bytes | str) -> bytes:
-        """All of an attachment in memory; otherwise like ``stream``."""
+        """Return the decrypted bytes of an attachment; ``stream`` yields them in pieces."""
         return b"".join([block async for block in self._read_blocks(patient, attachment)])
 
     def stream(self, patient: bytes | str, attachment: bytes | str) -> AsyncGenerator[bytes]:

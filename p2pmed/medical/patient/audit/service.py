@@ -150,7 +150,7 @@ class Audit:
         )
 
     def of(self, patient: bytes) -> list[ReadEvent]:
-        """Who has read which of ``patient``'s records, in causal order.
+        """List who has read which of a patient's records, in causal order.
 
         The records are named only where the patient's own key is here: a card, or the device that
         keeps the key of a patient without one. It scans all audited searches and blocks meanwhile;

@@ -74,7 +74,13 @@ class ChartQuestions:
     ) -> ChartMatches:
         """List living patients who currently have a given diagnosis or medicine.
 
-        Of several diagnoses, or several medicines, a patient needs any one.
+        If you give several diagnoses, or several medicines, any one of them is enough. The result's
+        ``is_complete`` says whether patients may be missing from the list.
+
+        Example::
+
+            found = await node.charts.find(diagnosis="tuberculosis")
+            names = [each.name for each in found.patients]
         """
         node = self._node
         if bool(diagnosis) == bool(medicine) or not all(map(str.strip, (*diagnosis, *medicine))):

@@ -14,7 +14,7 @@ CLINICAL_TABLES: Final = ("catalogue.", "medicine.list", "medicine.facts")
 
 
 class Standing(Redacted):
-    """Whether a record holds today, whatever status it was written with."""
+    """A record's current status, worked out from all of the patient's records."""
 
     state: Literal["current", "ended", "assumed-over", "not-begun"]
     """``ended``: a record says so. ``assumed-over``: only time has passed, or it is in doubt."""

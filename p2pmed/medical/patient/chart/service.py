@@ -220,7 +220,17 @@ class Charts:
 
     @act(CARE, example="3f2a", words=formatters.chart, reads=True, partly=True, reads_to="show")
     async def show(self, patient: Patient) -> PatientChart:
-        """Show a patient's current chart."""
+        """Show a patient's current chart.
+
+        The chart has the sections ``must_not_have`` (such as allergies), ``problems`` and
+        ``medicines``. An empty section means "none" only if its ``state`` is ``none``. Raises
+        ``NotFound`` for an unknown patient.
+
+        Example::
+
+            chart = await node.charts.show(patient)
+            medicines = [line.text for line in chart.medicines.lines]
+        """
         return await self._shown(patient, await self._open(patient))
 
     async def _record_statuses(
@@ -409,7 +419,10 @@ class Charts:
     async def read(
         self, patient: bytes, *, day: date | None = None, unwritten: Iterable[bytes] = ()
     ) -> Chart:
-        """The chart of a person on ``day``, or today; ``unwritten`` as in ``of``."""
+        """Return a patient's chart as it stands today, or on ``day``, as Python objects.
+
+        ``unwritten`` has the same meaning as in ``of``.
+        """
         opened = await self._open(patient)
         must_be_known(self._node, patient)
         return await self._build(opened, day=day, unwritten=unwritten)

@@ -212,7 +212,10 @@ class Consent:
         by: UnlockedKeys | None = None,
         answers: bytes = b"",
     ) -> Receipt:
-        """Let the holder of the X25519 key ``reader`` read ``categories``.
+        """Give another device or person access to a patient's record.
+
+        ``reader`` is that reader's public encryption key, such as a node's ``box_key``, and
+        ``categories`` are the parts of the record that it may read.
 
         By default it gives those that are not restricted, for a year; ``until_ms=0`` has no end.
         ``by`` holds the unlocked keys of the patient or a delegate, whose signature the grant then

@@ -163,15 +163,25 @@ class Registration:
         another_person: bool = False,
         **details: Unpack[Details],
     ) -> NewPatient:
-        """Register a patient; returns the pseudonym (16 bytes) and the receipt.
+        """Register a patient, and return her id (a 16-byte pseudonym) and the receipt.
 
-        Their ``alike`` names who may be the same person, unless this is ``another_person``.
-        Give her details, as in ``register(family="Wang", birth_date="1985-03-12")``. Or give
-        ``demographics``: a ``Demographics`` whose ``patient`` is from ``new_pseudonym``, or the
-        bytes of a FHIR Patient. ``readers`` are X25519 keys of others who shall read from the
-        start. A birth date that lies ahead is refused, unless ``clock_behind`` says that the
-        machine's clock is wrong. Details that name a secret, such as the address "HIV ward", move
-        into restricted notes, but for the texts in ``leave_open``.
+        - ``details``: her details as keywords, such as ``family``, ``given``, ``birth_date``,
+          ``gender`` and ``phones``.
+        - ``demographics``: her details as one value instead. It is a ``Demographics`` whose
+          ``patient`` comes from ``new_pseudonym``, or the bytes of a FHIR Patient.
+        - ``readers``: the encryption keys (``box_key``) of other devices that may read her record
+          from the start.
+        - ``another_person``: skips the search for duplicates. Otherwise the result's ``alike``
+          lists the registered patients who may be the same person.
+        - ``leave_open``: texts that stay ordinary although they mention a sensitive topic. Any
+          other such detail, like the address "HIV ward", is moved into a confidential note.
+
+        A birth date in the future is refused, unless ``clock_behind`` says that this computer's
+        clock is wrong.
+
+        Example::
+
+            patient, receipt = await node.patients.register(family="Wang", birth_date="1985-03-12")
         """
         check_names("register()", details, [*Details.__annotations__, "another_person", "patient"])
         who: Any = demographics  # a bare None is refused below, like any other wrong type
@@ -567,12 +577,23 @@ class Registration:
     def changes(
         self, *kinds: type, cursor: bytes | str | None = None, chart: bool = False
     ) -> AsyncGenerator[FeedEvent]:
-        """Keep a table of your own equal to the records of some types, or of all.
+        """Stream each patient's current records whenever they change, to keep your own table.
 
-        ``PatientChanged`` has a patient's current records whenever they or their standings change,
-        ``CaughtUp`` says that nothing more is known, and ``StartOver`` that ``cursor`` no longer
-        fits. Without a cursor it begins with every patient. With ``chart`` each event has her
-        chart. It waits while the node is locked.
+        - ``kinds``: the record types that you want, such as ``Condition``; none means all.
+        - ``cursor``: the ``cursor`` of the last event that you handled. Without it, the stream
+          begins with every patient.
+        - ``chart``: whether each event also carries the patient's chart.
+
+        ``PatientChanged`` has one patient's current records, and comes whenever they or their
+        statuses change. ``CaughtUp`` says that you have everything that this node knows.
+        ``StartOver`` says that the cursor cannot be used, and that all patients will come again.
+        The stream pauses while the node is locked.
+
+        Example::
+
+            async for event in node.patients.changes(chart=True):
+                if isinstance(event, CaughtUp):
+                    break
         """
         return ChangeFeed(self._node, kinds, cursor, with_chart=chart)
 

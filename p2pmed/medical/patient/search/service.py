@@ -387,6 +387,11 @@ class Search:
         """Find patients, in any script.
 
         The birth date is in the clinic's calendar. Raises as ``patients``.
+
+        Example::
+
+            found = await node.search.find_people("Wang")
+            ids = [each.patient for each in found.patients]
         """
         node, day = self._node, clinic_today(self._node)
         birth = typed_date(birth, node.desk.days.calendar, day) or birth

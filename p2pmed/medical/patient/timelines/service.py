@@ -208,7 +208,7 @@ class Timelines:
         return not self.as_of(patient).is_current
 
     def as_of(self, patient: bytes) -> AsOf:
-        """Whose word a person's record is here, and of which date."""
+        """Tell where this node's copy of a patient's record came from, and how recent it is."""
         return visitor_records.as_of(self._node, patient)
 
     @reads_to("show")

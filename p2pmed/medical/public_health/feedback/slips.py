@@ -43,7 +43,7 @@ Secret = Annotated[bytes, msgspec.Meta(min_length=SECRET_BYTES, max_length=SECRE
 
 
 class Tick(IntEnum):
-    """What a patient ticked."""
+    """A patient's answer to one question on a feedback slip."""
 
     BLANK = 0
     """The question was left unanswered."""

@@ -16,7 +16,7 @@ OUTCOMES: Final = ("true", "false", "unknown")
 
 
 class AlertStage(StrEnum):
-    """A step of an alert after its signal; the last three close it."""
+    """A stage in the follow-up of an outbreak alert; the last three stages close the alert."""
 
     VERIFIED = "verified"
     INVESTIGATED = "investigated"

@@ -42,7 +42,7 @@ AHEAD_DAYS: Final = 730
 
 
 class YesNo(StrEnum):
-    """A patient's answer."""
+    """A patient's answer, yes or no, to a question about the outcome of her treatment."""
 
     YES = "yes"
     NO = "no"

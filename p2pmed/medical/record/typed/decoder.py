@@ -74,8 +74,9 @@ def read_built_in(members: Members, patient: bytes) -> Clinical | facts.Fact | N
 
 
 def as_typed(raw: bytes) -> Clinical | None:
-    """Parse FHIR JSON into an ``Encounter``, ``Observation`` or other typed value; ``None`` if that
-    would lose information, or there is no such class.
+    """Parse FHIR JSON into a typed value, such as an ``Encounter`` or an ``Observation``.
+
+    Returns ``None`` if that would lose information, or if there is no class for its type.
     """
     found: Any = read_typed(raw)
     with suppress(AttributeError, TypeError, ValueError, InvalidTransaction):

@@ -69,8 +69,9 @@ class Ship(Wire):
 
 
 class Receive(Wire):
-    """``drug.receive``: confirms that the rest of a shipment has arrived, and now belongs to the
-    author.
+    """``drug.receive``: confirms that the rest of a shipment has arrived at its new owner.
+
+    The new owner is the transaction's author.
     """
 
     shipment: EntryId

@@ -228,8 +228,9 @@ def verify_unit(
     *,
     time_ms: int,
 ) -> UnitAnswer:
-    """Check that a pack's four printed codes match its registration, and that it may be used at
-    ``time_ms``. ``expiry`` is in days since 1970.
+    """Check that a pack's four printed codes match its registration, and that it may be used.
+
+    ``time_ms`` is the time of use, and ``expiry`` is in days since 1970.
     """
     row = PACK_TABLE.get(view, pack_key(gtin, serial))
     if row is None:

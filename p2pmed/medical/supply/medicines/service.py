@@ -465,7 +465,15 @@ class Medicines:
     async def add_allergy(
         self, patient: Patient, substance: str, *, reaction: str = "", severe: bool = False
     ) -> Receipt | None:
-        """Record an allergy, as whoever may give a medicine; ``None`` if the chart has it."""
+        """Record a patient's allergy to ``substance``; anybody who may give a medicine may do so.
+
+        ``reaction`` says how she reacted, and ``severe`` marks a severe allergy. Returns the
+        receipt, or ``None`` if the chart already has this allergy and the call adds nothing to it.
+
+        Example::
+
+            await node.medicines.add_allergy(patient, "Penicillin", reaction="rash")
+        """
         return await add_allergy(self._node, patient, SaidAllergy(substance, reaction, severe))
 
     async def _must_have_visit(self, patient: bytes, encounter: str) -> None:

@@ -42,7 +42,7 @@ Word = Annotated[str, Meta(min_length=1, max_length=80)]
 
 
 class RuleKind(StrEnum):
-    """What a rule is about."""
+    """The kind of a rule in the safety checks for medicines, such as a name or a drug class."""
 
     NAME = "name"
     """``of`` is a substance or a class, and ``others`` are further names of it."""
