@@ -308,16 +308,20 @@ class Node(Reading, Orders):
         refs: Sequence[bytes] = (),
         actor: bytes = b"",
     ) -> Receipt:
-        """Write one transaction; returns when it is durable on this disk.
+        """Write one transaction, and return its receipt once it is safely on this disk.
 
-        ``body`` is a registered body (``Dispense``, ``Recall``, your own), or a clinical fact
-        (``Encounter``, ``Observation``...), which is sealed for its patient. ``patient`` is the
-        pseudonym it is about (16 bytes); ``actor`` is the staff member's key. The dependencies that
-        its type declares (``Kind.follows``) are added automatically; ``refs`` are further
-        transactions that it must be ordered after. Raises ``InvalidTransaction``, ``ConfigError``
-        or ``DiskFull`` (nothing was written; with its last reserve a full disk takes revocations
-        only), ``StorageError`` (the disk failed; the node stops). Cancelled: the outcome is
-        unknown.
+        - ``body``: a registered transaction body, such as ``Dispense``, ``Recall`` or one of your
+          own. It can also be a clinical record, such as an ``Encounter`` or an ``Observation``,
+          which is encrypted for its patient's readers.
+        - ``patient``: the 16-byte pseudonym of the patient whom it concerns.
+        - ``refs``: further transactions that it must be ordered after. The dependencies that its
+          type declares in ``Kind.follows`` are added automatically.
+        - ``actor``: the key of the staff member who writes it.
+
+        Raises ``InvalidTransaction``, ``ConfigError`` or ``DiskFull`` if nothing was written; a
+        full disk keeps its last reserve for revocations. Raises ``StorageError`` if the disk
+        failed, which stops the node. If the call is cancelled, the transaction may or may not have
+        been written.
         """
         if not isinstance(body, Wire):
             if not hasattr(body, "to_fhir") and not is_dataclass(body):

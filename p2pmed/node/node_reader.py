@@ -252,13 +252,15 @@ class Reading(Protocol):
     def events(
         self, *, kinds: Iterable[type[Body_co]] | None = None, cursor: bytes | None = None
     ) -> AsyncGenerator[Happening[Body_co]]:
-        """Iterate over events from now on, or after ``cursor``; ends when the node closes.
+        """Iterate over transactions and alarms as they happen, until the node closes.
 
-        ``kinds`` keeps transactions of those bodies (alarms always come), also those stored as a
-        later version of the type. *Stored* is reported for
-        each transaction once, however slow the reader, and after a restart from its cursor; *final*
-        and alarms are reported from now on, and a reader that is ``QUEUE_MAX`` of them behind is
-        told only that it missed some. Raises what stopped the node.
+        The stream starts now, or after ``cursor``. With ``kinds``, it yields only transactions with
+        those body types, including later versions of them; alarms always come.
+
+        Each transaction is reported as *stored* exactly once, however slowly you read, and also
+        after a restart from its cursor. *Final* events and alarms are reported only from now on,
+        and a reader that falls ``QUEUE_MAX`` of them behind is told only that it missed some.
+        Raises the error that stops the node, if one does.
         """
         with self.inner.news.reading(None) as now:  # the generator only begins at its first step
             events = self.inner.news.events(kinds, now.cursor() if cursor is None else cursor)

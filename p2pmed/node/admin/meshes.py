@@ -428,12 +428,14 @@ class Meshes:
         return await self._node.submit(MeshLeave(epoch=self._home().epoch.number))
 
     async def hand_over(self, to: bytes | None = None) -> bool:
-        """Let the validator ``to`` lead, and return whether it does within about two seconds.
+        """Ask for another Raft validator to become the leader, and return whether it has.
 
-        Any validator of a Raft mesh may ask.
-        Without ``to`` this node gives its own lead away, as closing it does, and the answer is
-        whether another one leads. Raises ``NotFound`` if ``to`` is no validator, and ``Conflict``
-        on a node that is none, or under BFT.
+        Any validator may call this, and the answer comes within about two seconds. ``to`` is the
+        key of the new leader. Without it, this node gives up its own leadership, as it does when it
+        closes, and the answer is whether any other node leads.
+
+        Raises ``NotFound`` if ``to`` is not a validator, and ``Conflict`` if this node is not one
+        or the mesh uses BFT.
         """
         inner, home = self._node.inner, self._home()
         if to is not None and home.epoch.index_of(to) is None:

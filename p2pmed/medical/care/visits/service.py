@@ -741,10 +741,11 @@ class Visits:
 
     @counts_as_operation("amend")
     async def add_result(self, record: Record, result: GivenResult, *, test: str = "") -> Amended:
-        """Give a pending test its result, which is then new to whoever ordered it.
+        """Record the result of a pending test, and show it as new to whoever ordered the test.
 
-        ``record`` is the test's, or its visit's; ``test`` names one of a visit's several. Raises
-        ``Conflict`` (``not-pending``) if it has its result: ``amend`` corrects that.
+        ``record`` is the id of the test or of its visit. If the visit has several pending tests,
+        ``test`` names one. Raises ``Conflict`` with the code ``not-pending`` if the test already
+        has a result; use ``amend`` to correct that.
         """
         catalogue = self._node.codes.catalogue()
         with self._node.reader.once():

@@ -735,9 +735,10 @@ class Attachments:
         return b"".join([block async for block in self._read_blocks(patient, attachment)])
 
     def stream(self, patient: bytes | str, attachment: bytes | str) -> AsyncGenerator[bytes]:
-        """Iterate over an attachment's bytes, which are fetched if they are not here.
+        """Iterate over the decrypted bytes of an attachment, fetching it first if necessary.
 
-        ``attachment`` is the id that ``overview`` gives. Nothing reaches the disk in the clear.
+        ``attachment`` is the id that ``overview`` lists. Nothing is written to the disk
+        unencrypted.
         """
         return resumable(self._read_blocks(patient, attachment), keeps_turn=True)
 

@@ -214,7 +214,7 @@ class Charts:
 
     @counts_as_operation("latest")
     async def newest[T](self, patient: IdOrHex, record_type: type[T]) -> NewestRecord[T]:
-        """Read a patient's newest record of your own type. A withdrawn one does not count."""
+        """Return a patient's newest record of one of your own types, ignoring withdrawn ones."""
         declared = require_declaration(record_type)
         return newest_questions.of_patient(await self._open(patient), declared)
 

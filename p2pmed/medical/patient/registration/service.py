@@ -435,11 +435,11 @@ class Registration:
         answers: bytes = b"",
         **sure: Unpack[Sure],
     ) -> Receipt:
-        """Replace the record ``target`` (its transaction id) with a new version.
+        """Correct a record by replacing it with a new version; ``target`` is the record's id.
 
-        A typed value changes only the fields in which it differs; FHIR replaces all of it.
-        ``answers`` is the dispute that it settles; ``same_person`` and ``clock_behind`` as in
-        ``add``.
+        A typed value changes only the fields in which it differs, while FHIR bytes replace the
+        whole record. ``answers`` is the id of the patient's dispute that this correction settles.
+        ``same_person`` and ``clock_behind`` have the same meaning as in ``add``.
         """
         return await self._amend(target, record, reason, answers, sure)
 
@@ -550,7 +550,9 @@ class Registration:
     async def timeline(
         self, patient: IdOrHex, *, as_of_ms: int | None = None
     ) -> list[TimelineItem]:
-        """A patient's records in causal order, decrypted where permitted, corrections marked.
+        """List a patient's records in causal order, decrypted where this device has the keys.
+
+        Corrections are marked.
 
         An import's own notes (types with a slash) and the records of linked registrations are left
         out. Raises ``NotFound`` for an unknown patient.
