@@ -210,25 +210,25 @@ class GossipEngine:
 
     def peers(self) -> list[PeerView]:
         """The connected peers, for people."""
-        views = []
-        for peer in self._members.peers():
-            live = self._members.get(peer)
-            assert live is not None  # it was just listed
-            views.append(
-                PeerView(
-                    peer=peer,
-                    rtt_ms=live.rtt_ms,
-                    heard_ms_ago=self._now - live.heard_at,
-                    health=live.health,
-                    suspect=live.suspect,
-                    behind=self._broadcast.behind(peer),
-                    in_step=self._repair.in_step(peer),
-                    missing=self._repair.wants.missing(peer),
-                    lacks=self._repair.lacks(peer),
-                    was_in_step=self._repair.was_in_step(peer),
-                )
-            )
-        return views
+        return [view for peer in self._members.peers() if (view := self.peer_view(peer))]
+
+    def peer_view(self, peer: bytes) -> PeerView | None:
+        """What gossip knows of one peer; ``None`` if it is not connected."""
+        live = self._members.get(peer)
+        if live is None:
+            return None
+        return PeerView(
+            peer=peer,
+            rtt_ms=live.rtt_ms,
+            heard_ms_ago=self._now - live.heard_at,
+            health=live.health,
+            suspect=live.suspect,
+            behind=self._broadcast.behind(peer),
+            in_step=self._repair.in_step(peer),
+            missing=self._repair.wants.missing(peer),
+            lacks=self._repair.lacks(peer),
+            was_in_step=self._repair.was_in_step(peer),
+        )
 
     def answers(self, peer: bytes, now: Instant) -> bool:
         """Whether ``peer`` is connected and has not fallen silent."""

@@ -26,6 +26,7 @@ from p2pmed.replica.events import Alarm
 from p2pmed.values import MutableStruct, Value
 
 if TYPE_CHECKING:
+    from p2pmed.gossip.events import PeerView
     from p2pmed.node.ports import NodePort
 
 LOOK_S: Final = 0.5
@@ -130,44 +131,8 @@ class Neighbours:
 
     def now(self) -> list[Neighbour]:
         """List the peers that are connected now, starting with the one that connected first."""
-        node = self._node
-        found = []
-        for view in node.inner.core.gossip.peers():
-            link = node.inner.shell.links.view(view.peer)
-            if link is None:
-                continue
-            chain = node.inner.core.links.get(view.peer, ())
-            known = node.inner.core.trust.opener(chain, view.peer)
-            found.append(
-                Neighbour(
-                    device=view.peer,
-                    name=known.name if known else "",
-                    roles=tuple(known.roles) if known else (),
-                    box_key=known.box_key if known else b"",
-                    is_colleague=self._is_colleague(chain, known),
-                    address=link.address,
-                    found_by=node.inner.shell.finder.found_by(view.peer),
-                    up_ms=link.up_ms,
-                    expires_ms=valid_until(node.state(), view.peer, known) if known else 0,
-                    rtt_ms=view.rtt_ms,
-                    heard_ms_ago=view.heard_ms_ago,
-                    equal=view.in_step,
-                    behind=view.behind,
-                    suspect=view.suspect,
-                    sent=link.sent,
-                    received=link.received,
-                    sent_per_s=link.sent_per_s,
-                    received_per_s=link.received_per_s,
-                )
-            )
-        return found
-
-    def _is_colleague(self, chain: Sequence[bytes], known: Member | None) -> bool:
-        core = self._node.inner.core
-        own = core.trust.opener(core.identity.chain, self._node.key)
-        if known is None or own is None or set(known.roles) != set(own.roles):
-            return False
-        return invited_place(chain, known) == invited_place(core.identity.chain, own)
+        described = (_described(self._node, view) for view in self._node.inner.core.gossip.peers())
+        return [each for each in described if each is not None]
 
     async def first(self, *, role: str = "") -> Neighbour:
         """Wait until a peer is connected and its log is here; returns the longest connected.
@@ -226,6 +191,48 @@ class Neighbours:
                 stopped.result()
         finally:
             self._listeners.remove(alarms)
+
+
+def connected_neighbour(node: NodePort, device: bytes) -> Neighbour | None:
+    """Describe one peer; ``None`` if it is not connected."""
+    view = node.inner.core.gossip.peer_view(device)
+    return _described(node, view) if view else None
+
+
+def _described(node: NodePort, view: PeerView) -> Neighbour | None:
+    link = node.inner.shell.links.view(view.peer)
+    if link is None:
+        return None
+    chain = node.inner.core.links.get(view.peer, ())
+    known = node.inner.core.trust.opener(chain, view.peer)
+    return Neighbour(
+        device=view.peer,
+        name=known.name if known else "",
+        roles=tuple(known.roles) if known else (),
+        box_key=known.box_key if known else b"",
+        is_colleague=_is_colleague(node, chain, known),
+        address=link.address,
+        found_by=node.inner.shell.finder.found_by(view.peer),
+        up_ms=link.up_ms,
+        expires_ms=valid_until(node.state(), view.peer, known) if known else 0,
+        rtt_ms=view.rtt_ms,
+        heard_ms_ago=view.heard_ms_ago,
+        equal=view.in_step,
+        behind=view.behind,
+        suspect=view.suspect,
+        sent=link.sent,
+        received=link.received,
+        sent_per_s=link.sent_per_s,
+        received_per_s=link.received_per_s,
+    )
+
+
+def _is_colleague(node: NodePort, chain: Sequence[bytes], known: Member | None) -> bool:
+    core = node.inner.core
+    own = core.trust.opener(core.identity.chain, node.key)
+    if known is None or own is None or set(known.roles) != set(own.roles):
+        return False
+    return invited_place(chain, known) == invited_place(core.identity.chain, own)
 
 
 def changes(

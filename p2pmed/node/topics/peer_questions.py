@@ -26,14 +26,13 @@ from p2pmed.errors import (
 )
 from p2pmed.functions.checked_values import require_text
 from p2pmed.functions.program_arguments import id_in_hex
-from p2pmed.node.status.neighbours import Neighbour
+from p2pmed.node.status.neighbours import Neighbour, connected_neighbour
 from p2pmed.node.topics.peer_errors import SENT_ERRORS, decode_error, encode_error
 from p2pmed.node.topics.typed_data import TypedData
-from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.events import RunDriveStep
 from p2pmed.replica.network import peer_questions as wire
 from p2pmed.replica.network.peer_questions import DATA_BYTES_MAX, PeerAnswer, PeerRequest
 from p2pmed.sentences import say
+from p2pmed.wire import cbor, codec
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import NodePort
@@ -175,11 +174,12 @@ class QuestionPost:
     async def ask(self, peer: bytes, request: PeerRequest) -> PeerAnswer:
         """Send a question, and wait for as long as the channel that carried it stands."""
         inner = self._node.inner
+        inner.changes.must_be_own_loop()
         async with self._peer_slots.setdefault(peer, asyncio.Semaphore(ASKED_AT_ONCE)):
             answer: asyncio.Future[PeerAnswer] = asyncio.get_running_loop().create_future()
             self._awaited[peer, request.number] = answer
             try:
-                link = await self._send(peer, request)
+                link = self._send(peer, request)
                 while not answer.done():
                     inner.refuse_if_stopped()
                     if link is None or inner.core.links.get(peer) is not link:
@@ -189,19 +189,19 @@ class QuestionPost:
             finally:
                 del self._awaited[peer, request.number]
 
-    async def _send(self, peer: bytes, message: PeerRequest | PeerAnswer) -> object:
-        """Returns what stands for the present channel to ``peer``; ``None`` if there is none."""
-        inner, link, is_known = self._node.inner, None, True
+    def _send(self, peer: bytes, message: PeerRequest | PeerAnswer) -> object:
+        """Send a message, and return what identifies the channel to ``peer``; ``None`` without one.
 
-        def send(effects: StepEffects) -> None:
-            nonlocal link, is_known
-            if (link := inner.core.links.get(peer)) is not None:
-                is_known = effects.can_send(peer, type(message))
-                effects.send(peer, message, control=False)
-
-        await inner.ask(partial(RunDriveStep, take=send))
-        if not is_known:
+        It changes nothing in the core, so it goes straight to the link and takes no step there.
+        """
+        inner = self._node.inner
+        inner.refuse_if_stopped()
+        link = inner.core.links.get(peer)
+        if link is None:
+            return None
+        if not inner.core.dispatcher.can_send(peer, type(message)):
             raise Unavailable("that peer's p2pmed is too old to be asked", code="too-old")
+        inner.shell.links.send(peer, cbor.encode_trusted(codec.plain(message)), control=False)
         return link
 
     def hear(self, peer: bytes, message: object) -> None:
@@ -219,9 +219,7 @@ class QuestionPost:
 
     async def _reply(self, peer: bytes, request: PeerRequest, *, is_busy: bool) -> None:
         await asyncio.sleep(0)  # an eager task would run the application within the node's step
-        requester = next(
-            (each for each in self._node.neighbours.now() if each.device == peer), None
-        )
+        requester = connected_neighbour(self._node, peer)
         answer, outcome, data = self.answerers.get(request.name), wire.UNKNOWN, b""
         with suppress(TimeoutError, P2pmedError):  # the asker has given up, or the node has closed
             if answer is not None and requester is not None:
@@ -231,4 +229,4 @@ class QuestionPost:
                     )
             if outcome == wire.ANSWERED and len(data) > request.max_bytes:
                 outcome, data = wire.TOO_LARGE, b""
-            await self._send(peer, PeerAnswer(request.number, outcome, data))
+            self._send(peer, PeerAnswer(request.number, outcome, data))

@@ -59,7 +59,7 @@ class PeerQuestionRelay(Component):
 
     messages = (
         MessageType(PeerRequest, price=1, since=SINCE),
-        MessageType(PeerAnswer, price=0, since=SINCE),
+        MessageType(PeerAnswer, price=0, since=SINCE, is_frequent=True),
     )
 
     def receive(self, effects: StepEffects, peer: bytes, message: PeerRequest | PeerAnswer) -> None:
