@@ -10,6 +10,7 @@ import pytest
 
 import p2pmed
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
+from p2pmed.mesh.maps.brought_keys import pieces_of
 from p2pmed.replica import events
 from p2pmed.testing import local_network, until
 
@@ -445,3 +446,18 @@ async def test_keys_have_one_spelling_and_values_keep_theirs(lone):
     assert await names.get(apart) == {apart: apart, composed: "c"}
     await names.set(composed, {composed: "c"})
     assert await lone.map(composed).read(apart) == {composed: {composed: "c"}}
+
+
+async def test_keys_cannot_be_brought_into_a_ledger_that_was_never_recovered(lone):
+    board = lone.map("board", Unit)
+    await (await board.set("A1", Unit("out"))).final()
+    own_log = lone.inner.core.own_log
+    (piece,) = pieces_of(lone.final_state(), {own_log: range(100)})
+    decided = await (await lone.submit(piece)).decided()
+    assert decided.verdict.code == "malformed"
+
+
+async def test_a_map_refuses_another_event_loop(lone):
+    board = lone.map("board", Unit)
+    with pytest.raises(p2pmed.LocalProtocolError):
+        await asyncio.to_thread(asyncio.run, board.get("A1"))
