@@ -183,7 +183,7 @@ class Medicine(Application["Node"]):
         self, node: Node, bodies: Sequence[Wire], drafts: Sequence[Draft], local: LocalRows | None
     ) -> LocalRows | None:
         """Refuse what would tell members a patient's secret; note which program reads."""
-        from p2pmed.medical.record.access import closed_places, guard
+        from p2pmed.medical.record.access import closed_places, guard, outsiders
         from p2pmed.medical.record.public_reasons import public_reason, reason_in
         from p2pmed.medical.runtime.owed_audits import naming_program
         from p2pmed.medical.supply.shops import must_have_answered
@@ -197,6 +197,7 @@ class Medicine(Application["Node"]):
             must_have_answered(node.desk, kinds, _own_entries(node))
         if any(hasattr(body, "to") for body in bodies):
             closed_places.refuse_revoked_addressees(node.state(), bodies)
+        outsiders.refuse_outsiders_changes(node.desk, zip(kinds, bodies, strict=True))
         guard.check(node, drafts)
         return naming_program(drafts, local) if node.sessions._is_attended else local
 

@@ -77,6 +77,8 @@ INVITATION: Final = "invitation"
 """The name in an invitation's credential."""
 ADMIT: Final = "credential.admit"
 ADMITS_SINCE: Final = 8
+APART_SINCE: Final = 14
+"""The edition from which a clinic's further laptop needs an admission to act for it."""
 ORDERLY: Final = (RevocationReason.AFFILIATION_ENDED, RevocationReason.SUPERSEDED)
 """The reasons for a revocation that cast no doubt on what the device did before."""
 CHAINS_CACHED_MAX: Final = 1_024
@@ -162,6 +164,12 @@ class _Retired(Wire):
     """The key says it all."""
 
 
+class _NeedsAdmission(Wire):
+    hlc: Annotated[int, msgspec.Meta(ge=0, le=2**62)]
+
+
+_NEEDS_ADMISSION: Final = Table("needs_admission", _NeedsAdmission, b"cN")
+"""Key: device key (32)."""
 _RETIRED: Final = Table("retired_device", _Retired, b"cO")
 """Key: device key (32)."""
 _DISTRUSTED: Final = Table("distrusted_device", _Distrusted, b"cD")
@@ -405,6 +413,9 @@ def _apply_open(act: Act[LogOpen], view: View) -> None:
     row = msgspec.structs.replace(shown, box_key=body.box_key, revoked=revoked)
     MEMBER_TABLE.put(view, _as_moved(view, device, row), device)
     _note_first_laptop(view, device, row)
+    # A device has several logs, which may be executed in any order.
+    if known is None or needs_admission_since(view, device):
+        note_needs_admission(act, view, device)
     may_wait = ended and shown is act.member and act.edition >= ADMITS_SINCE
     if may_wait and _is_invitation(_withdrawn_issuers(view, body.chain), shown):
         _REJECTED.put(view, _RejectedRow(body.chain), device)
@@ -418,6 +429,22 @@ def _apply_open(act: Act[LogOpen], view: View) -> None:
         time=act.context.time_ms,
     )
     _INCARNATIONS.put(view, opened, device, act.entry.log_key.incarnation)
+
+
+def note_needs_admission(act: Act[Any], view: View, device: bytes) -> None:
+    """Record that from this entry on, a clinic's laptop has no rights by its place alone."""
+    who = member(view, device)
+    if act.edition < APART_SINCE or who is None or Role.CLINIC.value not in who.roles:
+        return
+    hlc = act.entry.envelope.hlc
+    if not 0 < needs_admission_since(view, device) <= hlc:
+        _NEEDS_ADMISSION.put(view, _NeedsAdmission(hlc), device)
+
+
+def needs_admission_since(view: Readable, device: bytes) -> int:
+    """When a clinic's laptop began, or was refused, by the hybrid clock; 0 if before edition 14."""
+    row = _NEEDS_ADMISSION.get(view, device)
+    return row.hlc if row else 0
 
 
 def _note_first_laptop(view: View, device: bytes, row: Member) -> None:

@@ -131,7 +131,12 @@ class History:
 
     async def refer(self, text: str) -> None:
         sent = await self.a.referrals.send(
-            self.ids["first"], HOSPITAL, reason="diagnosis", text=text, records=[self.result]
+            self.ids["first"],
+            HOSPITAL,
+            reason="diagnosis",
+            text=text,
+            records=[self.result],
+            patient_agrees=True,
         )
         self.letters[sent.receipt.id] = text
         self.following.add(sent.receipt.id)
@@ -187,6 +192,7 @@ class History:
         sent = await self.hospital.referrals.send(
             self.ids["theirs"],
             CLINIC,
+            patient_agrees=True,
             reason="follow-up",
             text="a dressing",
             categories=[LAB],

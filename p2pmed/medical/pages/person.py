@@ -23,6 +23,7 @@ from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.allergies import DISAGREES, Allergies, allergies
 from p2pmed.medical.pages.current_facts import is_listed, repeated_diagnosis
+from p2pmed.medical.pages.hidden_parts import HiddenPart, hidden_part
 from p2pmed.medical.patient.chart import (
     WITHDRAWN_MARKS,
     Chart,
@@ -74,6 +75,8 @@ class OpenedPatient(Redacted, kw_only=True):
     """Whether newer details than these are behind the patient's passphrase."""
     refused: RefusedWork | None = None
     """What the county has refused of this clinic's entries about her."""
+    hidden: HiddenPart = HiddenPart.NONE
+    """What this reader cannot open, whether or not she has such entries."""
     allergies: Allergies
     opened: OpenedChart
     chart: Chart
@@ -169,6 +172,7 @@ async def open_patient_for_page(
         birth_date=birth_date,
         age=spoken_age(birth_date, clinic_today(node)),
         died=opened.died,
+        hidden=hidden_part(node, patient),
         addresses=tuple(filter(None, map(data_text, json_objects(demographics.get("address"))))),
         phones=tuple(telephones(demographics)),
         numbers={

@@ -10,7 +10,7 @@ from aiohttp import web
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.aio.threads import in_thread_if_many
-from p2pmed.app.web.pages.rights import is_of_here, may_write, place_named
+from p2pmed.app.web.pages.rights import may_write, place_named
 from p2pmed.app.web.pages.square_codes import draw_square_code
 from p2pmed.errors import Conflict, Denied, NotFound, P2pmedError
 from p2pmed.functions.typed_lookups import day_text
@@ -62,6 +62,7 @@ from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
 from p2pmed.medical.patient.chart import EndReason
 from p2pmed.medical.patient.timelines.answers import TimelineItem
 from p2pmed.medical.patient.timelines.record_summaries import read_together
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.attachments import Link
 from p2pmed.sentences import say
 
@@ -247,7 +248,7 @@ async def _correct_entry(site: Site, request: web.Request) -> web.StreamResponse
 
 def _deletable(site: Site, person: OpenedPatient, item: TimelineItem) -> list[Link]:
     """The attached files of an entry that this user could delete."""
-    if not (site.may("attach.drop") and is_of_here(site.node, item.author)):
+    if not (site.may("attach.drop") and clinic_of(site.node.desk).shares_place(item.author)):
         return []
     files = placed(site.node, person.said[item.id][1])
     return [each.link for each in files if each.link and each.where != "deleted"]
@@ -326,7 +327,8 @@ async def _entry(
         waits=waits,
         receipts=await receipts_of(site, item) if item.retracted else (),
         objections=await objections_to(site.node, item),
-        may_answer=may_write(site.node, "dispute.answer") and is_of_here(site.node, item.author),
+        may_answer=may_write(site.node, "dispute.answer")
+        and clinic_of(site.node.desk).shares_place(item.author),
         numbers=numbers_of(members),
         reasons=REASONS,
         questions=questions,

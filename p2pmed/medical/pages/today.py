@@ -15,7 +15,7 @@ from weakref import WeakKeyDictionary
 
 from aiohttp import web
 
-from p2pmed.app.web.pages.rights import is_of_here, may_write
+from p2pmed.app.web.pages.rights import may_write
 from p2pmed.app.web.pages.seen_notices import unseen
 from p2pmed.app.web.pages.site import SIGNED_IN
 from p2pmed.app.web.pages.visitors import UNATTENDED
@@ -50,6 +50,7 @@ from p2pmed.medical.pages.recalls import (
 )
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.chart import spoken_age
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.refused_work import refused_work
 from p2pmed.medical.record.access.shared_rows import read_rows
 from p2pmed.medical.record.typed.fields import DIED
@@ -142,7 +143,7 @@ def add_today(site: Site, saved: Saved) -> None:
         site.node.views.begin()  # so that the first search does not wait for it
         from_home = await _from_home(site)  # first: a message may be a question
         limit = SHOWN_MAX if "all" in request.query else SHOWN
-        day = await visits.today(limit=limit)
+        day = await visits.today(limit=limit, all_results=site.may("visits.record"))
         news = _news(site, request, saved)
         waiting = visits.withheld().entries if site.may("visits.withheld") else ()
         withheld = dict.fromkeys(each.patient for each in waiting)
@@ -272,7 +273,8 @@ async def objections_here(site: Site) -> list[tuple[str, str]]:
     ours = dict.fromkeys(
         (patient, row.record)
         for patient, _, row in node.disputes.unanswered()
-        if (entry := node.find(row.record)) is not None and is_of_here(node, entry.author)
+        if (entry := node.find(row.record)) is not None
+        and clinic_of(node.desk).shares_place(entry.author)
     )
     people = await node.visits._people([patient for patient, _ in ours])
     return [

@@ -12,7 +12,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.record_category import record_sealer
 from p2pmed.medical.record.access.refiled_categories import current_category
 from p2pmed.medical.record.access.returned_records import (
@@ -104,7 +104,11 @@ async def sealed_ahead(
 def _goes_back(node: Records, target: bytes, patient: bytes, category: Category) -> bytes:
     """The referral that takes the new version of this place's record, once its grant has ended."""
     entry = node.find(target)
-    if not entry or node.people.is_about(entry) or not is_of_this_place(node.desk, entry.author):
+    if (
+        not entry
+        or node.people.is_about(entry)
+        or not clinic_of(node.desk).shares_place(entry.author)
+    ):
         return b""
     return referral_for_return(node, patient, category)
 

@@ -1,11 +1,13 @@
 """A pharmacy at a clinic's place is its dispensary, or a shop with its own shelf and drawer.
 
 Rule: the answer decides only shelf and drawer, never keys or membership. A shop's stock book is
-that of a place of its own below the facility's. Implements ``spec/stock.md``, clause 3a.
+that of a place of its own below the facility's. So is the stock book of a laptop that the clinic at
+its place has not admitted. Implements ``spec/stock.md``, clause 3a.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
@@ -16,7 +18,10 @@ from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import Role, role_texts
 from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.mesh.membership import MEMBER_TABLE, member
+from p2pmed.medical.record.access.clinic import clinic_of
+from p2pmed.medical.record.clinic_laptops import is_clinic_laptop, laptops_with
+from p2pmed.mesh.colleagues import is_refused
+from p2pmed.mesh.membership import APART_SINCE, MEMBER_TABLE, member, needs_admission_since
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
 from p2pmed.wire.codec import Wire
 
@@ -27,6 +32,7 @@ if TYPE_CHECKING:
 SINCE: Final = 12
 SHOP: Final = "stock.shop"
 _BELOW: Final = "/(shop)"
+_SEPARATE_SHELF: Final = re.compile(r"/\((?:shop|[0-9a-f]{8})\)\Z")
 _NOW: Final = 2**62
 _SHELF_AND_DRAWER: Final = ("stock.", "drug.", "cashier.", "prescription.give", "vaccine.open")
 """The beginnings of the names of the types whose meaning depends on the answer."""
@@ -43,6 +49,12 @@ class _Answer(NewestWinsRow):
     is_shop: bool
 
 
+class _Keeper(Wire):
+    """The key says it all."""
+
+
+_KEEPERS: Final = Table("stock_keeper", _Keeper, b"kK")
+"""Key: device (32) + the place whose shelf it has booked on."""
 _ANSWERS: Final = Table("stock_shop", _Answer, b"kH")
 """Key: device (32) + id of the entry (32)."""
 
@@ -80,20 +92,62 @@ def shop_of(place: str) -> str:
 
 def facility_of(place: str) -> str:
     """The facility at which a place of the stock book lies. Its lists and keys hold there."""
-    return place.removesuffix(_BELOW)
+    return _SEPARATE_SHELF.sub("", place) if place.endswith(")") else place
 
 
-def store_of(state: Readable, device: bytes, hlc: int = _NOW) -> str:
+def facility_in_edition(place: str, edition: int) -> str:
+    """As ``facility_of``, for a rule: shops are of edition 12, and outsiders' shelves of 14."""
+    if edition >= APART_SINCE:
+        return facility_of(place)
+    return place.removesuffix(_BELOW) if edition >= SINCE else place
+
+
+def outsiders_shelf(place: str, founder: bytes) -> str:
+    """The place in the stock book of a clinic that the one at ``place`` has not admitted."""
+    return f"{place}/({founder[:4].hex()})"
+
+
+def note_keeper(act: Act[Any], view: View, places: Iterable[str]) -> None:
+    """Record that a clinic's laptop has booked on its place's shelf, if ``places`` has that."""
+    key = act.entry.author, act.member.place.encode()
+    if act.edition < APART_SINCE or not is_clinic_laptop(act.member):
+        return
+    if act.member.place in places and _KEEPERS.get(view, *key) is None:
+        _KEEPERS.put(view, _Keeper(), *key)
+
+
+def store_of(desk: Desk, device: bytes, hlc: int = _NOW) -> str:
     """The place in the stock book of a device's shelf; empty for an unknown device."""
-    known = member(state, device)
-    place = known.place if known else ""
-    return shop_of(place) if is_shop(state, device, hlc) else place
+    known = member(desk.state(), device)
+    return _shelf_at(desk, known.place if known else "", device, hlc)
 
 
 def store_place(desk: Desk) -> str:
     """The place in the stock book of this computer's shelf."""
-    place = desk.describe(desk.key).place or ""
-    return shop_of(place) if is_shop(desk.state(), desk.key) else place
+    return _shelf_at(desk, desk.describe(desk.key).place or "", desk.key, _NOW)
+
+
+def _shelf_at(desk: Desk, place: str, device: bytes, hlc: int) -> str:
+    state = desk.state()
+    if is_shop(state, device, hlc):
+        return shop_of(place)
+    if not needs_admission_since(state, device) or _keeps_shelf(state, place, device):
+        return place
+    clinic = clinic_of(desk, device)
+    if not clinic.is_outsider:
+        return place
+    if any(_keeps_shelf(state, place, each) for each in laptops_with(state, device)):
+        return place
+    return outsiders_shelf(place, clinic.founder)
+
+
+def _keeps_shelf(state: Readable, place: str, device: bytes) -> bool:
+    """Whether a laptop has goods on its place's shelf, from before it met the other clinic.
+
+    They would vanish from its lists with a new shelf, so it shares that one until it is refused.
+    """
+    has_booked = _KEEPERS.get(state, device, place.encode()) is not None
+    return has_booked and not is_refused(state, device)
 
 
 def shops_at(state: Readable, place: str) -> list[bytes]:
@@ -135,6 +189,6 @@ def is_in_drawer(desk: Desk, author: bytes, at_ms: int) -> bool:
     state, hlc = desk.state(), (at_ms + 1 << 16) - 1
     is_of_shop = is_shop(state, author, hlc)
     if not is_shop(state, desk.key):
-        return not is_of_shop or store_of(state, author, hlc) != shop_of(store_place(desk))
+        return not is_of_shop or store_of(desk, author, hlc) != shop_of(store_place(desk))
     shops = shops_at(state, facility_of(store_place(desk)))
     return is_of_shop or not any(is_shop(state, each, hlc) for each in shops)

@@ -34,7 +34,7 @@ def other_givers(desk: Desk, place: str = "") -> list[bytes]:
     return [
         key
         for key, row in MEMBER_TABLE.scan(state)
-        if (place_covers(place, row.place) if place else store_of(state, key) == own)
+        if (place_covers(place, row.place) if place else store_of(desk, key) == own)
         if key != desk.key and not row.revoked and not CARE_ROLES.isdisjoint(row.roles)
     ]
 

@@ -276,7 +276,11 @@ class World:
         node = self.nodes[giver]
         if self.model.reads(giver):
             sent = await node.referrals.send(
-                self.patient, "shan/kyi", reason="anaemia", records=[self.first]
+                self.patient,
+                "shan/kyi",
+                reason="anaemia",
+                records=[self.first],
+                patient_agrees=True,
             )
             refs = sent.receipt.entry.envelope.refs
             self.model.letters[sent.receipt.id] = self.model.passed_on(giver, "Kyi", refs)

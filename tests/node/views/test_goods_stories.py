@@ -103,7 +103,9 @@ class Goods(Story):
 
     async def refer(self):
         patient = self.dice.choice(self.patients)
-        sent = await self.pair.clinic.referrals.send(patient, "shan", reason="E11", text="see her")
+        sent = await self.pair.clinic.referrals.send(
+            patient, "shan", reason="E11", text="see her", patient_agrees=True
+        )
         self.referrals.append(sent.receipt.id)
         await self.pair.carry()
 

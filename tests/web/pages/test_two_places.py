@@ -162,14 +162,14 @@ async def test_what_is_closed_says_so_and_the_card_opens_it() -> None:
         async with signed_in(nodes[1]) as clinic:
             path = await clinic.find("Wang Mei")
             page = await clinic.get(path)
-            assert "Some entries are confidential, and hidden from you" in page
+            assert "You see only what was sent or shared with you" in page
             assert "Allergies: not known here." in page
             assert "8.1 %" not in page
             assert "12 Mar 2026" not in page
             assert (await clinic.post(path, card=made.card.text, pin="1"))[0] == 400
             _, _, page = await clinic.post(path, card=made.card.text, pin="582947")
             assert "8.1 %" in page
-            assert "Some entries are confidential, and hidden from you" not in page
+            assert "You see only what was sent or shared with you" not in page
 
 
 async def test_a_number_alone_opens_no_prescription_at_another_place() -> None:

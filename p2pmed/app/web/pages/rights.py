@@ -1,16 +1,10 @@
-"""What this device may write, and what its place wrote: a page offers nothing that is refused."""
+"""What this device may write: a page offers nothing that is refused."""
 
 from __future__ import annotations
 
 from p2pmed.mesh.colleagues import has_role_for
-from p2pmed.mesh.membership import MEMBER_TABLE, member
+from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.node.node import Node
-
-
-def is_of_here(node: Node, device: bytes) -> bool:
-    """Whether ``device`` is this one, or stands in the same place."""
-    own, other = (member(node.state(), key) for key in (node.key, device))
-    return device == node.key or bool(own and other and own.place and own.place == other.place)
 
 
 def may_write(node: Node, kind: str) -> bool:

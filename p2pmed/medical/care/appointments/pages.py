@@ -13,11 +13,12 @@ import segno
 from aiohttp import web
 from markupsafe import Markup
 
-from p2pmed.app.web.pages.rights import is_of_here, members_with
+from p2pmed.app.web.pages.rights import members_with
 from p2pmed.errors import INPUT_ERRORS, Conflict, Invalid
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.today import picked_day
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.wire.typed_codes import spell_number
 
 MODULE: Final = 2
@@ -97,7 +98,11 @@ async def _free(page: FormPage) -> web.StreamResponse:
 def _colleagues_with_slots(site: Site) -> str:
     """Name the computers with free slots at this place for which this one cannot book yet."""
     node = site.node
-    own = {e: name for e, name in members_with(node, "clinic").items() if is_of_here(node, e)}
+    own = {
+        e: name
+        for e, name in members_with(node, "clinic").items()
+        if clinic_of(node.desk).shares_place(e)
+    }
     return ", ".join(name for each, name in own.items() if node.appointments.has_free(each))
 
 

@@ -78,12 +78,13 @@ from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.ended_access import has_access_ended, last_access_decline
 from p2pmed.medical.record.access.manual_restrictions import filing_as_chosen
 from p2pmed.medical.record.access.medicine_names import free_name, open_category_keys
-from p2pmed.medical.record.access.parties import are_colleagues
 from p2pmed.medical.record.access.record_category import decide_entry_category
 from p2pmed.medical.record.access.shared_rows import shares_rows
+from p2pmed.medical.record.clinic_laptops import are_kept_apart
 from p2pmed.medical.record.decided_entries import DecidedEntry
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
 from p2pmed.medical.record.public_reasons import CareReason
@@ -390,7 +391,7 @@ class Appointments:
         slots = [
             slot
             for slot in slots_near(self._desk)
-            if slot.row and slot.row.start > now and self._is_ours(slot, here)
+            if slot.row and slot.row.start > now and self._is_booked_here(slot, here)
         ]
         return Visits(tuple(map(self._unless_revoked, self._visits(slots).visits)))
 
@@ -408,10 +409,12 @@ class Appointments:
         )
         return visit if any(keys) else replace(visit, why="")
 
-    def _is_ours(self, slot: Slot, here: str) -> bool:
+    def _is_booked_here(self, slot: Slot, here: str) -> bool:
         assert slot.row is not None
         desk = self._desk
-        return slot.row.owner_place == here != "" or _books_for(self._node, desk.key, slot.owner)
+        is_apart = are_kept_apart(desk.state(), desk.key, slot.owner)
+        is_here = slot.row.owner_place == here != "" and not is_apart
+        return is_here or _books_for(self._node, desk.key, slot.owner)
 
     @act(
         FRONT_DESK_ROLES,
@@ -655,7 +658,7 @@ def _books_for(node: AppointmentsContext, device: bytes, owner: bytes) -> bool:
     """Whether a device may book another's slots: as its replacement, or in one clinic with it."""
     if acts_as_device(node.state(), device, owner):
         return True
-    return are_colleagues(node.desk, device, owner) and shares_rows(node.desk)
+    return clinic_of(node.desk, device).includes(owner) and shares_rows(node.desk)
 
 
 def free_slots(node: AppointmentsContext, device: bytes = b"") -> tuple[list[Slot], list[Slot]]:

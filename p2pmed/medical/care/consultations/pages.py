@@ -16,7 +16,6 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.aio.threads import in_thread, in_thread_if_large
-from p2pmed.app.web.pages.rights import is_of_here
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.medical.care.consultations.rules import Question
@@ -31,6 +30,7 @@ from p2pmed.medical.pages.pictures import Picture, pictures
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.attachments import FHIR_TYPE, SHORT_BYTES_MAX, opened_photo
 from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.keys.case_keys import Attachment
 from p2pmed.mesh.membership import MEMBER_TABLE
@@ -94,7 +94,7 @@ async def open_questions(site: Site) -> AsyncIterator[ListedConsultation]:
     """Open ones that this place asked or is asked, those with a date first."""
     node = site.node
     waiting = [each for each in node.consultations.all() if node.consultations.is_waiting(each)]
-    ours = [each for each in waiting if each.mine or is_of_here(node, each.row.author)]
+    ours = [each for each in waiting if each.mine or clinic_of(node.desk).is_own(each.row.author)]
     people = await node.visits._people(each.patient for each in ours[:LISTED_MAX])
     for each in ours[:LISTED_MAX]:
         who, answers = people.get(each.patient), filter(None, map(node.find, each.replies))
@@ -103,9 +103,11 @@ async def open_questions(site: Site) -> AsyncIterator[ListedConsultation]:
             handle=site.handles.handle(each.id),
             name=who.name if who else "",
             by=node.desk.describe(each.row.author).name or "",
-            ours=is_of_here(node, each.row.author),
+            ours=clinic_of(node.desk).is_own(each.row.author),
             is_outdated=any(node.consultations.outdated(each.id)),
-            waits=not any(not each.mine or is_of_here(node, one.author) for one in answers),
+            waits=not any(
+                not each.mine or clinic_of(node.desk).is_own(one.author) for one in answers
+            ),
         )
 
 
@@ -114,7 +116,9 @@ def _specialists(node: Node) -> dict[str, tuple[str, str]]:
     return {
         device.hex(): (row.name, row.place)
         for device, row in MEMBER_TABLE.scan(node.state())
-        if not row.revoked and not CARE_ROLES.isdisjoint(row.roles) and not is_of_here(node, device)
+        if not row.revoked
+        and not CARE_ROLES.isdisjoint(row.roles)
+        and not clinic_of(node.desk).is_own(device)
     }
 
 
@@ -212,7 +216,8 @@ async def _one(page: FormPage) -> web.StreamResponse:
         is_over=is_over,
         question=question.words,
         answers=[
-            (node.desk.describe(e.author).name, e, is_of_here(node, e.author)) for e in answers
+            (node.desk.describe(e.author).name, e, clinic_of(node.desk).is_own(e.author))
+            for e in answers
         ],
         pictures=list(enumerate(shown)),
         xrays=await xrays_of(node, shown),
@@ -225,7 +230,7 @@ async def _one(page: FormPage) -> web.StreamResponse:
             if e.type == FHIR_TYPE
         ],
         by=node.desk.describe(found.row.author).name,
-        is_ours=is_of_here(node, found.row.author),
+        is_ours=clinic_of(node.desk).is_own(found.row.author),
         words=page.typed["answer"],
     )
 

@@ -67,11 +67,11 @@ from p2pmed.medical.fhir.secrecy import hinted_restriction
 from p2pmed.medical.patient.attachments import FHIR_TYPE, Files, attached, write_attached
 from p2pmed.medical.record.access.case_texts import (
     Islands,
-    is_of_this_place,
     own_records,
     refuse_closed,
     sealed_drafts,
 )
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.ended_access import is_stopped
 from p2pmed.medical.record.access.lookups import ending_refs
 from p2pmed.medical.record.access.parties import refuse_leaver
@@ -250,7 +250,7 @@ class Consultations:
         """
         self._island.must_treat()
         found, (entry, body) = self.one(consult), self._request_of(consult)
-        if not is_of_this_place(self._node.desk, found.row.author):
+        if not clinic_of(self._node.desk).is_own(found.row.author):
             raise Denied("only the facility that sent the question can ask another specialist")
         refuse_closed(found.row.closed, 0, 0)
         old, copied = await self.question(consult), self._copied(consult)
@@ -313,7 +313,7 @@ class Consultations:
         self._island.must_treat()
         self._must_stand(consult)
         found = self.one(consult)
-        if not is_of_this_place(self._node.desk, found.row.author):
+        if not clinic_of(self._node.desk).is_own(found.row.author):
             raise Denied("only the facility that sent the question can ask another specialist")
         refuse_closed(found.row.closed, 0, 0)
         requested = asked_of(self._node.state(), consult, found.row)
@@ -361,7 +361,7 @@ class Consultations:
         """Hook: the keys of the questions that this facility asked about a patient."""
         found = []
         for consult, row in CONSULTS.scan(self._node.state(), patient):
-            if is_of_this_place(self._node.desk, row.author):
+            if clinic_of(self._node.desk).is_own(row.author):
                 with suppress(Denied, NotFound, DecodeError):  # a colleague's secret, or erased
                     found.append(self._keys_despite_no(consult).key)
         return found
@@ -477,7 +477,7 @@ class Consultations:
         """
         node, entry = self._node, self._node.find(answer)
         body = node.body(entry) if entry and not entry.is_blank else None
-        is_ours = entry is not None and is_of_this_place(node.desk, entry.author)
+        is_ours = entry is not None and clinic_of(node.desk).is_own(entry.author)
         if entry is None or not is_ours or not isinstance(body, ConsultReply):
             raise (NotFound if entry is None else Denied)(
                 "only the facility that gave an answer can withdraw it"
@@ -596,7 +596,7 @@ class Consultations:
         return [
             (each.envelope.subject, each.id)
             for each in filter(None, map(node.find, dict.fromkeys(lately)))
-            if is_of_this_place(node.desk, each.author) and withdrawals(node.state(), each.id)
+            if clinic_of(node.desk).is_own(each.author) and withdrawals(node.state(), each.id)
         ]
 
     def specialists(self, consultation: Consultation) -> tuple[AskedOf, ...]:
@@ -699,7 +699,7 @@ class Consultations:
         here = self._island.worth_opening(entry, filter(None, map(self._node.find, names)))
         case = self._keys_despite_no(consult) if here else self._keys(consult)
         here.sort(key=lambda each: each.envelope.hlc)  # one specialist may answer another
-        own = [entry for entry in here if is_of_this_place(self._node.desk, entry.author)]
+        own = [entry for entry in here if clinic_of(self._node.desk).is_own(entry.author)]
         try:
             self._refuse_stranger(patient, consult)
         except Denied, NotFound:
@@ -742,7 +742,7 @@ class Consultations:
         desk, row, entry = self._node.desk, consultation.row, self._node.find(consultation.id)
         if (
             not consultation.mine
-            or is_of_this_place(desk, row.author)
+            or clinic_of(desk).is_own(row.author)
             or (entry and entry.is_blank)
         ):
             return False

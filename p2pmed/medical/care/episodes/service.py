@@ -16,7 +16,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
-from p2pmed.functions.typed_lookups import day_text, own_place
+from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.care.certificates import check_birth, newborn_grams
 from p2pmed.medical.care.episodes import formatters
 from p2pmed.medical.care.episodes import resources as fhir
@@ -45,6 +45,7 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.patient.importing import restricting_after
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.unlinkable_records import note_drafts
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
@@ -264,7 +265,7 @@ class Episodes:
         written.add(fhir.cause_of_death(patient, day, meant, chart.catalogue))
         for record, members in opened.records:
             entry = desk.find(record) if is_cause_of_death(members) else None
-            if entry is None or desk.describe(entry.author).place != own_place(desk):
+            if entry is None or not clinic_of(desk).shares_place(entry.author):
                 continue
             is_same = diagnosis_in(chart.catalogue, members).codes == meant.codes
             if is_same or meant.certainty is not Certainty.RULED_OUT:

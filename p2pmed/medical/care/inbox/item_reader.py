@@ -31,7 +31,7 @@ from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.whole_reports import LISTS, entry_name, is_whole_report
 from p2pmed.medical.patient.timelines import OrdinaryRecords, TimelineItem, read_together
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.late_answers import is_closed_by_no, is_late_answer
 from p2pmed.medical.record.access.opener import REFILED
 from p2pmed.medical.record.access.returned_records import following
@@ -208,7 +208,7 @@ class Received:
         if self.is_after_no or not isinstance(body, ResultReturn):
             return False
         row = REFERRAL_TABLE.get(node.state(), item.patient, body.referral)
-        return row is not None and is_of_this_place(node.desk, row.author)
+        return row is not None and clinic_of(node.desk).shares_place(row.author)
 
     async def unrecorded_death(self, records: Iterable[bytes]) -> str:
         """The day of a death that one of these records reports, unless the register has it."""

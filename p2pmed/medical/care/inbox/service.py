@@ -35,7 +35,7 @@ from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.observations import OBSERVATION
 from p2pmed.medical.offices import has_recovered
 from p2pmed.medical.record.access.addenda import valid_versions
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, is_taken_over
 from p2pmed.medical.record.access.ended_access import last_access_decline
 from p2pmed.medical.record.access.first_start import first_start_ms
@@ -207,7 +207,7 @@ class Inbox:
 
     def _is_own(self, author: bytes) -> bool:
         desk = self._node.desk
-        return is_of_this_place(desk, author) or has_recovered(desk, author)
+        return clinic_of(desk).shares_place(author) or has_recovered(desk, author)
 
     def _paced(self, found: Sequence[Found]) -> AsyncIterator[Found]:
         return self._node.desk.paced(found, 8)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.functions.views import Row, View
 from p2pmed.medical.care.prescriptions import HAND_OVERS
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.medicine_names import entries_under_names, medicine_keys
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.implants import DEVICE_TYPES, implants_in
@@ -79,7 +79,10 @@ def _lots(node: MessagesContext, item: TimelineItem) -> Iterator[Row]:
     is_wanted = item.kind in ("MedicationDispense", *DEVICE_TYPES)
     if not (is_wanted and item.resource) or item.retracted or item.superseded:
         return
-    members, is_own = parse_json(item.resource, "record"), is_of_this_place(node.desk, item.author)
+    members, is_own = (
+        parse_json(item.resource, "record"),
+        clinic_of(node.desk).shares_place(item.author),
+    )
     for each in lots_in(members):
         if not (is_own and each.is_pack):  # those are on the list of this shelf's packs
             yield each.code, each.name, each.lot, None, item.recorded_ms, is_own

@@ -79,6 +79,7 @@ from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.chart import OpenedChart
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.manual_restrictions import filing_as_chosen
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.access.record_batch import RecordBatch
@@ -622,14 +623,14 @@ class Monitoring:
 
     async def history_of(self, opened: OpenedChart) -> History:
         """The readings of a record that is open already, and what they are judged by."""
-        items, is_ours = {e.id: e for e in opened.items}, self._node.visits._agenda.is_ours
+        items = {e.id: e for e in opened.items}
         facts = list(
             facts_of(b"", parse_json(opened.registration, "Patient"), written_ms=0, mine=True)
         )
         async for record, members in self._node.desk.paced(opened.records, 100):
             if members.get("resourceType") != "Patient":
                 item = items[record]
-                mine = is_ours(item.author)
+                mine = clinic_of(self._node.desk).shares_place(item.author)
                 facts += facts_of(record, members, written_ms=item.recorded_ms, mine=mine)
         history = History(facts, await self._node.codes.current())
         history.died |= bool(opened.died)

@@ -24,6 +24,7 @@ from p2pmed.medical.catalogue import diagnosis_in, shipped_catalogue
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.display.stored_summary import death_of, describe_person
 from p2pmed.medical.fhir.json import parse_json
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.closed_places import closed_places, is_at
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.patients import patient_row
@@ -128,7 +129,7 @@ async def resident_of(
 
     @cache
     def is_here(device: bytes) -> bool:
-        return node.visits._agenda.is_ours(device) or is_at(state, device, closed())
+        return clinic_of(node.desk).shares_place(device) or is_at(state, device, closed())
 
     own = {each.id for each in opened.items if is_here(each.author)}
     registrations = filter(

@@ -20,7 +20,7 @@ from p2pmed.medical.care.prescriptions.prescription_answer import dispensed_of
 from p2pmed.medical.care.prescriptions.prescription_lookup import opened
 from p2pmed.medical.care.prescriptions.rows import GIVEN
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.medicine_names import entries_under_names, medicine_keys
 from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
 from p2pmed.medical.record.keys.keyring import WrappedKeys
@@ -107,7 +107,7 @@ def written_here(
     authors = desk.views.query(HAND_OVERS, "SELECT DISTINCT author FROM hand_over")
     sql = """SELECT key, kind, subject, written FROM hand_over
         WHERE author = ? AND written >= ? AND written < ? ORDER BY written, key"""
-    own = (author for (author,) in authors if is_of_this_place(desk, author))
+    own = (author for (author,) in authors if clinic_of(desk).is_own(author))
     return [
         row for each in own for row in desk.views.query(HAND_OVERS, sql, (each, since_ms, until_ms))
     ]
@@ -116,7 +116,7 @@ def written_here(
 def fill_of(desk: NodeDesk, given: bytes) -> Fill | None:
     """Open a supply of this facility; ``None`` for any other entry, or one without its goods."""
     entry = desk.find(given)
-    body = desk.body(entry) if entry and is_of_this_place(desk, entry.author) else None
+    body = desk.body(entry) if entry and clinic_of(desk).is_own(entry.author) else None
     if entry and isinstance(body, HandOver | PartOver):
         return _customers_pack(desk, entry, body)
     if entry is None or not isinstance(body, PrescriptionGive):

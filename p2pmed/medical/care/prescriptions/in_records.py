@@ -30,7 +30,6 @@ from p2pmed.medical.care.prescriptions.origins import origin_of
 from p2pmed.medical.care.prescriptions.prescription_answer import dispensed_of
 from p2pmed.medical.care.prescriptions.prescription_lookup import (
     FoundPrescription,
-    is_ours,
     opened,
     void_tag,
     written_at,
@@ -39,7 +38,7 @@ from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.care.prescriptions.rows import GIVEN, PRESCRIPTIONS, VOIDED
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.ended_access import last_access_decline, revoking, under_no
 from p2pmed.medical.record.access.medicine_names import (
     entries_under_names,
@@ -106,7 +105,7 @@ def prescribed_here(node: _WithClosing, patient: bytes) -> Iterator[tuple[int, i
     for found in prescriptions_of(node, patient):
         day, entry = found.terms.written, node.find(found.id)
         is_void = any(end.cancelled and end.day <= day for _, end in found.facts.ended)
-        if entry and is_of_this_place(node.desk, found.by) and not is_void:
+        if entry and clinic_of(node.desk).is_own(found.by) and not is_void:
             said = None if node.closing.is_closed(found.id, patient) else found.prescribed
             visit = origin_of(node, patient, found.id).event
             yield day, entry.envelope.wall, said.medicine if said else "", visit
@@ -163,7 +162,7 @@ async def audit_lines(
         called = await node.search._called(found.prescribed.patient)
         owners += (own := [each for each in called if _has(node, each, {found.id})])
         corrected += [] if own else [found]
-    wanted, anybodys = {e.id for e in corrected if is_ours(node.desk, e)}, set(unopened)
+    wanted, anybodys = {e.id for e in corrected if clinic_of(node.desk).is_own(e.by)}, set(unopened)
     if wanted or anybodys:
         # The sheet has the name of its day; the view of names has today's.
         async for patient in node.desk.paced(
@@ -181,7 +180,7 @@ def _has(node: Records, patient: bytes, prescriptions: Container[bytes]) -> bool
 
 def sheet_entries(node: Records, patient: bytes) -> list[bytes]:
     """The ids of what this place wrote about a patient's prescriptions, the oldest first."""
-    own = (e for _, e in _entries(node, patient) if is_of_this_place(node.desk, e.author))
+    own = (e for _, e in _entries(node, patient) if clinic_of(node.desk).is_own(e.author))
     return [each.id for each in sorted(own, key=lambda each: each.envelope.hlc)]
 
 
@@ -214,7 +213,7 @@ def _under_revoked_keys(node: Records, patient: bytes) -> Iterator[bytes]:
         written = (
             e for _, entries in entries_under_names(node, key, patient, names_of) for e in entries
         )
-        yield from (each.id for each in written if is_of_this_place(node.desk, each.author))
+        yield from (each.id for each in written if clinic_of(node.desk).is_own(each.author))
 
 
 async def _candidates(node: PrescriptionsContext, found: FoundPrescription) -> AsyncIterator[bytes]:
@@ -222,7 +221,7 @@ async def _candidates(node: PrescriptionsContext, found: FoundPrescription) -> A
     may have no search index or may have corrected the name since.
     """
     assert found.prescribed is not None
-    name, is_own = found.prescribed.patient, is_ours(node.desk, found)
+    name, is_own = found.prescribed.patient, clinic_of(node.desk).is_own(found.by)
     with suppress(*INPUT_ERRORS, Denied):
         # Indexing would write a pseudonym beside what is given; the view of names has the new ones.
         named_so = await node.search._patients(name=name, beginnings=not is_own, indexing=False)

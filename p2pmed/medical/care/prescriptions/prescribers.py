@@ -18,9 +18,9 @@ from p2pmed.ledger.state import APPLIED
 from p2pmed.medical.care.prescriptions.prescription_lookup import (
     VERDICT,
     FoundPrescription,
-    is_ours,
     thing_of,
 )
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.mesh.membership import ORDERLY, revocation_of
 from p2pmed.mesh.qualifications import holders, qualification_fault, qualifications
 from p2pmed.sentences import say
@@ -62,7 +62,7 @@ def _is_orderly(desk: Desk, revocation: bytes) -> bool:
 
 def _qualification_faults(desk: Desk, found: FoundPrescription) -> tuple[str, str]:
     thing, entry = thing_of(desk, found), desk.find(found.id)
-    if entry is not None and is_ours(desk, found):
+    if entry is not None and clinic_of(desk).is_own(found.by):
         code = desk.receipt(found.id).verdict.code
     else:
         code = (desk.asking.result(thing, VERDICT) or b"").decode() or APPLIED

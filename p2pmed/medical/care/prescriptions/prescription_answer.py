@@ -43,6 +43,7 @@ from p2pmed.medical.care.prescriptions.sheet import number_of
 from p2pmed.medical.care.prescriptions.substitutes import count_in
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.fhir.display.parts import join_parts
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.sealed_body import SealBinding
 from p2pmed.medical.supply.medicines import Unit
 from p2pmed.mesh.colleagues import facility_places
@@ -133,7 +134,7 @@ def _may_be_cut_off(desk: Desk, found: FoundPrescription) -> bool:
     if not acts_as_device(desk.state(), desk.key, found.by) and is_abroad(desk, found):
         return True
     held = found.facts.holder(desk.days.this_day())
-    if held and held.place == own_place(desk) and desk.receipt(held.id).final_place:
+    if held and clinic_of(desk).is_own(held.by) and desk.receipt(held.id).final_place:
         return False
     return not (desk.has_peers or desk.decides_alone)
 

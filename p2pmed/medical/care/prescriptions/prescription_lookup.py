@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import INPUT_ERRORS, DecodeError, Invalid, NotFound
 from p2pmed.functions.as_of import AsOf
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import find_by_id_prefix, own_place
+from p2pmed.functions.typed_lookups import find_by_id_prefix
 from p2pmed.kinds.roles import Role, role_texts
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.transaction import Entry
@@ -37,6 +37,7 @@ from p2pmed.medical.care.prescriptions.rows import (
     prescription_facts,
 )
 from p2pmed.medical.care.prescriptions.sheet import PREFIX, Scanned, parse_sheet, typed_number
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.sealed_body import SealBinding
 from p2pmed.mesh.colleagues import facility_places
 from p2pmed.mesh.county_requests import signed_thing
@@ -100,11 +101,6 @@ async def find_shown(desk: Desk, text: str) -> FoundPrescription:
         thing = thing_of(desk, find_prescription(desk, text))
     await desk.asking.ask(thing, force=True)
     return find_prescription(desk, text)
-
-
-def is_ours(desk: Desk, found: FoundPrescription) -> bool:
-    """Whether it was prescribed at this place."""
-    return desk.describe(found.by).place == own_place(desk)
 
 
 def find_prescription(desk: Desk, text: str) -> FoundPrescription:
@@ -261,7 +257,7 @@ def _with_refused(desk: Desk, facts: Facts, name: bytes) -> Facts:
     for entry, body in bodies:
         if isinstance(body, PrescriptionGive) and body.prescription == facts.id:
             receipt, place = desk.receipt(entry.id), desk.describe(entry.author).place or ""
-            has_left = place != own_place(desk) or receipt.verdict_here.applied
+            has_left = not clinic_of(desk).is_own(entry.author) or receipt.verdict_here.applied
             is_new = entry.id not in given and entry.id not in undone
             if is_new and has_left and receipt.verdict.code.startswith("qualification"):
                 given[entry.id] = GivenRow(entry.author, place, body.day, body.quantity, b"", b"")

@@ -51,9 +51,11 @@ from p2pmed.medical.care.prescriptions.rows import (
     prescription_facts,
 )
 from p2pmed.medical.care.prescriptions.supplies import excess
+from p2pmed.medical.record.clinic_laptops import are_kept_apart
 from p2pmed.medical.record.traits import HasPublicReason, MedicalTrait, SealedFor
 from p2pmed.mesh.colleagues import facility_places
 from p2pmed.mesh.discrepancies import record_discrepancy
+from p2pmed.mesh.membership import APART_SINCE
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
@@ -208,9 +210,29 @@ def _apply_hold(act: Act[PrescriptionHold], view: View) -> None:
     HELD.put(view, row, act.body.prescription)
 
 
+def _is_of_authors_clinic(
+    act: Act[Any], view: Readable, row: TermsRow | HoldRow | GivenRow
+) -> bool:
+    """Whether the author's facility wrote a row. Before edition 14 the place alone decides."""
+    is_here = row.place in facility_places(view, act.member.place)
+    return is_here and not _is_apart(act, view, row.by)
+
+
+def _is_apart(act: Act[Any], view: Readable, device: bytes) -> bool:
+    return act.edition >= APART_SINCE and are_kept_apart(view, act.entry.author, device)
+
+
+def _holding_places(act: Act[Any], view: Readable, known: Facts) -> list[str]:
+    """The places that gave or hold a prescription, without another clinic at the author's."""
+    rows: list[GivenRow | HoldRow] = [row for _, row in known.given]
+    if known.held:
+        rows.append(known.held)
+    return [row.place for row in rows if not _is_apart(act, view, row.by)]
+
+
 def _check_release(act: Act[PrescriptionRelease], view: View) -> Checked:
     held = HELD.get(view, act.body.prescription)
-    ours = held is not None and held.place in facility_places(view, act.member.place)
+    ours = held is not None and _is_of_authors_clinic(act, view, held)
     return None if ours else PrescriptionRefusal.NOT_HELD
 
 
@@ -252,7 +274,7 @@ def _check_undo(act: Act[PrescriptionUndo], view: View) -> Checked:
         return PrescriptionRefusal.UNKNOWN
     if row.undone:
         return PrescriptionRefusal.UNDONE
-    return None if row.place in facility_places(view, act.member.place) else Rejection.NOT_THE_PARTY
+    return None if _is_of_authors_clinic(act, view, row) else Rejection.NOT_THE_PARTY
 
 
 def _apply_undo(act: Act[PrescriptionUndo], view: View) -> None:
@@ -264,14 +286,13 @@ def _apply_undo(act: Act[PrescriptionUndo], view: View) -> None:
 
 
 def _check_end(act: Act[PrescriptionEnd], view: View) -> Checked:
-    facts, place = prescription_facts(view, act.body.prescription), act.member.place
+    facts = prescription_facts(view, act.body.prescription)
     if facts.row is None:
         return PrescriptionRefusal.UNKNOWN
     known = _known(act, facts)
-    if act.body.cancelled and facts.row.place not in facility_places(view, place):
+    if act.body.cancelled and not _is_of_authors_clinic(act, view, facts.row):
         return Rejection.NOT_THE_PARTY
-    holders = [row.place for _, row in known.given] + [known.held.place if known.held else None]
-    if not act.body.cancelled and place not in holders:
+    if not act.body.cancelled and act.member.place not in _holding_places(act, view, known):
         return PrescriptionRefusal.NOT_HELD
     over = _over(known, act.body.day)
     return None if over is PrescriptionRefusal.EXPIRED else over

@@ -102,7 +102,6 @@ from p2pmed.medical.care.prescriptions.prescription_lookup import (
     as_of,
     find_prescription,
     find_shown,
-    is_ours,
     opened,
     renewed,
     thing_of,
@@ -133,11 +132,14 @@ from p2pmed.medical.care.prescriptions.substitutes import Substitute
 from p2pmed.medical.care.prescriptions.visit_cancellation import Voiding, report_given, voiding
 from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.fhir.secrecy import hinted_restriction, restricted_category_of
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.closed_places import closed_places, taken_over
 from p2pmed.medical.record.access.colleague_notes import submit_noted
 from p2pmed.medical.record.access.manual_restrictions import filing_as_chosen
 from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, with_card
+from p2pmed.medical.record.access.outsiders import not_of_the_clinic
 from p2pmed.medical.record.access.record_category import decide_entry_category
+from p2pmed.medical.record.clinic_laptops import are_kept_apart
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed_body import SealBinding
@@ -445,12 +447,14 @@ class Prescriptions:
 
     async def _end(self, found: FoundPrescription, reason: str, *, cancelled: bool) -> Ended:
         day = self._desk.days.this_day()
+        if cancelled and are_kept_apart(self._desk.state(), self._desk.key, found.by):
+            raise not_of_the_clinic()
         body = PrescriptionEnd(prescription=found.id, day=day, cancelled=cancelled, reason=reason)
         holder = found.facts.holder(day)
         given = sum(row.quantity for _, row in found.facts.given)
         return Ended(
             receipt=await self._step(found, body),
-            holder=holder.place if holder and holder.place != own_place(self._desk) else "",
+            holder=holder.place if holder and not clinic_of(self._desk).is_own(holder.by) else "",
             given=counted(found.prescribed, given) if given else "",
         )
 
@@ -526,7 +530,9 @@ class Prescriptions:
             undone()
         if code not in set(PrescriptionRefusal):
             raise Conflict(self._desk.meaning(code), code="refused")
-        if holder is not None and holder.place == own_place(self._desk):  # by the order here
+        if holder is not None and clinic_of(self._desk).has_place(
+            holder.place
+        ):  # by the order here
             again = replace(again, facts=replace(again.facts, held=None))
         raise Conflict(why_not(again, PrescriptionRefusal(code), self._desk.days.this_day()))
 
@@ -881,7 +887,9 @@ class Prescriptions:
     async def _is_taken_over(self, found: FoundPrescription) -> bool:
         """Whether its prescriber's place has closed, and its patient is this place's now."""
         closed = closed_places(self._desk.state())
-        if self._desk.describe(found.by).place not in closed or is_ours(self._desk, found):
+        if self._desk.describe(found.by).place not in closed or clinic_of(self._desk).is_own(
+            found.by
+        ):
             return False
         async for patient in taken_over(self._node, closed):
             if any(each.id == found.id for each in prescriptions_of(self._node, patient)):
@@ -1001,7 +1009,7 @@ class Prescriptions:
         patient = await patient_of(self._node, found)
         if patient is None:
             gap = (f"allergies recorded since it was prescribed. {ALLERGY_QUESTION}",)
-            return [], gap if is_ours(self._desk, found) else ()
+            return [], gap if clinic_of(self._desk).is_own(found.by) else ()
         noted = noted_order(self._node, patient, found.id, found.terms.days)
         row = self._node.medicines.row_of(said.medicine, said.unit)
         entered = prescribed_order(said, noted, row)

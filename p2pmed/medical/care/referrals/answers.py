@@ -49,6 +49,8 @@ class Sent(Written, Redacted, kw_only=True):
     """For how many entries the letter had no room."""
     undeliverable: str = ""
     """What to do, if the county refuses this patient: until then the receiver gets nothing."""
+    is_after_withdrawal: bool = False
+    """Whether the patient had ended the receiver's access, which this referral opens again."""
 
 
 class ReferralOverview(Redacted, kw_only=True):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.medical.record.access.parties import is_own_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.refused_work import is_unknown_at_county
 from p2pmed.medical.record.deliveries import is_delivered
 from p2pmed.medical.record.patients import patient_row
@@ -40,7 +40,7 @@ def delivery_of(
 ) -> ReferralDelivery:
     """Work out how far a referral has come, by the receiver's word or the county's."""
     desk = node.desk
-    if row.accepted or is_own_place(desk, row.to):
+    if row.accepted or clinic_of(desk).has_place(row.to):
         return ReferralDelivery.RECEIVED
     if desk.is_refused_by_county(referral) or is_unknown_at_county(node, patient):
         return ReferralDelivery.REFUSED

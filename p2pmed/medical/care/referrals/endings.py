@@ -12,7 +12,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.referrals.rules import ReferralClose
 from p2pmed.medical.care.referrals.views import REFERRALS_VIEW
 from p2pmed.medical.record.access.addenda import Addendum, addenda_of, addendum_draft, seen_subject
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.keys.category_keys import CategoryKey
 from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.sentences import say
@@ -61,7 +61,7 @@ def ending_of(node: ReferralsContext, referral: Referral) -> ReferralEnding | No
     at_ms = entry.envelope.hlc >> 16
     return ReferralEnding(
         at_ms=at_ms,
-        is_by_us=is_of_this_place(node.desk, entry.author),
+        is_by_us=clinic_of(node.desk).is_own(entry.author),
         is_declined=body.reason == DECLINED,
         is_done=body.reason == DONE,
         is_recent=node.desk.now_ms() - at_ms < LATELY_MS,
@@ -122,7 +122,8 @@ class SendersEndings:
         return addendum_draft(self._node, seen_subject(key), key, mark)
 
     def _ending(self, referral: Referral) -> ReferralEnding | None:
-        is_received = referral.row.place != own_place(self._node.desk) == referral.row.to
+        clinic = clinic_of(self._node.desk)
+        is_received = clinic.has_place(referral.row.to) and not clinic.has_place(referral.row.place)
         return ending_of(self._node, referral) if is_received else None
 
     def _is_news(self, referral: Referral, end: ReferralEnding) -> bool:

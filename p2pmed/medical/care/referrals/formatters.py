@@ -23,6 +23,7 @@ def sent(answer: Mapping[str, Any]) -> list[str]:
     return [
         *_undeliverable(answer.get("undeliverable", "")),
         say("referred: {0}", answer["referral"]),
+        *_after_withdrawal(answer),
         *_warned(answer["warnings"]),
         *(say("{0}: {1}", OMITTED, each) for each in answer.get("left_out", ())),
         *_unsent(answer),
@@ -34,6 +35,11 @@ def sent(answer: Mapping[str, Any]) -> list[str]:
             "pack`"
         ),
     ]
+
+
+def _after_withdrawal(answer: Mapping[str, Any]) -> Iterator[str]:
+    if answer.get("is_after_withdrawal"):
+        yield say("the patient had ended this facility's access; her log shows this referral")
 
 
 def _unsent(answer: Mapping[str, Any]) -> Iterator[str]:

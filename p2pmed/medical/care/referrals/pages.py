@@ -14,7 +14,7 @@ from typing import Any, Final
 from aiohttp import web
 from markupsafe import escape
 
-from p2pmed.app.web.pages.rights import is_of_here, place_named
+from p2pmed.app.web.pages.rights import place_named
 from p2pmed.errors import Denied, Invalid, InvalidTransaction, NotFound, P2pmedError
 from p2pmed.functions.calendars import DAY_ZERO
 from p2pmed.functions.receipts import Receipt
@@ -67,9 +67,10 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.patient.timelines import TimelineItem, describe_together
 from p2pmed.medical.record.access.addenda import with_fates
-from p2pmed.medical.record.access.parties import is_own_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.medical.record.typed.fields import fhir_json
+from p2pmed.medical.record.withdrawals import standing_withdrawals
 from p2pmed.medical.supply.medicines import medicine_order_in
 from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.sentences import say, say_as
@@ -133,7 +134,11 @@ def add_referrals(site: Site) -> None:
 
 async def _lists(site: Site, request: web.Request) -> web.StreamResponse:
     node = site.node
-    sent = [each for each in node.referrals._not_closed() if _is_ours(node, each)]
+    sent = [
+        each
+        for each in node.referrals._not_closed()
+        if clinic_of(node.desk).is_own(each.row.author)
+    ]
     reads = node.desk.reads_records()
     letters = await node.reports.paper_referrals(PAPER_DAYS, PATIENCE_S) if reads else []
     known = await node.people.listed(patient for patient, _ in letters[:LISTED_MAX])
@@ -148,7 +153,11 @@ async def _lists(site: Site, request: web.Request) -> web.StreamResponse:
         request,
         "referrals.html",
         ended=[
-            *await _listed(site, [e for e in ended if _is_ours(node, e)][:LISTED_MAX], came=False),
+            *await _listed(
+                site,
+                [e for e in ended if clinic_of(node.desk).is_own(e.row.author)][:LISTED_MAX],
+                came=False,
+            ),
             *await _listed(site, [e for e in ended if _is_to_us(node, e)][:LISTED_MAX], came=True),
         ],
         on_paper=on_paper,
@@ -164,7 +173,7 @@ def _is_answered(node: Node, patient: bytes, day: date) -> bool:
 
 async def referred_here(site: Site) -> list[Listed]:
     """The open referrals to this place, urgent ones first."""
-    here = _own_place(site.node)
+    here = clinic_of(site.node.desk).place
     came = [each for each in site.node.referrals._not_closed() if here and each.row.to == here]
     return await _listed(site, came[:LISTED_MAX], came=True)
 
@@ -193,29 +202,22 @@ async def _listed(site: Site, some: Iterable[Referral], *, came: bool) -> list[L
     return found
 
 
-def _own_place(node: Node) -> str:
-    return _place_of(node, node.key)
-
-
 def _place_of(node: Node, device: bytes) -> str:
     known = member(node.state(), device)
     return known.place if known else ""
 
 
-def _is_ours(node: Node, referral: Referral) -> bool:
-    return is_of_here(node, referral.row.author)
-
-
 def _is_to_us(node: Node, referral: Referral) -> bool:
-    return is_own_place(node.desk, referral.row.to)
+    return clinic_of(node.desk).has_place(referral.row.to)
 
 
 def places_of(node: Node, treating: frozenset[str] = CARE_ROLES) -> dict[str, str]:
     """Other places with one of the roles ``treating``, each with the names of its devices."""
     found: dict[str, list[str]] = {}
+    clinic = clinic_of(node.desk)
     for _, row in MEMBER_TABLE.scan(node.state()):
         treats = not row.revoked and not treating.isdisjoint(row.roles)
-        if treats and row.place and row.place != _own_place(node):
+        if treats and row.place and not clinic.has_place(row.place):
             found.setdefault(row.place, []).append(row.name)
     known = node.desk.listed_places().items()
     found = {at: [row.name] for at, row in known if treating & {*row.roles}} | found
@@ -238,6 +240,7 @@ async def _letter(
         400 if fault else 200,
         person=person,
         places=places_of(site.node, role_texts(Role.CLINIC, Role.HOSPITAL)),
+        withdrawn=standing_withdrawals(site.node.desk, person.patient).keys(),
         has_closed=bool(await _closed(site.node, person)),
         omitted=_omitted_of(person, choose_contents(person.opened, person.chart)),
         special=_special(site.node, person),
@@ -338,6 +341,7 @@ async def _send(site: Site, request: web.Request) -> web.StreamResponse:
             records=named[:KEYS_MAX],
             leave_out=_left_out(ticks),
             urgency=_urgency(typed),
+            patient_agrees=typed["to"] in form.getall("agrees", []),
         )
     except P2pmedError as error:
         return await _letter(site, request, person, typed, error)
@@ -391,7 +395,7 @@ async def _on_paper(
         in_words={},
         answer=(),
         day=clinic_today(node).isoformat(),
-        sender=place_named(node, _own_place(node)),
+        sender=place_named(node, clinic_of(node.desk).place),
         receiver=typed["name"],
         lines=(),
     )
@@ -533,14 +537,15 @@ async def _one(
         **_contents(node, along),
         sender=place_named(node, _place_of(node, found.row.author)),
         receiver=place_named(node, found.row.to),
-        is_ours=_is_ours(node, found),
+        is_ours=clinic_of(node.desk).is_own(found.row.author),
         is_to_us=_is_to_us(node, found),
         ending=ending_of(node, found),
         closing=closing,
         closing_words=CLOSING,
-        is_missing_number=found.row.to == _own_place(node)
-        and node.intake.is_missing_number(found.patient),
-        other_place=found.row.to if _is_ours(node, found) else _place_of(node, found.row.author),
+        is_missing_number=_is_to_us(node, found) and node.intake.is_missing_number(found.patient),
+        other_place=found.row.to
+        if clinic_of(node.desk).is_own(found.row.author)
+        else _place_of(node, found.row.author),
         lines=tuple(lines),
         words=text,
     )
@@ -548,7 +553,7 @@ async def _one(
 
 async def _omitted(node: Node, referral: Referral, case: ReferralCase) -> dict[str, bytes]:
     """The restricted entries that an open letter of this facility lacks."""
-    if case.refusal or referral.row.closed or not _is_ours(node, referral):
+    if case.refusal or referral.row.closed or not clinic_of(node.desk).is_own(referral.row.author):
         return {}
     found = await node.referrals._omitted(referral.patient, case.categories)
     # By name: a prescription is only quoted, and a later refill is another record.

@@ -15,7 +15,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Any, Unpack, cast
 
 from p2pmed.aio.threads import in_thread_if_large
-from p2pmed.errors import REQUEST_ERRORS, DecodeError, Denied, Invalid, NotFound
+from p2pmed.errors import REQUEST_ERRORS, Conflict, DecodeError, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Day
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result
@@ -24,7 +24,7 @@ from p2pmed.functions.program_arguments import wrong_type
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ALL_STAFF, CARE
-from p2pmed.functions.typed_lookups import day_text, own_place
+from p2pmed.functions.typed_lookups import day_text
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import check_body
@@ -106,16 +106,16 @@ from p2pmed.medical.record.access.addenda import (
 )
 from p2pmed.medical.record.access.case_texts import (
     Islands,
-    is_of_this_place,
     own_records,
     referral_parties,
     refuse_closed,
     sealed_drafts,
 )
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.lent_records import person_keys
 from p2pmed.medical.record.access.lookups import category_of, ending_refs, facility_refs, log_ref
 from p2pmed.medical.record.access.own_types import own_record_fhir
-from p2pmed.medical.record.access.parties import is_own_place, refuse_leaver
+from p2pmed.medical.record.access.parties import refuse_leaver
 from p2pmed.medical.record.access.people import entries_of_histories
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.access.quoted_copies import copy_drafts
@@ -154,6 +154,7 @@ from p2pmed.medical.record.referrals import (
 )
 from p2pmed.medical.record.sealed_body import body_key
 from p2pmed.medical.record.typed.record_types import is_own_value
+from p2pmed.medical.record.withdrawals import standing_withdrawals
 from p2pmed.mesh.expulsions import is_expelled
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
@@ -225,7 +226,7 @@ class Referrals:
         sql = "SELECT key FROM referral WHERE closed = 0 OR sent_ms > ?"
         keys = node.views.query(REFERRALS_VIEW, sql, (node.desk.now_ms() - LATE_FILES_MS,))
         for each in self._keyed(key for (key,) in keys):
-            is_sent = is_of_this_place(node.desk, each.row.author)
+            is_sent = clinic_of(node.desk).is_own(each.row.author)
             other = each.row.to if is_sent else each.row.place
             if (is_sent or self._came(each)) and (not place or place_covers(place, other)):
                 sent = node.opener.lent_records.sent(each.patient, each.id)
@@ -243,7 +244,7 @@ class Referrals:
     async def _answer_counts(self, several: Sequence[Referral]) -> dict[bytes, int]:
         """By referral, how many entries answer it, under whichever key they came."""
         node = self._node
-        ours = [e for e in several if self._came(e) or is_of_this_place(node.desk, e.row.author)]
+        ours = [e for e in several if self._came(e) or clinic_of(node.desk).is_own(e.row.author)]
         if not ours or not node.sessions.unlocked:
             return {each.id: len(each.results) for each in several}
         await node.views.refresh(INBOX, patients={each.patient for each in ours})
@@ -256,7 +257,7 @@ class Referrals:
         return len(referral.results) + count(referral.patient, referral.id)
 
     def _came(self, referral: Referral) -> bool:
-        return is_own_place(self._node.desk, referral.row.to)
+        return clinic_of(self._node.desk).has_place(referral.row.to)
 
     def _delivery(self, referral: Referral, *, is_answered: bool = False) -> ReferralDelivery:
         """Whether the receiver has a referral, as far as is known here."""
@@ -309,7 +310,9 @@ class Referrals:
 
     def _needs_own_keys(self, entry: Entry, body: ReferralSend) -> bool:
         """Earlier versions gave colleagues every letter's key, and a no takes none away."""
-        is_colleagues = self._island.is_colleagues(entry) and body.to != own_place(self._node.desk)
+        is_colleagues = self._island.is_colleagues(entry) and not clinic_of(
+            self._node.desk
+        ).has_place(body.to)
         row = referral_row(self._node.state(), entry.envelope.subject, entry.id)
         has_ended = row is not None and row.has_ended(self._node.opener.now_ms())
         return is_colleagues or has_ended or self._island.is_declined(entry)
@@ -433,7 +436,7 @@ class Referrals:
         if row is None:
             raise NotFound("this referral is not known here, or is not valid")
         # The sender keeps its own letter for as long as it reads her record anyway.
-        is_sender = is_of_this_place(self._node.desk, row.author)
+        is_sender = clinic_of(self._node.desk).is_own(row.author)
         if not is_sender or self._island.lacks_key(patient, Category.GENERAL):
             refuse_closed(row.closed, row.until, self._node.opener.now_ms())
 
@@ -476,7 +479,7 @@ class Referrals:
                 entry, filter(None, map(self._node.find, each.results))
             )
             if self._has_ended(each):
-                here = [at for at in here if is_of_this_place(self._node.desk, at.author)]
+                here = [at for at in here if clinic_of(self._node.desk).is_own(at.author)]
             await self._node.reader.reading(here, about=patient, under=each.id)
             opened = [await self._open_result(at, case, each.row.author) for at in here]
             allowed = await self._island.allowed(entry, filter(None, opened))
@@ -485,14 +488,14 @@ class Referrals:
             found += (
                 result
                 for result in allowed
-                if not has_ended or is_of_this_place(self._node.desk, result.author)
+                if not has_ended or clinic_of(self._node.desk).is_own(result.author)
             )
         return with_withdrawals(self._node, found)
 
     def _has_ended(self, referral: Referral) -> bool:
         """Whether this device is of the receiver's side, and its leave has ended."""
         row = referral.row
-        if row.author == self._node.key or is_of_this_place(self._node.desk, row.author):
+        if clinic_of(self._node.desk).is_own(row.author):
             return False
         return row.has_ended(self._node.opener.now_ms())
 
@@ -562,6 +565,10 @@ class Referrals:
         orders: Orders = (),
         urgency: HowSoon = None,
         until_ms: LeaveEnd = 0,
+        patient_agrees: Annotated[
+            bool,
+            Says(help="the patient has ended that facility's access, and agrees to this referral"),
+        ] = False,
         actor: Hidden = b"",
     ) -> Sent:
         """Refer a patient to another facility.
@@ -575,13 +582,15 @@ class Referrals:
         codes of requested examinations. Unless this is the patient's own clinic, the receiver's
         access is cut to this device's, and ends with it. Raises ``NotFound`` (the facility or a
         record is unknown here), ``Denied`` (this device cannot decrypt what it would share),
-        ``InvalidTransaction``.
+        ``InvalidTransaction``. If the patient has ended that facility's access, it raises
+        ``Conflict`` (``access-withdrawn``), unless ``patient_agrees`` or it is an emergency.
         """
         self._island.must_treat()
         refuse_leaver(self._node.desk, patient)
         node, parties = self._node, referral_parties(self._node.desk, to)  # before any reading
         if urgency is None:
             urgency = Urgency.EMERGENCY if await node.hooks.dangers(patient) else Urgency.ROUTINE
+        ended = self._ended_access(patient, to, urgency, patient_agrees=patient_agrees)
         chosen, requested = tuple(dict.fromkeys(categories)), tuple(dict.fromkeys(orders))
         found = await self._duplicates(patient, requested) if requested else []
         named = own_records(node, patient, records)
@@ -612,7 +621,7 @@ class Referrals:
             self._island.seal_text(decided, kind=LETTER_TYPE, key=case.key, patient=patient),
             body,
             patient=patient,
-            refs=refs,
+            refs=tuple(dict.fromkeys((*refs, *filter(node.find, ended)))),
             before=len(given),
             actor=actor,
         )
@@ -627,7 +636,27 @@ class Referrals:
             says_who=bool(person),
             died=await node.people.died(patient),
             undeliverable=remedy_for(node, patient),
+            is_after_withdrawal=bool(ended),
         )
+
+    def _ended_access(
+        self, patient: bytes, to: str, urgency: Urgency, *, patient_agrees: bool
+    ) -> tuple[bytes, ...]:
+        """The id of the access that the patient has withdrawn from ``to``, if she has.
+
+        Raises ``Conflict`` unless this referral may open her record there again.
+        """
+        withdrawal = standing_withdrawals(self._node.desk, patient).get(to)
+        if withdrawal is None:
+            return ()
+        if not patient_agrees and urgency != Urgency.EMERGENCY:
+            raise Conflict(
+                "the patient has ended this facility's access to her record",
+                hint="ask her, and confirm that she agrees; an emergency referral goes at once",
+                code="access-withdrawn",
+                field="patient_agrees",
+            )
+        return (withdrawal.ended,)
 
     async def _chart(self, patient: bytes) -> tuple[OpenedChart, Chart]:
         with reads_to("select"), skipping_unreachable():
@@ -800,7 +829,7 @@ class Referrals:
         self._island.must_treat()
         entry, body = self._sent(referral)
         patient, desk = entry.envelope.subject, self._node.desk
-        if not is_own_place(desk, body.to) and not is_of_this_place(desk, entry.author):
+        if not clinic_of(desk).has_place(body.to) and not clinic_of(desk).is_own(entry.author):
             refuse_until_successor(desk, entry.author)
             raise Denied("only the sending and the receiving facility can close a referral")
         note_saved_so_far(
@@ -906,7 +935,7 @@ class Referrals:
         referral from here, if there is exactly one and no ``hospital`` is named.
         """
         node = self._node
-        sent = [e for e in self.all(patient=patient) if is_of_this_place(node.desk, e.row.author)]
+        sent = [e for e in self.all(patient=patient) if clinic_of(node.desk).is_own(e.row.author)]
         meant = [e for e in sent if (e.id == referral if referral else not e.row.closed)]
         if referral and not meant:
             raise NotFound.of("referral", "this referral is not known here, or is not valid")
@@ -986,7 +1015,7 @@ class Referrals:
     async def _left_behind(self, referral: Referral, letter: Letter) -> tuple[str, ...]:
         """The names of the chart's entries since an open letter of ours that have not followed."""
         node, entry = self._node, self._sent(referral.id)[0]
-        if referral.row.closed or not is_of_this_place(node.desk, referral.row.author):
+        if referral.row.closed or not clinic_of(node.desk).is_own(referral.row.author):
             return ()
         opened, chart = await self._chart(referral.patient)
         later = {each.id for each in opened.items if each.recorded_ms >= entry.envelope.hlc >> 16}

@@ -13,7 +13,6 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import Invalid, Locked
-from p2pmed.functions.typed_lookups import own_place
 from p2pmed.identity.persons import Signer
 from p2pmed.ledger.state import VerdictStatus
 from p2pmed.medical.care.surgery.checklist import ITEMS, QUESTIONS, ROLES, STEPS, Phase, TeamRole
@@ -22,6 +21,7 @@ from p2pmed.medical.care.surgery.service import Operation
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.person import open_patient_for_page
 from p2pmed.medical.pages.site_types import Site
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference
 from p2pmed.sentences import say
 from p2pmed.storage.staff_files import ENVELOPE
@@ -76,7 +76,7 @@ def _phase(seen: Operation) -> Phase | None:
 
 def _elsewhere(site: Site, seen: Operation) -> str:
     """The other place that signs the operation in its own ledger; nothing is signed here then."""
-    return "" if seen.decided_at == own_place(site.node.desk) else seen.decided_at
+    return "" if clinic_of(site.node.desk).has_place(seen.decided_at) else seen.decided_at
 
 
 async def _plan(page: FormPage) -> None:

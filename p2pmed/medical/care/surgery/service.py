@@ -43,7 +43,6 @@ from p2pmed.functions.typed_lookups import (
     deciding_place,
     find_by_digits,
     moment_text,
-    own_place,
 )
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.identity.persons import Signer
@@ -119,6 +118,7 @@ from p2pmed.medical.fhir.display.stored_summary import describe_resource
 from p2pmed.medical.fhir.json import json_members_of
 from p2pmed.medical.fhir.resources import read_resource, reread_resource
 from p2pmed.medical.patient.chart.day_visit import last_event_of
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.record_category import carrying
 from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
@@ -223,7 +223,7 @@ class Surgery:
         One of this place that a lost ledger was to decide can be signed again.
         """
         close, desk = signed_close(self._written(surgery)), self._node.desk
-        is_open = close is None or deciding_place(desk, close.entry) == own_place(desk)
+        is_open = close is None or clinic_of(desk).has_place(deciding_place(desk, close.entry))
         return is_open and not self._is_withdrawn(surgery)
 
     def closed(self) -> Iterator[ClosedOperation]:

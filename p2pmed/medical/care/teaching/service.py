@@ -64,7 +64,8 @@ from p2pmed.medical.care.teaching.rules import (
 )
 from p2pmed.medical.fhir.labels import NARROWEST_CATEGORY
 from p2pmed.medical.patient.attachments import FHIR_TYPE, SHORT_BYTES_MAX, write_attached
-from p2pmed.medical.record.access.case_texts import Islands, is_of_this_place, sealed_drafts
+from p2pmed.medical.record.access.case_texts import Islands, sealed_drafts
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.patient_keys import speaking_for
 from p2pmed.medical.record.attachments import DICOM, attached_in
 from p2pmed.medical.record.erasure_rules import ShredReason
@@ -189,7 +190,7 @@ class Teaching:
             unlocked_keys
             or is_linked
             or found.mine
-            or is_of_this_place(node.desk, found.row.author)
+            or clinic_of(node.desk).shares_place(found.row.author)
         ):
             raise Denied("this case is not addressed to this device or its facility")
         numbers = [n for n, each in CONSENTS.scan(node.state(), patient) if each.consult == consult]
@@ -406,7 +407,7 @@ class Teaching:
         rows = sorted(rows, key=lambda each: -each[1].at)[skip:]
         for case, row in rows[:LISTED_MAX]:
             with suppress(*REQUEST_ERRORS, DecodeError):  # it was erased
-                ours = is_of_this_place(node.desk, row.author)
+                ours = clinic_of(node.desk).shares_place(row.author)
                 listed.append(ListedCase(case=case, title=self._title(case), ours=ours))
         return TeachingCases(tuple(listed), len(rows[LISTED_MAX:]))
 

@@ -33,6 +33,7 @@ from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.catalogue.results import TEST_KINDS
 from p2pmed.medical.catalogue.rows import RowKind, row_of, system_of
 from p2pmed.medical.countries import country_of
+from p2pmed.medical.record.access.outsiders import refuse_outsider
 from p2pmed.medical.record.typed.fields import ICD_10
 from p2pmed.sentences import say
 
@@ -230,6 +231,7 @@ class LocalCatalogue:
         self, rows: Sequence[ConceptRow], wording: str = "", *, is_restricted: bool = False
     ) -> Receipt:
         """Publish up to 100 rows as they are; or seal one that ``is_restricted``."""
+        refuse_outsider(self._desk)
         body = rules.CatalogueDefine(rows=tuple(rows), wording=wording)
         self._desk.must_know([body])
         is_sealed = is_restricted and self.can_seal()

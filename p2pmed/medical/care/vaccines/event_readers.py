@@ -18,9 +18,9 @@ from p2pmed.medical.care.vaccines.book import DOSES
 from p2pmed.medical.care.vaccines.event_service import EventDesk
 from p2pmed.medical.care.vaccines.events import VaccineEvent
 from p2pmed.medical.care.vaccines.reactions import reported, revoked
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.patients import PATIENT_TABLE
-from p2pmed.medical.supply.stockbook import own_place
 from p2pmed.mesh.successors import acts_as_device
 
 if TYPE_CHECKING:
@@ -53,7 +53,7 @@ class EventReaders:
         ended, shown = set(map(self._dose, revoked(node))), list[bytes]()
 
         def shows(entry: Entry, category: Category | None) -> bool:
-            if desk.describe(entry.author).place != own_place(desk):
+            if not clinic_of(desk).has_place(desk.describe(entry.author).place):
                 return True
             is_closed = category is not None and not acts_as_device(
                 desk.state(), desk.key, entry.author

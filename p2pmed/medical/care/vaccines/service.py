@@ -78,6 +78,7 @@ from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.parts import join_parts, stripped
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.access import lookups, visitor_records
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.medicine_names import free_name, open_category_keys
 from p2pmed.medical.record.decided_entries import DecidedEntry
@@ -244,7 +245,7 @@ class Vaccines:
         """Count today's doses at this facility that came from no opened vial, by vaccine
         and lot.
         """
-        now, agenda = clinic_today(self._node), self._node.visits._agenda
+        now = clinic_today(self._node)
         doses = [
             dose
             for child in await self._vaccinated_today()
@@ -254,7 +255,7 @@ class Vaccines:
         return Counter(
             (vaccine.code, dose.lot)
             for dose in doses
-            if agenda.is_ours(dose.by_device)
+            if clinic_of(self._desk).shares_place(dose.by_device)
             if (vaccine := line_for(self.schedule, dose.products))
         )
 
@@ -262,13 +263,15 @@ class Vaccines:
         """Enter this computer's doses in the stock book, together and in no order."""
         if not deducts_each_dose(self._desk):
             return
-        now, days, agenda = clinic_today(self._node), self._desk.days, self._node.visits._agenda
+        now, days = clinic_today(self._node), self._desk.days
         vials = {vial_number(vial): row.vial.at for vial, row in self._vials.still_open()}
         children = await self.book.vaccinated_since(
             min((days.begins_ms(days.this_day()), *vials.values()))
         )
         doses = (e for child in children for e in child.doses if e.day == now or e.vial in vials)
-        await self._stock.follow([e for e in doses if e.vial or agenda.is_ours(e.by_device)])
+        await self._stock.follow(
+            [e for e in doses if e.vial or clinic_of(self._desk).shares_place(e.by_device)]
+        )
         await self._stock.book()
 
     async def _vaccinated_today(self) -> Sequence[Child]:
@@ -393,7 +396,7 @@ class Vaccines:
 
     def _giver(self, dose: Dose) -> str:
         """All laptops of a clinic write one name as the place, so ours are named themselves."""
-        is_own = not dose.source and self._node.visits._agenda.is_ours(dose.by_device)
+        is_own = not dose.source and clinic_of(self._desk).shares_place(dose.by_device)
         place = self._desk.describe(dose.by_device).name if is_own else dose.place
         return ", ".join(filter(None, (place, dose.by))) or "an unknown place"
 
@@ -826,7 +829,7 @@ class Vaccines:
         drawn = _is_drawn(after) - _is_drawn(before)
         if deducts_each_dose(self._desk) and not self._stock.is_in_a_sum(before):
             await self._stock.take_back(before)
-            if after and (after.vial or self._node.visits._agenda.is_ours(before.by_device)):
+            if after and (after.vial or clinic_of(self._desk).shares_place(before.by_device)):
                 await self._stock.deduct(after)
             if drawn:
                 await self._vials.count_again(before.vial, drawn)
@@ -840,7 +843,7 @@ class Vaccines:
 
     async def _rebook(self, dose: Dose, change: int) -> None:
         single = _single(dose)
-        if single is not None and self._node.visits._agenda.is_ours(dose.by_device):
+        if single is not None and clinic_of(self._desk).shares_place(dose.by_device):
             lot, day = single
             await self.rebook(self._vaccine_of(dose).code, lot, (day - DAY_ZERO).days, change)
 

@@ -211,9 +211,7 @@ class Visits:
         self._withheld = WithheldEntries(node, self._unfinished)
         self._signing = OrderSigning(node)
         self._doubled = DoubledEntries(node)
-        self._whole_visits = WholeVisits(
-            node, self._agenda.is_ours, self._rejudge, partial(unsigned_orders.move, node)
-        )
+        self._whole_visits = WholeVisits(node, self._rejudge, partial(unsigned_orders.move, node))
 
     _forget = delegate("_lists", DayLists.forget)
     today = delegate("_lists", DayLists.today)

@@ -36,6 +36,7 @@ from p2pmed.medical.patient.chart import (
     is_medicine_stop,
     resource_moment_ms,
 )
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.origins import VISIT_ID_PATTERN, origin_event_in
 from p2pmed.medical.supply.medicines import (
     is_dispense_done,
@@ -98,7 +99,7 @@ class VisitSheet(Redacted, kw_only=True):
 
 def own_visits(node: VisitsContext, opened: OpenedChart) -> list[TimelineItem]:
     """The finished visits that were recorded at this facility and stand, the oldest first."""
-    members, is_ours = opened.said.members, cache(node.visits._agenda.is_ours)
+    members, is_ours = opened.said.members, cache(clinic_of(node.desk).shares_place)
     found = (
         each
         for each in opened.items

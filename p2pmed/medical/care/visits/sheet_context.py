@@ -12,6 +12,7 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import json_objects, member_text
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import Chart, FactState, chart_origins
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.origins import is_dose_under_order
 from p2pmed.medical.record.referrals import PRIORITIES
 from p2pmed.medical.supply.medicines import Route, medicine_order_in
@@ -41,7 +42,7 @@ def sent_referrals(node: VisitsContext, patient: bytes, day: str) -> Iterator[tu
     for each in node.referrals.all(patient=patient):
         entry = None if each.row.closed else node.find(each.id)
         is_of_day = entry and local_time(entry.envelope.wall).startswith(day)
-        if is_of_day and node.visits._agenda.is_ours(each.row.author):
+        if is_of_day and clinic_of(node.desk).shares_place(each.row.author):
             yield each.row.to, each.row.urgency
 
 

@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.app.web.pages.rights import is_of_here, place_named
+from p2pmed.app.web.pages.rights import place_named
 from p2pmed.app.web.pages.square_codes import draw_square_code, drawn_to_scale
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.calendars import DAY_ZERO
@@ -66,6 +66,7 @@ from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import second_person, staff_of
 from p2pmed.medical.pages.today import Saved, coming
 from p2pmed.medical.patient.chart import ChartItems, OpenedChart, chart_origins, visit_before
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.origins import origin_event_in
 from p2pmed.values import replace
 
@@ -348,7 +349,7 @@ async def _prescriptions(
 
     def is_new(line: Line) -> bool:
         entry = node.find(line.prescription)
-        if entry is None or not is_of_here(node, entry.author):
+        if entry is None or not clinic_of(node.desk).shares_place(entry.author):
             return False
         if line.prescription in ended:
             stale.append(line)
@@ -371,7 +372,9 @@ def _still_owed(site: Site, patient: bytes, ended: Container[bytes]) -> list[Lin
     owed = (
         (e, node.find(e.prescription)) for e in lines if e.is_owed_late and e.prescription in ended
     )
-    return [line for line, entry in owed if entry and is_of_here(node, entry.author)]
+    return [
+        line for line, entry in owed if entry and clinic_of(node.desk).shares_place(entry.author)
+    ]
 
 
 async def _past_lines(

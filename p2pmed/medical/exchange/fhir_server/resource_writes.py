@@ -74,7 +74,7 @@ from p2pmed.medical.patient.importing import (
     subject_numbers,
     tied_to,
 )
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.access.record_category import decide_categories, with_chosen_category
 from p2pmed.medical.record.access.returned_records import CORRECTED, returned_entry
@@ -650,7 +650,7 @@ class Writing:
             raise RestError(412, f"{kind}: another version holds now", hint="read it again")
         result = returned_entry(self._node, row.record)
         if self._store.is_derived(row) or (
-            result and is_of_this_place(self._node.desk, result.author)
+            result and clinic_of(self._node.desk).shares_place(result.author)
         ):
             return row
         kept = record_row(self._node.state(), row.record)

@@ -19,7 +19,7 @@ from p2pmed.medical.exchange.resources import (
 from p2pmed.medical.fhir.display.parts import json_objects
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.rest.outcomes import RestError
-from p2pmed.medical.record.access.parties import is_own_place
+from p2pmed.medical.record.access.clinic import clinic_of
 
 if TYPE_CHECKING:
     from p2pmed.medical.node_types import Node
@@ -31,7 +31,7 @@ UNDER_WAY: Final = ("received", "accepted", "ready", "in-progress")
 def check_task(node: Node, row: ResourceIndexRow, raw: bytes) -> None:
     """Raise ``RestError`` unless this facility may change a Task as ``raw`` says."""
     referral = node.referrals._by_id(row.record) if row.type == "Task" else None
-    if referral is None or not is_own_place(node.desk, referral.row.to):
+    if referral is None or not clinic_of(node.desk).has_place(referral.row.to):
         raise RestError(403, f"{row.type}: only the receiver of a referral changes its Task")
     if parse_json(raw, "Task").get("status") not in (*UNDER_WAY, "on-hold", "requested", *ENDS):
         raise RestError(

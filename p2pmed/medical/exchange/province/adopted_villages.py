@@ -30,6 +30,7 @@ from p2pmed.medical.exchange.province.at_county import brought
 from p2pmed.medical.exchange.province.letters import Rows
 from p2pmed.medical.exchange.province.upkeep import LOCAL
 from p2pmed.medical.exchange.tables import TableWithdraw, withdrawals
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.drugs import Transfer, shipped_again
 from p2pmed.medical.supply.medicines.formulary import as_item, medicines_at
@@ -90,7 +91,9 @@ class Bridge:
                 else:
                     referrals: Referrals = home.services.attribute("referrals")
                     came = [e.row for e in referrals._not_closed() if not e.row.accepted]
-                    found = self._referred(name, sum(e.to == own_place(home.desk) for e in came))
+                    found = self._referred(
+                        name, sum(clinic_of(home.desk).has_place(e.to) for e in came)
+                    )
             except P2pmedError as error:
                 found = self._failed(name, error)
             county.findings.report(f"bridge {name}", found)

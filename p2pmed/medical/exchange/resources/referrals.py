@@ -19,7 +19,7 @@ from p2pmed.medical.exchange.resources.feed import PROGRESS
 from p2pmed.medical.exchange.resources.record import Held, ResourceState
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.fhir.json import encode_json, parse_json
-from p2pmed.medical.record.access.parties import is_own_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.returned_records import returned_entry
 from p2pmed.medical.record.referrals import PRIORITIES, REFERRAL_TABLE
 from p2pmed.medical.record.typed.fields import (
@@ -76,7 +76,7 @@ def note_progress(node: Records, referral: Referral, status: str) -> None:
 def has_ended_here(node: Records, patient: bytes) -> bool:
     """Whether the patient was referred to this place, and no such referral is open."""
     rows = [row for _, row in REFERRAL_TABLE.scan(node.state(), patient)]
-    came = any(is_own_place(node.desk, row.to) for row in rows)
+    came = any(clinic_of(node.desk).has_place(row.to) for row in rows)
     return came and not node.opener.lent_records.received(patient)
 
 

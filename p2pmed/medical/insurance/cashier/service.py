@@ -98,7 +98,7 @@ from p2pmed.medical.insurance.scheme import (
     is_taken_back,
 )
 from p2pmed.medical.parts import delegate
-from p2pmed.medical.record.access.parties import is_own_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.recall_contacts import KeptBill, kept_bills
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.drugs import is_customer
@@ -556,7 +556,7 @@ class Cashier:
         If the record has changed since the claim, it needs an ``amount``, and ``to_do`` says why.
         """
         judged = self._judged(claim)
-        if not is_own_place(self._desk, judged.provider):
+        if not clinic_of(self._desk).has_place(judged.provider):
             raise Invalid("this claim belongs to another facility")
         given, bills = signed_amount(amount, judged.currency), Bills(self._node, self._receipts)
         bill = await self._bill_of_claim(bills, claim)

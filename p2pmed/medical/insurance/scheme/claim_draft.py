@@ -66,7 +66,7 @@ from p2pmed.medical.patient.chart import (
     diagnoses_in,
     fhir_date_range,
 )
-from p2pmed.medical.record.access.parties import is_own_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.refiled_categories import written_ms
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.records import first_record_version
@@ -123,7 +123,7 @@ class Claiming:
         entry = self._desk.find(first_record_version(state, record))
         place = place_when(state, entry.author, entry.envelope.hlc) if entry else ""
         return _counter_name(
-            day, place if is_own_place(self._desk, place) else own_place(self._desk)
+            day, place if clinic_of(self._desk).has_place(place) else own_place(self._desk)
         )
 
     def _first(self, visit: ChargedVisit) -> bytes:
@@ -371,7 +371,9 @@ class Claiming:
         for patient in (each for each in dict.fromkeys(lately) if only in (None, each)):
             await yield_to_loop()
             claims = (family.open | family.standing for family, _ in self._families(patient))
-            if any(is_own_place(desk, use.place) for some in claims for use in some.values()):
+            if any(
+                clinic_of(desk).has_place(use.place) for some in claims for use in some.values()
+            ):
                 with suppress(Denied, NotFound), reads_to("select"):
                     found |= self.changed(patient, await self.open(patient))
         return found
@@ -397,7 +399,7 @@ class Claiming:
             claim
             for family, keys in self._insuring.families(patient)
             for claim, use in (family.open | family.standing).items()
-            if is_own_place(self._desk, use.place) and use.visit in map(keys.visit, visits)
+            if clinic_of(self._desk).has_place(use.place) and use.visit in map(keys.visit, visits)
             if claim not in family.orders or family.orders[claim][1].place is None
         }
 
@@ -688,7 +690,8 @@ class Claiming:
     ) -> None:
         """Raises ``Conflict`` while the insurer has yet to reverse a claim taken back here."""
         if any(
-            claim in family.orders and is_own_place(self._desk, family.orders[claim][1].place)
+            claim in family.orders
+            and clinic_of(self._desk).has_place(family.orders[claim][1].place)
             for family, keys in families
             for claim, use in family.standing.items()
             if use.counts and use.member == keys.name

@@ -38,7 +38,7 @@ from p2pmed.medical.pages.form_page import FormPage, TypedFormFields, add_form
 from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import ButtonResult, StoreroomForm, button_result, show_result
-from p2pmed.medical.record.access.parties import is_own_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.supply.medicines import Medicine, Unit, unit_in_medicine_name
 from p2pmed.medical.supply.medicines.formulary import medicines_at
 from p2pmed.sentences import say
@@ -425,7 +425,7 @@ async def _claim(site: Site, request: web.Request, typed: StoreroomForm) -> dict
     assert isinstance(claim, JudgedClaim)  # one was named
     is_insurer = holds_office(node.desk, claim.insurer)
     others = (key for _, key in node.scheme.book.to_do() if key != claim.claim)
-    is_own = is_own_place(node.desk, claim.provider)
+    is_own = clinic_of(node.desk).has_place(claim.provider)
     return {
         "claim": claim,
         "insurer": node.desk.describe(claim.insurer).name or "?",

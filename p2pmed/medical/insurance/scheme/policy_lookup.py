@@ -43,6 +43,7 @@ from p2pmed.medical.insurance.scheme.scheme_keys import MemberKeys, family_of, m
 from p2pmed.medical.insurance.scheme.terms import CoverTerms, Terms
 from p2pmed.medical.offices import must_have_succeeded
 from p2pmed.medical.patient.chart import Age
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.sentences import say
@@ -183,7 +184,10 @@ class Insuring:
 
         def rank(each: tuple[Family, Policy, MemberKeys]) -> tuple[int, bool, int, bytes]:
             own = present(each[0], each[2].name, today)
-            paid, is_away = sum(e.paid for e in own), own[0].home != own_place(self._desk)
+            paid, is_away = (
+                sum(e.paid for e in own),
+                not clinic_of(self._desk).has_place(own[0].home),
+            )
             return -paid, is_away and not paid, -own[0].start, own[0].id
 
         return sorted(found, key=rank)

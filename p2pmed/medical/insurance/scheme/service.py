@@ -83,7 +83,7 @@ from p2pmed.medical.insurance.scheme.scheme_keys import as_lent
 from p2pmed.medical.insurance.scheme.table_file import SHEET, terms_at
 from p2pmed.medical.insurance.scheme.terms import CoverTerms, Terms, packed
 from p2pmed.medical.offices import holds_office
-from p2pmed.medical.record.access.parties import is_own_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.refiled_categories import closed_since
 from p2pmed.medical.record.keys.case_keys import RecordKey
 from p2pmed.medical.record.keys.keyring import Category
@@ -596,7 +596,7 @@ class Scheme:
 
     def _withdrawal(self, claim: bytes) -> SchemeWithdraw:
         head, found = rules.claim_head(self._desk.state(), claim), self.book.claim(claim)
-        if head is None or not is_own_place(self._desk, head.provider):
+        if head is None or not clinic_of(self._desk).has_place(head.provider):
             raise (NotFound if head is None else Invalid)(
                 say("only the facility that made a claim can withdraw it")
             )
@@ -844,7 +844,7 @@ class Scheme:
             changed = filter(None, map(self.book.claim, await self.drafts.all_changed()))
             return self._claims(sorted(changed, key=lambda each: (each.first_day, each.claim)))
         shown = self._shown(claim)
-        is_own = is_own_place(self._desk, shown.provider)
+        is_own = clinic_of(self._desk).has_place(shown.provider)
         differing = await self.drafts.all_changed(self.book.patient_of(claim)) if is_own else ()
         is_undone = is_own and claim in self.drafts.all_undone()
         return ReviewedClaim(**asdict(shown), is_undone=is_undone, is_changed=claim in differing)

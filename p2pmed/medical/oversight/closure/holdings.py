@@ -130,8 +130,8 @@ def is_last_at_place(desk: NodeDesk, leaving: Collection[bytes], place: str) -> 
 def shelf_left(desk: NodeDesk, device: bytes, leaving: Collection[bytes]) -> str:
     """The place in the stock book of a device's shelf, if nobody stays to keep it; else empty."""
     state = desk.state()
-    own = store_of(state, device)
-    apart = (each for each, _ in MEMBER_TABLE.scan(state) if store_of(state, each) != own)
+    own = store_of(desk, device)
+    apart = (each for each, _ in MEMBER_TABLE.scan(state) if store_of(desk, each) != own)
     return own if is_last_at_place(desk, {*leaving, *apart}, facility_of(own)) else ""
 
 

@@ -7,7 +7,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import P2pmedError
-from p2pmed.functions.typed_lookups import own_place
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.clinic_time import clinic_today
@@ -157,7 +156,9 @@ def _reader_in(node: FacilitiesContext, change: WaitingChange, body: Any) -> str
         return ""
     place = _place_of(node, key)
     return (
-        holders_named(node.state(), place) if place == own_place(node.desk) else _holder(node, key)
+        holders_named(node.state(), place)
+        if place == clinic_of(node.desk).place
+        else _holder(node, key)
     )
 
 

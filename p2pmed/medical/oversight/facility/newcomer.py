@@ -7,6 +7,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import REQUEST_ERRORS
+from p2pmed.functions.typed_lookups import own_place
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.insurance.scheme import SchemeReport
@@ -14,13 +15,16 @@ from p2pmed.medical.oversight.closure import is_last_at_place, loose_goods
 from p2pmed.medical.oversight.facility.applicants import named_clinic
 from p2pmed.medical.oversight.facility.rules import FacilityJoin, may_join, successions
 from p2pmed.medical.record.access.parties import claimants
+from p2pmed.medical.supply.shops import outsiders_shelf, store_place
 from p2pmed.medical.supply.stockbook import (
     BROUGHT_ALONG,
+    SHELF_END_KINDS,
     MovementEnd,
     MovementEndKind,
     MovementReason,
     StockMove,
     moves_per_donation,
+    stock_balances_at,
 )
 from p2pmed.mesh.colleagues import JOIN, JOINED_FACILITY_TABLE, Admission, last_answer
 from p2pmed.values import replace
@@ -72,15 +76,39 @@ async def accept_admission(node: FacilitiesContext) -> None:
         await node.medicines.book()
         await node.catch_up()
     before, after = _hand_over(node, former, admission.place) if was_last else ([], [])
+    if former != admission.place:
+        sent, received = _moving_drafts(desk, outsiders_shelf(former, node.key), admission.place)
+        before += sent
+        after += received
     join = Draft(body=FacilityJoin(admission.id, was_last), refs=(admission.id,))
     await node.submit_drafts([*before, join, *after])
     await node.catch_up()
 
 
+async def bring_own_shelf(node: FacilitiesContext) -> None:
+    """Move the goods that this laptop kept as an outsider to the shelf that it has now."""
+    desk = node.desk
+    former = outsiders_shelf(own_place(desk), node.key)
+    shelved = (e for e in stock_balances_at(desk.state(), former) if e.end.kind in SHELF_END_KINDS)
+    if not any(each.quantity > 0 for each in shelved) or store_place(desk) == former:
+        return
+    await node.medicines.book()
+    await node.catch_up()
+    sent, received = _moving_drafts(desk, former, store_place(desk))
+    for pair in zip(sent, received, strict=True):
+        await node.submit_drafts(pair)
+    await node.catch_up()
+
+
+def _moving_drafts(desk: NodeDesk, former: str, place: str) -> tuple[list[Draft], list[Draft]]:
+    """The dispatches of all goods on one shelf, and their receipts on another."""
+    pairs = list(_stock_moves(desk, former, place))
+    return [Draft(body=sent) for sent, _ in pairs], [Draft(body=came) for _, came in pairs]
+
+
 def _hand_over(node: FacilitiesContext, former: str, place: str) -> tuple[list[Draft], list[Draft]]:
     """The last transactions of the former place, and the first ones at the clinic."""
-    pairs = list(_stock_moves(node.desk, former, place))
-    sent, received = ([Draft(body=pair[side]) for pair in pairs] for side in (0, 1))
+    sent, received = _moving_drafts(node.desk, former, place)
     if any(former in each.places for each in node.scheme.book.products()):
         sent.append(Draft(body=SchemeReport(former, FOR_EVER)))  # so no claim waits for that place
     return sent, received

@@ -48,7 +48,7 @@ from p2pmed.mesh.departures import (
 )
 from p2pmed.mesh.expulsions import EXPEL, EXPULSIONS, Expulsion, expulsions_of, forgive
 from p2pmed.mesh.extracts import readdress
-from p2pmed.mesh.membership import member
+from p2pmed.mesh.membership import member, note_needs_admission
 from p2pmed.mesh.pharmacies import is_only_pharmacy
 from p2pmed.mesh.successors import named_elsewhere
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, TimeMs, Wire
@@ -152,6 +152,8 @@ def _admit(act: Act[FacilityAdmit], view: View) -> None:
     entry = act.entry
     row = Admission(entry.envelope.hlc, entry.id, entry.author, act.member.place, act.body.key)
     ADMISSIONS.add(view, row, act.body.device, entry.id)
+    if not act.body.key:
+        note_needs_admission(act, view, act.body.device)
     # No ledger before edition 12 has an expulsion, so this changes nothing there.
     for key in facility_keys(view, act.member.place):
         if key.entry == act.body.key:

@@ -55,7 +55,11 @@ from p2pmed.medical.oversight.facility.changes import (
 )
 from p2pmed.medical.oversight.facility.ledgers import share_ledger
 from p2pmed.medical.oversight.facility.new_facts import MAY_BE_FACTS, NewFacts
-from p2pmed.medical.oversight.facility.newcomer import accept_admission, open_admission
+from p2pmed.medical.oversight.facility.newcomer import (
+    accept_admission,
+    bring_own_shelf,
+    open_admission,
+)
 from p2pmed.medical.oversight.facility.one_time_admissions import (
     IssuedAdmissions,
     PresentedAdmission,
@@ -164,7 +168,7 @@ class Facilities:
         is_asked = is_waiting(desk, desk.key) or open_admission(desk) is not None
         # One that got the key by `patient facility` shares no staff yet, so it may still ask.
         is_admitted = bool(self._holders()) and self._node.consent.facility.is_pooled()
-        is_there = place == own_place(desk) and is_admitted
+        is_there = place == clinic_of(desk).place and is_admitted
         if not is_there and not (is_asked and named_clinic(desk, desk.key) == place):
             self._must_be_free_for(place)
             await self._write(FacilityAsk(place))
@@ -459,6 +463,7 @@ class Facilities:
             await self._confirm_admissions()
             await self._answer_presented_admissions()
             await accept_admission(node)
+            await bring_own_shelf(node)
             await self._staff.exchange()
             self._has_colleagues = len(self._holders()) > 1
             if not self._has_colleagues or await node.consent.pharmacy_keys.unnamed():
@@ -594,7 +599,7 @@ class Facilities:
         await self._node.catch_up()
 
     def _must_be_free_for(self, place: str) -> None:
-        if place != own_place(self._desk) and len(self._holders()) > 1:
+        if place != clinic_of(self._desk).place and len(self._holders()) > 1:
             raise Conflict(
                 "this computer belongs to a clinic already",
                 hint="to move a whole clinic, use `p2pmed closure run`",

@@ -17,7 +17,7 @@ from p2pmed.medical.oversight.reports.definitions import starter
 from p2pmed.medical.oversight.reports.rules import ReportDefine
 from p2pmed.medical.oversight.reports.sealed_sums import Sums
 from p2pmed.medical.oversight.reports.tally import Count
-from p2pmed.medical.supply.stockbook import own_place
+from p2pmed.medical.record.access.clinic import clinic_of
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -77,7 +77,7 @@ def _since(node: Records, signed: Sums) -> Iterator[Entry]:
     for author, count in signed.read:
         read.setdefault(author, []).append(count)
     for log_key, end in desk.logs.frontier():
-        if desk.describe(log_key.author).place == own_place(desk):
+        if clinic_of(desk).is_own(log_key.author):
             counts = read.get(log_key.author, [])
             if len(counts) <= 1 and len(desk.logs.of_author(log_key.author)) == 1:
                 yield from desk.logs.undropped(log_key, sum(counts), end)

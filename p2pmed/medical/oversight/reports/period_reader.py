@@ -49,7 +49,7 @@ from p2pmed.medical.oversight.reports.facts import (
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import Line
 from p2pmed.medical.patient.chart import age_of, visit_before
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.lent_records import LATE_DAYS
 from p2pmed.medical.record.access.refiled_categories import finished_ms
 from p2pmed.medical.record.patients import patient_row
@@ -160,7 +160,7 @@ def _answered(node: Records, span: tuple[int, int]) -> list[bytes]:
     """The patients about whom this facility wrote under a referral's key between two moments."""
     sql = "SELECT DISTINCT patient, author FROM referral_answer WHERE written_ms BETWEEN ? AND ?"
     rows = node.views.query(ANSWERS, sql, span)
-    return list(dict.fromkeys(who for who, author in rows if is_of_this_place(node.desk, author)))
+    return list(dict.fromkeys(who for who, author in rows if clinic_of(node.desk).is_own(author)))
 
 
 async def returned_uncoded(node: Records, span: tuple[int, int]) -> list[tuple[bytes, ReportFact]]:

@@ -18,7 +18,7 @@ from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import reread_resource
 from p2pmed.medical.oversight.reports.events import illness_of
 from p2pmed.medical.oversight.reports.facts import ReportFact, facts_in
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.origins import resource_origin, with_origin
 from p2pmed.values import replace
 
@@ -58,7 +58,7 @@ async def _on_the_chart(node: ReportsContext, patient: bytes) -> list[ReportFact
         opened = await node.charts._open(patient)
         current = {each.record for each in (await node.charts._build(opened)).problems.items}
         for item in (each for each in opened.items if each.id in current and each.resource):
-            is_own = is_of_this_place(node.desk, item.author)
+            is_own = clinic_of(node.desk).is_own(item.author)
             if not (is_own and resource_origin(opened.said.members[item.id]).first_diagnosed):
                 facts = _illnesses(node, patient, item.resource or b"", item.id)
                 # What a facility imported counts nowhere.

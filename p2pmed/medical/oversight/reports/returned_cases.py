@@ -9,7 +9,7 @@ from p2pmed.medical.care.referrals import ANSWERS
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.oversight.reports.facts import ReportFact, facts_in
 from p2pmed.medical.patient.importing import CASES
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ async def _facts(node: ReportsContext, patient: bytes) -> list[ReportFact]:
 
     async for each in node.desk.paced(results, 16):
         entry = node.find(each.id) if each.kind in CASES else None
-        if entry and is_of_this_place(node.desk, each.author):
+        if entry and clinic_of(node.desk).is_own(each.author):
             record = OpenedRecord(
                 id=each.id,
                 first=each.id,

@@ -5,7 +5,6 @@ Rule: of each, the newest counts, so every order gives the same state.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from functools import lru_cache
 from typing import Annotated, Any, Final
 
@@ -22,6 +21,7 @@ from p2pmed.kinds.tables import NewestWinsRow, Table, put_newest
 from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.traits import SealedFor
+from p2pmed.mesh.membership import APART_SINCE
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
 from p2pmed.wire.compressed_tables import compress, decompress, fits
 
@@ -151,6 +151,8 @@ _COMPRESSED: Final = PublishedTable(
 """The same key. Of a key that both tables have, the newer row counts."""
 _SIGNED: Final = Table("report", SignedRow, b"Rs")
 """Key: period 00 place."""
+_SIGNED_BY: Final = Table("report_by_device", SignedRow, b"RS")
+"""Key: period 00 place 00 author (32). From edition 14 on, since two clinics may have one place."""
 _transaction: Final = Family(ordered=False, since=6)
 
 
@@ -167,14 +169,29 @@ def definitions_for(state: Readable, place: str) -> list[ReportDefine]:
 
 
 def signed(state: Readable, period: str, place: str) -> SignedRow | None:
-    """A place's report."""
-    return _SIGNED.get(state, f"{period}\0{place}".encode())
+    """The highest revision that any device of a place has signed."""
+    return next(iter(signed_at(state, period, place)), None)
 
 
-def signed_under(state: Readable, period: str, office: str) -> Iterator[tuple[str, SignedRow]]:
-    """The reports of all places that an office oversees."""
-    rows = ((key.decode(), row) for key, row in _SIGNED.scan(state, f"{period}\0".encode()))
-    return ((place, row) for place, row in rows if place_covers(office, place))
+def signed_at(state: Readable, period: str, place: str) -> list[SignedRow]:
+    """The last report of each device at a place, the highest revision first."""
+    key = f"{period}\0{place}".encode()
+    rows = [row for _, row in _SIGNED_BY.scan(state, key, b"\0")]
+    if earlier := _SIGNED.get(state, key):
+        rows.append(earlier)
+    return sorted(rows, key=_rank, reverse=True)
+
+
+def places_signed(state: Readable, period: str, office: str) -> list[str]:
+    """The places under an office that have signed a period."""
+    start = f"{period}\0".encode()
+    places = [key.decode() for key, _ in _SIGNED.scan(state, start)]
+    places += [key[:-33].decode() for key, _ in _SIGNED_BY.scan(state, start)]
+    return [place for place in dict.fromkeys(places) if place_covers(office, place)]
+
+
+def _rank(row: SignedRow) -> tuple[int, int, bytes]:
+    return row.report.revision, row.hlc, row.id
 
 
 @_transaction("report.define", ReportDefine, refuse_named_patient, roles=SUPERVISOR_ROLES)
@@ -220,11 +237,15 @@ def _sign(act: Act[ReportSign], view: View) -> None:
     counts, and of equal ones the newest.
     """
     entry, body = act.entry, act.body
-    held = signed(view, body.period, act.member.place)
-    rank = body.revision, entry.envelope.hlc, entry.id
-    if held is None or (held.report.revision, held.hlc, held.id) < rank:
-        row = SignedRow(hlc=entry.envelope.hlc, id=entry.id, author=entry.author, report=body)
-        _SIGNED.put(view, row, f"{body.period}\0{act.member.place}".encode())
+    row = SignedRow(hlc=entry.envelope.hlc, id=entry.id, author=entry.author, report=body)
+    table = _SIGNED
+    key = f"{body.period}\0{act.member.place}".encode()
+    if act.edition >= APART_SINCE:
+        table = _SIGNED_BY
+        key += b"\0" + entry.author
+    held = table.get(view, key)
+    if held is None or _rank(held) < _rank(row):
+        table.put(view, row, key)
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_define, _define_long, _sign)

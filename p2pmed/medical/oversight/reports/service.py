@@ -28,8 +28,10 @@ from p2pmed.functions.roles import ADMIN_ROLES, CARE
 from p2pmed.functions.sheet_files import file_of
 from p2pmed.functions.table_files import IgnoredContent, table_lines
 from p2pmed.identity.credentials import place_covers
+from p2pmed.identity.keys import short_id
 from p2pmed.identity.roles import Role
 from p2pmed.identity.sealing import public_key_id
+from p2pmed.ledger.state import Readable
 from p2pmed.medical.care.referrals import REFERRALS_VIEW
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.countries import country_of
@@ -70,6 +72,7 @@ from p2pmed.medical.oversight.reports.definitions import (
 from p2pmed.medical.oversight.reports.facts import REPORT_FACTS_VIEW
 from p2pmed.medical.oversight.reports.periods import Period, period_named, period_on
 from p2pmed.medical.oversight.reports.returned_cases import Returned
+from p2pmed.medical.oversight.reports.revisions import counting_reports
 from p2pmed.medical.oversight.reports.rules import READERS_MAX, ReportDefine
 from p2pmed.medical.oversight.reports.sealed_sums import (
     PROPOSED,
@@ -81,6 +84,8 @@ from p2pmed.medical.oversight.reports.sealed_sums import (
 )
 from p2pmed.medical.oversight.reports.stock import has_stock_book, named, not_deducted, stock_cells
 from p2pmed.medical.parts import delegate
+from p2pmed.medical.record.access.clinic import clinic_of
+from p2pmed.medical.record.clinic_laptops import are_kept_apart
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.supply.stockbook import BOOK, own_place, stock_items
 from p2pmed.mesh.membership import MEMBER_TABLE, member
@@ -151,9 +156,9 @@ class Reports:
     def _signed_form(self, period: Period) -> ReportDefine | None:
         """The definition that an earlier version shipped, if the period was signed with one."""
         place = own_place(self._node.desk)
-        rows = dict(rules.signed_under(self._node.state(), period.name, place))
+        places = rules.places_signed(self._node.state(), period.name, place)
         with suppress(Locked):
-            opened = filter(None, (self._open(row, each) for each, row in rows.items()))
+            opened = filter(None, (self.sums(period.name, each) for each in places))
             return earlier_signatures.form_of(list(opened), weekly=period.is_week)
         return None
 
@@ -235,7 +240,7 @@ class Reports:
             count.add(history)
         kept_back = await not_deducted(node, period)
         cells, proposed, gaps = count.cells, count.proposed, count.gaps(gaps)
-        row = rules.signed(node.state(), period.name, place)
+        row, is_only = self._last_signed(period.name)
         before = self._open(row, place) if row else None
         earlier = _cells_of(before) if before else {}
         stock, names = self._stock(definition, period, earlier)
@@ -256,7 +261,7 @@ class Reports:
         )
         changed = tuple(_changes(before, sums)) if before and not gaps.unread else ()
         is_alike = before is not None and before.definition.lines == definition.lines
-        is_stale = not (is_alike and row and self._is_sealed_to_county(row))
+        is_stale = not (all((is_alike, is_only)) and row and self._is_sealed_to_county(row))
         recounted: tuple[Changed, ...] = ()
         if before and changed and is_alike and await earlier_signatures.stands(node, before, count):
             recounted, changed, proposed = changed, (), Counter(before.proposed)
@@ -317,9 +322,25 @@ class Reports:
 
     def _logs(self) -> Iterator[tuple[bytes, int]]:
         desk = self._node.desk
+        clinic = clinic_of(desk)
         for log_key, count in desk.logs.frontier():
-            if desk.describe(log_key.author).place == own_place(desk):
+            if clinic.is_own(log_key.author):
                 yield log_key.author, count
+
+    def _last_signed(self, period: str) -> tuple[rules.SignedRow | None, bool]:
+        """The report to compare with, and whether it is the clinic's only one.
+
+        Two laptops may each have signed before one admitted the other: each compares with its own.
+        """
+        rows = self._own_rows(period)
+        own = [row for row in rows if row.author == self._node.key]
+        return next(iter(own or rows), None), len(rows) < 2
+
+    def _own_rows(self, period: str) -> list[rules.SignedRow]:
+        """This clinic's reports of a period that count, the highest revision first."""
+        state = self._node.state()
+        rows = self._rows(period, own_place(self._node.desk))
+        return [row for row in rows if not are_kept_apart(state, self._node.key, row.author)]
 
     @property
     def has_county(self) -> bool:
@@ -343,10 +364,25 @@ class Reports:
             )
         return None
 
-    def _row(self, period: str, place: str) -> rules.SignedRow | None:
+    def _ledger_of(self, place: str) -> tuple[Readable, str]:
+        """The state that has a place's reports, and the place's name there."""
         if (there := self._node.desk.adopted().get(place)) and there.desk:
-            return rules.signed(there.desk.state(), period, there.place)
-        return rules.signed(self._node.state(), period, place)
+            return there.desk.state(), there.place
+        return self._node.state(), place
+
+    def _rows(self, period: str, place: str) -> list[rules.SignedRow]:
+        """The reports of a place that count: one for each clinic there."""
+        state, name = self._ledger_of(place)
+        rows = rules.signed_at(state, period, name)
+        return counting_reports(state, rows, lambda row: self._open(row, place))
+
+    def _named_rows(self, period: str, place: str) -> dict[str, rules.SignedRow]:
+        """As ``_rows``, by name. An outsider's has its laptop's short id after the place."""
+        desk, named = self._node.desk, dict[str, rules.SignedRow]()
+        for row in self._rows(period, place):
+            is_second = place in named or clinic_of(desk, row.author).is_outsider
+            named[f"{place} ({short_id(row.author)})" if is_second else place] = row
+        return named
 
     @act(CARE, example="2027-03", words=formatters.report, reads_to="list")
     async def show(self, period: When = "", *, patience_s: Patience = None) -> Report:
@@ -467,7 +503,7 @@ class Reports:
             span, definition = self.period(period)
             report, sums = await self._count(span, definition)
             _must_be_ready(report, seen)
-            receipt, revision = await self._submit(span.name, sums)
+            receipt, revision = await self._submit(span.name, sums, self._own_rows(span.name))
             return Signed(
                 receipt=receipt,
                 period=span.name,
@@ -504,17 +540,21 @@ class Reports:
                 hint="that facility must first exchange records with us once, over the "
                 "network or by USB drive",
             )
-        return await self._submit(period, sums, also_for)
+        rows = rules.signed_at(self._node.state(), period, own_place(self._node.desk))
+        return await self._submit(period, sums, rows, also_for)
 
     async def _submit(
-        self, period: str, sums: Sums, also_for: Sequence[bytes] = ()
+        self,
+        period: str,
+        sums: Sums,
+        replaced: Sequence[rules.SignedRow],
+        also_for: Sequence[bytes] = (),
     ) -> tuple[Receipt, int]:
         desk = self._node.desk
         me, place = member(desk.state(), desk.key), own_place(desk)
         readers = [*self._county(), *([me.box_key] if me else []), *desk.readers_at(place)]
         readers += also_for
-        row = rules.signed(desk.state(), period, place)
-        revision = row.report.revision + 1 if row else 1
+        revision = replaced[0].report.revision + 1 if replaced else 1
         of = desk.network, place, period, revision
         body = seal_sums(sums, list(dict.fromkeys(readers))[:READERS_MAX], of, desk.entropy)
         desk.must_know([body])
@@ -522,8 +562,18 @@ class Reports:
 
     def sums(self, period: str, place: str) -> Sums | None:
         """A place's newest sums of a named period, if they are here and open on this device."""
-        row = self._row(period, place)
+        state, name = self._ledger_of(place)
+        row = rules.signed(state, period, name)
         return self._open(row, place) if row else None
+
+    def sums_by_clinic(self, period: str, place: str) -> list[Sums]:
+        """The sums of each clinic at a place for a named period, as far as they open here."""
+        return [sums for row in self._rows(period, place) if (sums := self._open(row, place))]
+
+    def own_sums(self, period: str) -> Sums | None:
+        """This clinic's newest sums of a named period, without another clinic's at its place."""
+        rows = self._own_rows(period)
+        return self._open(rows[0], own_place(self._node.desk)) if rows else None
 
     def places(self) -> set[str]:
         """The clinics and hospitals within this device's place."""
@@ -573,11 +623,14 @@ class Reports:
         """Add up the signed reports of this place and of those under it."""
         state, office = self._node.state(), own_place(self._node.desk)
         span, definition = self.period(period)
-        rows = dict(rules.signed_under(state, span.name, office))
-        rows |= {e: row for e in self._node.desk.adopted() if (row := self._row(span.name, e))}
+        rows, facilities = dict[str, rules.SignedRow](), dict[str, str]()
+        for place in (*rules.places_signed(state, span.name, office), *self._node.desk.adopted()):
+            named_rows = self._named_rows(span.name, place)
+            rows |= named_rows
+            facilities |= dict.fromkeys(named_rows, place)
         places, names, proposed = list[PlaceReport](), dict[str, str](), Counter[str]()
         for place in sorted({*self.places(), *rows, *self._with_gaps(office, span)}):
-            sums = self._open(rows[place], place) if place in rows else None
+            sums = self._open(rows[place], facilities[place]) if place in rows else None
             if sums is None:
                 current = "closed" if place in rows else "missing"
                 places.append(PlaceReport(place=place, state=current, gaps=self._gaps(place, span)))

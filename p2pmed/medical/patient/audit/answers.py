@@ -61,7 +61,8 @@ class RightChanged(Redacted, kw_only=True):
     """``granted``, ``granted_in_person`` (staff recorded the word of a patient without a card),
     ``revoked``, ``void`` (a grant that the rules refuse), ``linked``, ``unlinked``,
     ``passphrase``, ``rekeyed``, ``card_blocked``, ``card_recovery``, ``emergency``, ``shared``,
-    ``unshared``, ``refiled`` or ``erased``."""
+    ``unshared``, ``refiled`` or ``erased``. A referral to a facility whose access she had ended is
+    ``referred_in_person`` (staff recorded her word) or ``referred_in_emergency``."""
     id: bytes
     """Of the grant or the link; else of the transaction."""
     reader: str

@@ -15,6 +15,8 @@ from p2pmed.medical.record.delegation import DELEGATION_PURPOSE
 from p2pmed.medical.record.facilities import facility_of_key
 from p2pmed.medical.record.links import linked_pseudonyms, links_of
 from p2pmed.medical.record.patients import REGISTRATION_PURPOSE, SOURCES, GrantRow
+from p2pmed.medical.record.referrals import ReferralSend, Urgency
+from p2pmed.medical.record.withdrawals import follows_withdrawal
 from p2pmed.mesh.membership import MEMBER_TABLE
 from p2pmed.sentences import say
 from p2pmed.values import Moment
@@ -66,6 +68,8 @@ class _Readers:
         """The name and place of a change's reader."""
         if what == "unshared" and (case := _ended_case(self._node, entry)):
             return self._of_case(case)
+        if what.startswith("referred_"):
+            return self._of_case(entry)
         if what == "revoked" and key in self._guardians:
             return say("a guardian"), ""
         return self._of_key(key)
@@ -142,4 +146,12 @@ async def _changes(
             if name in rows and rows[name].revoked:
                 yield entry, what, name, rows[name].grantee
         elif not node.desk.verdict_of(entry).is_refused:
-            yield entry, what, entry.id, b""
+            yield entry, _in_detail(node, entry, what), entry.id, b""
+
+
+def _in_detail(node: Records, entry: Entry, what: str) -> str:
+    """``what``; for a referral to a facility whose access she had ended, why it was sent."""
+    body = node.body(entry)
+    if not isinstance(body, ReferralSend) or not follows_withdrawal(node.desk, entry):
+        return what
+    return "referred_in_emergency" if body.urgency == Urgency.EMERGENCY else "referred_in_person"

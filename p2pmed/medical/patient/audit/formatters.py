@@ -28,6 +28,12 @@ _DID: Final = {
     "card_recovery": say("helped to replace a lost card"),
     "emergency": say("opened the record in an emergency"),
     "shared": say("shared a part of the record"),
+    "referred_in_person": say(
+        "sent a referral to a facility whose access had been ended, with the patient's consent"
+    ),
+    "referred_in_emergency": say(
+        "sent an emergency referral to a facility whose access had been ended"
+    ),
     "unshared": say("stopped sharing the record, or ended an emergency access"),
     "refiled": say("changed who can read an entry"),
     "erased": say("erased the record or a part of it"),

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from p2pmed.medical.fhir.common_elements import resource_status
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.origins import chart_origins
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.origins import NO_ORIGIN, VISIT_ID_PATTERN, EntryOrigin, origin_event_in
 from p2pmed.medical.record.records import first_record_version
 
@@ -29,7 +29,7 @@ def last_event_of(node: Records, opened: OpenedChart, day: str) -> EntryOrigin:
         if record in authors
         and (resource_status(members), occurred_day(members)) == ("finished", day)
     ]
-    ours = (each for each in events if is_of_this_place(node.desk, authors[each[0]]))
+    ours = (each for each in events if clinic_of(node.desk).shares_place(authors[each[0]]))
     if not (own := [each for each in ours if VISIT_ID_PATTERN.fullmatch(each[1])]):
         return NO_ORIGIN
     record, name = max(own, key=lambda each: _first_written(node, each[0]))

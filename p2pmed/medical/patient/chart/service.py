@@ -66,7 +66,7 @@ from p2pmed.medical.patient.chart.treatments import supply_days
 from p2pmed.medical.patient.chart.writing_order import positions_of
 from p2pmed.medical.patient.search import PAGE, earlier_namesakes
 from p2pmed.medical.patient.timelines import Said, TimelineItem, said_of
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, is_taken_over
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.gap_cautions import note_asked
@@ -354,7 +354,7 @@ class Charts:
             has_closed_medicines=is_list_closed(node, patient),
             as_of=node.timelines.as_of(patient),
             erased=is_erased(node.state(), patient),
-            own_devices=frozenset(filter(partial(is_of_this_place, node.desk), authors)),
+            own_devices=frozenset(filter(clinic_of(node.desk).shares_place, authors)),
         )
 
     async def _shown(self, patient: bytes, opened: OpenedChart) -> PatientChart:

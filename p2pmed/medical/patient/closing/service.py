@@ -21,7 +21,6 @@ from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ALL_STAFF, CARE
-from p2pmed.functions.typed_lookups import own_place
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.keys import short_id
 from p2pmed.kinds.fields import DAY_MS
@@ -77,7 +76,7 @@ from p2pmed.medical.patient.closing.pregnancy_ends import (
 from p2pmed.medical.patient.closing.saved_visits import SplitEntry, revealing_entries
 from p2pmed.medical.patient.closing.unlinkable_entries import NamelessEntries
 from p2pmed.medical.patient.timelines import heirs_of, inherited_among, order_history
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.medicine_names import open_category_keys, restricted_category_keys
 from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.medical.record.access.opener import REFILED, parse_record
@@ -430,7 +429,9 @@ class Closing:
         entry = self._node.find(record)
         if entry is None or self._node.people.is_about(entry):
             return False
-        return bool(self._why_not(record)) and not is_of_this_place(self._node.desk, entry.author)
+        return bool(self._why_not(record)) and not clinic_of(self._node.desk).shares_place(
+            entry.author
+        )
 
     def _is_open(self, record: bytes) -> bool:
         """Whether it is a record in an open category that nobody has closed or opened by hand."""
@@ -578,7 +579,7 @@ class Closing:
 
     def _why_not(self, record: bytes) -> str:
         if entry := self._nameless.entry(record):
-            return "" if is_of_this_place(self._node.desk, entry.author) else ELSEWHERE
+            return "" if clinic_of(self._node.desk).shares_place(entry.author) else ELSEWHERE
         state = self._node.state()
         row, me = record_row(state, record), member(state, self._node.key)
         if row is None or self._node.people.is_about(self._node.find(record)):
@@ -911,7 +912,7 @@ class Closing:
         """A prescription or booking, unless it was only for this place."""
         is_nameless = self._nameless.entry(item.id)
         to = sent_to(await parse_record(item.resource)) if is_nameless and item.resource else None
-        if to is None or to == own_place(self._node.desk):
+        if to is None or clinic_of(self._node.desk).has_place(to):
             return None
         return replace(self._still_read(item, Remedy.CANCEL), place=to)
 

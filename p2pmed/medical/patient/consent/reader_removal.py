@@ -10,7 +10,7 @@ from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.patient.consent.answers import AccessBasis, ReaderRow
 from p2pmed.medical.patient.consent.reader_list import who_reads
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.link_grants import granted_with
 from p2pmed.medical.record.access.lookups import ending_refs
 from p2pmed.medical.record.access.medicine_names import open_category_keys
@@ -108,7 +108,7 @@ async def _end_access(node: Records, row: ReaderRow) -> Receipt:
     if row.basis is AccessBasis.REFERRAL:
         return await _end_referral(node, row)
     requested = node.find(row.grant)
-    if requested and is_of_this_place(node.desk, requested.author):
+    if requested and clinic_of(node.desk).shares_place(requested.author):
         return await node.hooks.close_consultation(row.grant)
     return await _stop(node, row)
 

@@ -40,7 +40,7 @@ from p2pmed.medical.fhir.versions import is_partial, is_withdrawn, order, speak_
 from p2pmed.medical.patient.importing.documents import ENTRY_BYTES
 from p2pmed.medical.patient.importing.journal import Imported, ImportJournal
 from p2pmed.medical.patient.summaries import entry_url
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.refiled_categories import as_refiled
 from p2pmed.medical.record.access.returned_records import returned_entry
 from p2pmed.medical.record.public_reasons import IMPORTED as IMPORTED
@@ -415,7 +415,7 @@ class Known:
     def _may_change(self, record: bytes) -> bool:
         """Whether this device may amend a record: its own, or one of its facility."""
         if result := returned_entry(self._node, record):
-            return is_of_this_place(self._node.desk, result.author)
+            return clinic_of(self._node.desk).shares_place(result.author)
         state = self._node.state()
         row, me = record_row(state, record), member(state, self._node.key)
         if row is None or me is None:

@@ -12,11 +12,11 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError, Denied, Invalid, NotFound
-from p2pmed.functions.typed_lookups import own_place
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.visitor_records import Awaited, awaited
 from p2pmed.medical.record.cards import SignedCard, card_row, parse_card
 from p2pmed.medical.record.consent import active_grants
@@ -120,7 +120,7 @@ def sharing(
     homes = {name: desk.describe(row.author).place or "" for name, row in rows.items()}
     for name, partner in ((one, other), (other, one)):
         by = card if card is not None and card.patient == name else None
-        if homes[name] == homes[partner] or not (by or homes[name] == own_place(desk)):
+        if homes[name] == homes[partner] or not (by or clinic_of(desk).has_place(homes[name])):
             continue
         lasting = {each.row.grantee for each in active_grants(state, name) if not each.row.until}
         keys = desk.readers_at(homes[partner])

@@ -21,7 +21,7 @@ from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.search.index_table import IndexTable
 from p2pmed.medical.record.access.clinic import clinic_of
-from p2pmed.medical.record.access.parties import are_colleagues, devices_at
+from p2pmed.medical.record.access.parties import devices_at
 from p2pmed.medical.record.blind_index import (
     SCOPES,
     IndexKey,
@@ -309,7 +309,7 @@ class IndexKeys:
         if not self.own_place():  # a network without places has one index
             return not desk.is_invited(device)
         is_apart = is_pharmacy_beside_clinic(desk.state(), member(desk.state(), device))
-        return not is_apart and are_colleagues(desk, desk.key, device)
+        return not is_apart and clinic_of(desk).includes(device)
 
     def _holders(self) -> list[bytes]:
         """The encryption keys of the devices with which this one shares the facility's key."""

@@ -26,7 +26,7 @@ from p2pmed.medical.fhir.secrecy import (
     with_restriction_choices,
 )
 from p2pmed.medical.patient import chart
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.lent_records import LATE_DAYS, ended_ms
 from p2pmed.medical.record.access.opener import REFILED
 from p2pmed.medical.record.access.record_category import carried_category
@@ -85,7 +85,7 @@ async def as_restricted_here(
 
 
 def _of_others(node: RecordAccess, items: Iterable[TimelineItem]) -> list[TimelineItem]:
-    is_ours = cache(partial(is_of_this_place, node.desk))
+    is_ours = cache(clinic_of(node.desk).shares_place)
     return [each for each in items if _is_clinical(each) and not is_ours(each.author)]
 
 
@@ -170,7 +170,7 @@ async def heirs_of(
     referrals: _RestrictedReferrals | None = None,
 ) -> list[Heir]:
     """The readable ``items`` as ``inherited`` takes them; only those ``unsettled`` may inherit."""
-    found, is_ours = [], cache(partial(is_of_this_place, node.desk))
+    found, is_ours = [], cache(clinic_of(node.desk).shares_place)
     async for item in node.desk.paced(items, AT_ONCE):
         if _is_clinical(item) and not item.superseded:
             raw = item.resource or b""

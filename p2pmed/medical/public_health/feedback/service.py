@@ -40,6 +40,7 @@ from p2pmed.medical.public_health.feedback.answers import (
 from p2pmed.medical.public_health.feedback.rows import WEEK
 from p2pmed.medical.public_health.feedback.rules import BAG_SLOTS, BOXES, SLIPS, BoxRow
 from p2pmed.medical.public_health.feedback.slips import QUESTIONS, Slip, Tick
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.mesh.successors import with_predecessors
 from p2pmed.sentences import say
@@ -155,7 +156,7 @@ class Feedback:
     ) -> Receipt:
         """Return a feedback box to the council, and enter how many slips were used."""
         row = BOXES.get(self._desk.state(), box)
-        if row is None or row.place != own_place(self._desk):
+        if row is None or row.place != clinic_of(self._desk).place:
             raise (NotFound if row is None else Denied)(say("this box is another facility's"))
         if row.answers and self._account(row):
             raise Conflict("this box has results, so its numbers can no longer be changed")
@@ -361,7 +362,7 @@ class Feedback:
             questions=tuple(questions) if row.answers else (),
             doubts=tuple(_doubts(row, said, self._is_over(row))),
             unpublished=None if come is None else len(self._new(come)),
-            may_account=row.place == own_place(self._desk) and row.returned is None,
+            may_account=row.place == clinic_of(self._desk).place and row.returned is None,
             may_publish=come is not None and self._is_over(row),
         )
 

@@ -221,17 +221,23 @@ class Outbreaks:
             counts.places.setdefault(each, set()).add(each)
             newest: dict[str, int] = {}
             for week in sorted(weeks):
-                sums = reports.sums(_period(week), each)
-                if sums and dict(sums.names).get("table") == mark:
-                    there = self._node.desk.adopted().get(each)
-                    case_counts.add_cells(
-                        counts, each, week, sums.cells, there.place if there else None
-                    )
-                    gap = zip(("closed", "undated", "phones"), sums.not_counted, strict=True)
-                    newest = dict(gap) | sums.noted
+                sent = reports.sums_by_clinic(_period(week), each)
+                if sent := [e for e in sent if dict(e.names).get("table") == mark]:
+                    newest = self._add_week(counts, each, week, sent)
             missing.update(newest)
             await yield_to_loop()
         return counts, NotCounted(**missing)
+
+    def _add_week(
+        self, counts: Counts, place: str, week: int, sent: Sequence[Sums]
+    ) -> Counter[str]:
+        """Add what a place's clinics have sent of a week; return what they could not count."""
+        there, gaps = self._node.desk.adopted().get(place), Counter[str]()
+        for sums in sent:
+            case_counts.add_cells(counts, place, week, sums.cells, there.place if there else None)
+            gaps.update(dict(zip(("closed", "undated", "phones"), sums.not_counted, strict=True)))
+            gaps.update(sums.noted)
+        return gaps
 
     def _mark(self) -> str:
         return thresholds.mark_of(self.table().thresholds)
@@ -265,7 +271,7 @@ class Outbreaks:
                     at=node.desk.now_ms(),
                     read=(),
                 )
-                held = node.reports.sums(_period(week), place)
+                held = node.reports.own_sums(_period(week))
                 is_same = held is not None and (held.cells, held.names) == (sums.cells, sums.names)
                 if (held or week in reported) and not is_same:
                     await node.reports.submit_sums(_period(week), sums)

@@ -258,7 +258,7 @@ class Reserves:
         if row is None:
             raise NotFound.of("entry", "not found here")
         if (place := getattr(row.order, end)) != store_place(self._desk):
-            is_shop = place == own_place(self._desk)
+            is_shop = place == facility_of(store_place(self._desk))
             hint = "this computer keeps the shop's shelf: use the clinic's" if is_shop else ""
             raise Denied(say("only {0} can do this", place), hint=hint)
         return row

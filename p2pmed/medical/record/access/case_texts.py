@@ -200,7 +200,7 @@ class Islands:
         if self._node.opener.hand(patient) or not has_said_no(desk, patient):
             return False
         no = last_access_decline(desk, patient)
-        return is_of_this_place(desk, case.author) or bool(no and case.envelope.hlc < no.hlc)
+        return clinic_of(desk).shares_place(case.author) or bool(no and case.envelope.hlc < no.hlc)
 
     def refuse_withdrawn(self, case: Entry) -> None:
         """Raise ``Denied`` if the patient's decline closes a letter or question here."""
@@ -297,7 +297,9 @@ class Islands:
 
     def is_colleagues(self, case: Entry) -> bool:
         """Whether another device of this facility wrote the letter or question ``case``."""
-        return case.author != self._node.key and is_of_this_place(self._node.desk, case.author)
+        return case.author != self._node.key and clinic_of(self._node.desk).shares_place(
+            case.author
+        )
 
     def lacks_key(self, patient: bytes, secret: Category | None) -> bool:
         """Whether there is a ``secret``, and this device has no key of its category."""
@@ -306,8 +308,8 @@ class Islands:
     def is_for_colleague(self, answer: Entry, requester: bytes) -> bool:
         """Whether another facility wrote ``answer`` for another device of this one."""
         desk = self._node.desk
-        is_colleague = requester != self._node.key and is_of_this_place(desk, requester)
-        return is_colleague and not is_of_this_place(desk, answer.author)
+        is_colleague = requester != self._node.key and clinic_of(desk).shares_place(requester)
+        return is_colleague and not clinic_of(desk).shares_place(answer.author)
 
     def seal_text(
         self, decided: DecidedEntry[T], *, kind: str, key: CategoryKey, patient: bytes
@@ -376,14 +378,6 @@ def _for_role(text: OpenedBody) -> OpenedBody:
             [sealed_category(text.type, lambda: NARROWEST_CATEGORY) or Category.GENERAL]
         )
     return text
-
-
-def is_of_this_place(desk: Desk, author: bytes) -> bool:
-    """Whether ``author`` is this device or another of its place, admitted or not.
-
-    It tells where an entry was written. Who gets a key, or decides, is ``clinic_of``.
-    """
-    return author == desk.key or clinic_of(desk).shares_place(author)
 
 
 def refuse_closed(closed: bytes, until_ms: int, now_ms: int) -> None:

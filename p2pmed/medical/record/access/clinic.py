@@ -3,7 +3,15 @@
 Every wrap, renewal, note and search asks ``clinic_of``. Sharing a place is not enough: a laptop
 that waits, was refused, left out or put out is a clinic of its own. The members are read from the
 holders of the clinic's newest key, and are its first laptop until it has one.
-Implements ``spec/facilities.md``, section 0.
+
+Each question about "ours" has one method:
+
+- Was this written here? ``shares_place``.
+- Is this our own letter, prescription or report? ``is_own``.
+- May this device read or decide for us? ``device in clinic``.
+- Is this stored place ours? ``has_place``.
+
+Implements ``spec/facilities.md``, sections 0 and 10.
 """
 
 from __future__ import annotations
@@ -17,6 +25,7 @@ from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.clinic_laptops import are_kept_apart, is_clinic_laptop, laptops_with
 from p2pmed.medical.record.facilities import (
     KEY_HOLDER_TABLE,
     FacilityKey,
@@ -29,9 +38,11 @@ from p2pmed.mesh.colleagues import (
     facility_places,
     first_laptop,
     has_lost_admission,
+    is_at_facility,
     is_refused,
     is_refused_by_earlier,
     last_answer,
+    rightful,
 )
 from p2pmed.mesh.expulsions import expulsions_of, is_expelled, rivals_of, valid_expulsions
 from p2pmed.mesh.membership import MEMBER_TABLE, device_incarnations, member
@@ -67,6 +78,58 @@ class Clinic:
         if self.has_key:
             return self._is_among(who, self._holders) and not self._is_out(device, who)
         return device in self._without_key
+
+    def is_own(self, device: bytes) -> bool:
+        """Whether what a device writes is this facility's own work.
+
+        It is for a laptop that moved here, was put out or was replaced, and for a pharmacy at the
+        place. It is not for a laptop that waits or was refused, nor for another clinic of the name.
+        """
+        return self.shares_place(device) and not are_kept_apart(self._state, self._device, device)
+
+    def has_place(self, stored: str | None) -> bool:
+        """Whether a stored place is this facility's, or that of a laptop which has moved here.
+
+        A laptop that waits has the same place, so ask ``is_own`` where the author is known.
+        """
+        return stored == self.place or is_at_facility(self._state, self.place, stored)
+
+    def includes(self, device: bytes) -> bool:
+        """Whether a device belongs to the clinic, or did until it was revoked."""
+        who = member(self._state, device)
+        return self.had(device) if who and who.revoked else device in self
+
+    @cached_property
+    def is_outsider(self) -> bool:
+        """Whether the place's stock and settings belong to a clinic that never admitted this one.
+
+        Of two clinics that have taken one name, they belong to the enrolled one, else the earlier.
+        """
+        state = self._state
+        if not is_clinic_laptop(self._who):
+            return False
+        working = (key for key, row in self._at_place() if not row.revoked)
+        others = [key for key in working if are_kept_apart(state, self._device, key)]
+        if not others:
+            return False
+        if self.is_apart:
+            return True
+        strangers = [each for each in others if not self.shares_place(each)]
+        if not strangers:
+            return False
+        if rightly := rightful(state, [self._device, *strangers], self._desk.is_invited):
+            return self._device not in rightly
+        return min(map(self._founded, strangers)) < self._founded(self._device)
+
+    @property
+    def founder(self) -> bytes:
+        """The earliest of the laptops that have ever been one clinic with this device."""
+        return self._founded(self._device)[1]
+
+    def _founded(self, device: bytes) -> tuple[int, bytes]:
+        """When a device's clinic began, by the hybrid clock, and on which laptop."""
+        laptops = laptops_with(self._state, device)
+        return min((began(self._state, self._logs, each), each) for each in laptops)
 
     @cached_property
     def devices(self) -> dict[bytes, Member]:
@@ -235,7 +298,10 @@ class Clinic:
         return not is_named and is_refused_by_earlier(self._state, self._logs, device)
 
     def shares_place(self, device: bytes) -> bool:
-        """Whether a device is of this place, and no stranger who took it by an invitation."""
+        """Whether a device is of this place, and no stranger who took it by an invitation.
+
+        That holds for a laptop that waits, moved here, was put out or was replaced.
+        """
         if device not in self._neighbours:
             who, is_invited = member(self._state, device), self._desk.is_invited
             self._neighbours[device] = bool(who and self.place and who.place == self.place) and (

@@ -18,7 +18,7 @@ from p2pmed.medical.record.access.clinic import Clinic, clinic_of
 from p2pmed.medical.record.consent import patient_grants
 from p2pmed.medical.record.emergency import emergency_keys, emergency_of
 from p2pmed.medical.record.facilities import facility_keys, facility_of_key
-from p2pmed.mesh.colleagues import has_lost_admission, is_at_facility, rightful
+from p2pmed.mesh.colleagues import has_lost_admission, rightful
 from p2pmed.mesh.expulsions import is_expelled
 from p2pmed.mesh.membership import MEMBER_TABLE, is_distrusted, member, revocation_of
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic, pharmacies_beside_clinic
@@ -29,20 +29,6 @@ if TYPE_CHECKING:
 
 PHARMACIES_MAX: Final = 3
 """Further pharmacies of one place open a prescription by its paper."""
-
-
-def are_colleagues(desk: Desk, device: bytes, other: bytes) -> bool:
-    """Whether ``other`` is of the clinic of ``device``, or was so until it was revoked."""
-    if device == other:
-        return True
-    clinic, who = clinic_of(desk, device), member(desk.state(), other)
-    return clinic.had(other) if who and who.revoked else other in clinic
-
-
-def is_own_place(desk: Desk, stored: str | None) -> bool:
-    """Whether a stored place is this facility's, or that of a laptop which has joined it."""
-    place = _place(desk, desk.key)
-    return stored == place or is_at_facility(desk.state(), place, stored)
 
 
 def devices_at(desk: Desk, place: str) -> dict[bytes, Member]:

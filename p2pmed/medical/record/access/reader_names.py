@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import Denied, Locked, NotFound
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.identity.sealing import public_key_id
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.searches import NOTE_STEP, AuditSearch, Note, note_for
 from p2pmed.mesh.membership import member
@@ -59,7 +60,7 @@ class ReaderNames:
         if not actor or (entry.author, actor) in self._names_shown:
             return
         reader = member(node.state(), entry.author)
-        if reader is None or reader.place == own_place(node.desk):
+        if reader is None or clinic_of(node.desk).has_place(reader.place):
             return
         keys = filter(None, (self._key(e, reader.box_key, actor) for e in node.opener.secrets()))
         if raw := next(filter(None, (note_for(body, key) for key in keys)), b""):

@@ -20,7 +20,8 @@ from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.access.case_texts import Islands, is_of_this_place, sealed_drafts
+from p2pmed.medical.record.access.case_texts import Islands, sealed_drafts
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.record_category import with_chosen_category
 from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, ResultReturn
 from p2pmed.medical.record.sealed_body import SealedDraft
@@ -150,7 +151,7 @@ def following(node: Records, withdrawn: Mapping[bytes, bytes], names: Iterable[b
 
 def _own_referral(node: Records, result: Entry) -> bytes:
     body = node.body(result)
-    is_own = result.author == node.key or is_of_this_place(node.desk, result.author)
+    is_own = clinic_of(node.desk).shares_place(result.author)
     if not is_own or not isinstance(body, ResultReturn):
         raise Conflict("this entry cannot be changed here", hint="ask the person who wrote it")
     return body.referral

@@ -16,6 +16,7 @@ from typing import Final
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.roles import Role
 from p2pmed.ledger.state import Readable
+from p2pmed.medical.record.clinic_laptops import are_kept_apart
 from p2pmed.medical.supply.drugs.alerts import CALLS
 from p2pmed.medical.supply.drugs.barred_packs import bars
 from p2pmed.medical.supply.drugs.custody import one_shelf
@@ -172,7 +173,8 @@ def devices_sharing_shelf(view: Readable, device: bytes) -> tuple[bytes, ...]:
     if known is None:
         return (device,)
     near = (key for key, row in MEMBER_TABLE.scan(view) if key == device or one_shelf(row, known))
-    return tuple(key for key in near if is_shop(view, key) == is_shop(view, device))
+    alike = (key for key in near if is_shop(view, key) == is_shop(view, device))
+    return tuple(key for key in alike if not are_kept_apart(view, device, key))
 
 
 def holders_of_lot(view: Readable, gtin: str, lot: str) -> tuple[LotReach, ...]:

@@ -14,11 +14,11 @@ from typing import Final
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.fields import SET_82
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.countries import national_pack
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.supply.drugs.codes import (
     PackCode,
     alternatives,
@@ -110,7 +110,7 @@ def pack_thing(desk: Desk, code: PackCode) -> Thing:
         row = PACK_TABLE.get(desk.state(), key)
         shipment = SHIPMENT_TABLE.get(desk.state(), row.last) if row else None
     place = (row and desk.describe(row.holder).place) or ""
-    if row and row.state is PackState.IN_TRANSIT and place == own_place(desk):
+    if row and row.state is PackState.IN_TRANSIT and clinic_of(desk).has_place(place):
         place = (shipment and desk.describe(shipment.to).place) or ""
     return Thing(
         topic="pack",

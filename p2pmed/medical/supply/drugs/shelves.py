@@ -14,6 +14,7 @@ from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.kinds.fields import check_body
 from p2pmed.kinds.shown_things import Thing
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.supply.drugs import shelf_formatters as words
 from p2pmed.medical.supply.drugs.argument_types import (
     Full,
@@ -333,7 +334,7 @@ class Shelves:
         await desk.asking.ask(thing)
         with desk.asking.reading(thing):
             row = PACK_TABLE.get(desk.state(), pack_key(code.gtin, code.serial))
-            return thing if row and desk.describe(row.holder).place == own_place(desk) else None
+            return thing if row and clinic_of(desk).is_own(row.holder) else None
 
     @act(ALL_STAFF, words=words.ending)
     def expiring(

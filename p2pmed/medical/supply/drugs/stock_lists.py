@@ -79,7 +79,7 @@ def _shelf_at(desk: Desk, place: str) -> tuple[bytes, ...]:
     if place:
         state, facility = desk.state(), facility_of(place)
         there = (key for key, each in MEMBER_TABLE.scan(state) if each.place == facility)
-        return tuple(key for key in there if store_of(state, key) == place)
+        return tuple(key for key in there if store_of(desk, key) == place)
     return devices_sharing_shelf(desk.state(), desk.key)
 
 

@@ -15,6 +15,7 @@ from p2pmed.functions.typed_lookups import day_text, validated_body
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.roles import SUPERVISOR_ROLES
 from p2pmed.kinds.shown_things import Thing
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.supply.drugs import pack_readings
 from p2pmed.medical.supply.equipment import formatters
 from p2pmed.medical.supply.equipment.answers import (
@@ -269,7 +270,7 @@ class Equipment:
     ) -> Noted:
         """Send a device to another facility, which must then record its arrival."""
         place = self._desk.facility(to)
-        if place == own_place(self._desk):
+        if clinic_of(self._desk).has_place(place):
             raise Conflict.of(
                 "to",
                 "the device is already at that place",

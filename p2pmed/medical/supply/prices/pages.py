@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.app.web.pages.rights import is_of_here, may_write, members_with
+from p2pmed.app.web.pages.rights import may_write, members_with
 from p2pmed.functions.columns import money_text
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.catalogue import ConceptRow
@@ -18,6 +18,7 @@ from p2pmed.medical.pages.storeroom import (
     StoreroomForm,
     add_storeroom_page,
 )
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.supply.medicines import STOCK_BOOK, Medicine, line_answers
 from p2pmed.medical.supply.medicines.formulary import choices_at, medicines_at, twins_of
 from p2pmed.medical.supply.prices.rules import (
@@ -116,4 +117,6 @@ def _setters(site: Site) -> str:
     """The names of this clinic's computers that may set prices, as where there is no county."""
     kind = site.node.desk.kind("price.list", 1)
     able = members_with(site.node, *(kind.roles if kind else ()))
-    return ", ".join(name for key, name in able.items() if is_of_here(site.node, key))
+    return ", ".join(
+        name for key, name in able.items() if clinic_of(site.node.desk).shares_place(key)
+    )

@@ -171,7 +171,7 @@ class LotAccounts:
             yield "here" if row.state is PackState.HELD else "discarded", left, 0
 
     def _is_here(self, device: bytes) -> bool:
-        return store_of(self._state, device) == self._place
+        return store_of(self._desk, device) == self._place
 
     def _was_here(self, gtin: str, serial: str, holder: bytes) -> bool:
         steps = filter(None, map(self._desk.find, pedigree(self._state, gtin, serial)))

@@ -474,7 +474,7 @@ def answers_for(author: Member, place: str) -> bool:
 
 def keeps(act: Act[Any], *ends: MovementEnd) -> bool:
     """Whether the author answers for these ends; from edition 12, for a shop at its place too."""
-    places = (facility_of(e.place) if act.edition >= shops.SINCE else e.place for e in ends)
+    places = (shops.facility_in_edition(each.place, act.edition) for each in ends)
     return all(answers_for(act.member, place) for place in places)
 
 
@@ -506,6 +506,8 @@ def book(
         undone=b"",
     )
     add(view, act.entry.id, row)
+    shelves = [end for move in moves for end in _ends(move) if end.kind in SHELF_END_KINDS]
+    shops.note_keeper(act, view, [end.place for end in shelves])
     for move in moves:
         if move.expiry:
             lot = LotRow(hlc=envelope.hlc, id=act.entry.id, expiry=move.expiry)

@@ -25,6 +25,7 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.countries.folders import brand_in
 from p2pmed.medical.parts import delegate
+from p2pmed.medical.record.access.outsiders import refuse_outsider
 from p2pmed.medical.record.records import RECORDS
 from p2pmed.medical.supply.drugs import typed_expiry
 from p2pmed.medical.supply.medicines import (
@@ -38,7 +39,7 @@ from p2pmed.medical.supply.medicines import (
 )
 from p2pmed.medical.supply.medicines.formulary import name_like, stock_code
 from p2pmed.medical.supply.medicines.table_import.known_products import ADOPT_FIRST, KnownProducts
-from p2pmed.medical.supply.shops import StockShop, shops_at, store_place
+from p2pmed.medical.supply.shops import StockShop, shops_at, store_of, store_place
 from p2pmed.medical.supply.stale_figures import BEHIND
 from p2pmed.medical.supply.stockbook import formatters
 from p2pmed.medical.supply.stockbook.answers import Book, CountedShelf, Moved, Named, Stocks
@@ -697,6 +698,8 @@ class Stockbook:
                 "entry: this was already undone" if known else "entry: not found here",
                 field="entry",
             )
+        if store_of(self._desk, known.by) != store_place(self._desk):
+            refuse_outsider(self._desk)
         body, result = self._undoing(entry, known, item, lot)
         receipt = await submit_stock_body(self._desk, body)
         if receipt.verdict.applied:

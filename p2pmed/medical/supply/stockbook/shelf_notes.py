@@ -16,9 +16,9 @@ import msgspec
 from p2pmed.errors import DecodeError
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.local import LocalTable
-from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.fields import CodeText, Day
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.colleague_notes import (
     PlainNote,
     has_closed_notes,
@@ -26,7 +26,6 @@ from p2pmed.medical.record.access.colleague_notes import (
     note_readers,
     seal_notes,
 )
-from p2pmed.medical.record.access.parties import are_colleagues
 from p2pmed.medical.record.access.shared_rows import read_rows, share_row
 from p2pmed.medical.record.facility_notes import FACILITY_NOTE_TYPE
 from p2pmed.medical.supply.drugs import (
@@ -37,7 +36,7 @@ from p2pmed.medical.supply.drugs import (
     has_packs,
     pack_lines,
 )
-from p2pmed.medical.supply.shops import facility_of, is_shop, shop_of, store_place
+from p2pmed.medical.supply.shops import facility_of, store_of, store_place
 from p2pmed.medical.supply.stale_figures import other_givers
 from p2pmed.medical.supply.stockbook.count_rules import newest_count
 from p2pmed.medical.supply.stockbook.counts import DISPENSE_TIMES, DispensedAt, handed_at
@@ -262,7 +261,7 @@ def may_lack_dispensings(node: Records, place: str = "") -> bool:
         each for each in others if not has_lost_admission(desk.state(), each)
     ]  # after a theft
     connected = desk.peers_with(desk.own_log, 0)
-    is_told = all(each in connected and are_colleagues(desk, desk.key, each) for each in others)
+    is_told = all(each in connected and clinic_of(desk).includes(each) for each in others)
     return not is_told or has_closed_notes(
         desk, POSITIONS, desk.days.begins_ms(desk.days.this_day())
     )
@@ -271,9 +270,7 @@ def may_lack_dispensings(node: Records, place: str = "") -> bool:
 def absent_givers(node: Records) -> str:
     """Name the colleagues that are not connected, if connecting them completes the shelf."""
     desk, others = node.desk, other_givers(node.desk)
-    if not (
-        desk.knows(FACILITY_NOTE_TYPE, 1) and all(are_colleagues(desk, desk.key, e) for e in others)
-    ):
+    if not (desk.knows(FACILITY_NOTE_TYPE, 1) and all(clinic_of(desk).includes(e) for e in others)):
         return ""
     connected = desk.peers_with(desk.own_log, 0)
     return ", ".join(desk.describe(e).name or "?" for e in others if e not in connected)
@@ -282,9 +279,8 @@ def absent_givers(node: Records) -> str:
 def _copy_dispensing(desk: Desk, line: _NotedLine, patient: bytes, entry: Entry) -> None:
     if handed_at(desk, line.number) or line.kind not in SHELF_END_KINDS:
         return
-    state, place, author = desk.state(), own_place(desk), entry.author
-    is_of_shop = is_shop(state, author, entry.envelope.hlc)
-    shelf = MovementEnd(shop_of(place) if is_of_shop else place, line.kind, line.shelf)
+    state, author = desk.state(), entry.author
+    shelf = MovementEnd(store_of(desk, author, entry.envelope.hlc), line.kind, line.shelf)
     DISPENSE_TIMES.put(desk.disk, line.number, codec.encode(DispensedAt(line.moment, author)))
     # Its return may be in a log that was read first.
     if BACK.get(desk.disk, line.number) is not None:

@@ -160,7 +160,7 @@ def not_counted_at(
     for device in dict.fromkeys(each for each, _ in all_revocations(state)):
         by, revocation = member(state, device), desk.find(revocation_of(state, device))
         if by is None or not (
-            place_covers(place, by.place) if below else place == store_of(state, device)
+            place_covers(place, by.place) if below else place == store_of(desk, device)
         ):
             continue
         for entry in entries_after_end(state, desk.logs, device, ("stock.move", "stock.count")):

@@ -18,6 +18,7 @@ from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ALL_STAFF, STOCK_ROLES
 from p2pmed.functions.typed_lookups import find_by_id_prefix, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore, TextOrDate
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.supply.drugs import typed_expiry
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import (
@@ -289,7 +290,7 @@ class Supplies:
     ) -> Allocated:
         """Give another facility a share of a donation, which it can use offline."""
         goods, end = find_goods(self._desk, item), self._end(place)
-        if end.place == own_place(self._desk):
+        if clinic_of(self._desk).has_place(end.place):
             raise Invalid.of(
                 "place",
                 "a quota can be given only to another facility",

@@ -506,7 +506,8 @@ async def test_a_visit_that_two_devices_changed_apart_is_listed(opened_at, meet,
     opened, left = await laptop.charts._open(patient), int(then == "corrects")
     kinds = sorted(members["resourceType"] for _, members in opened.records)
     assert [e for e in kinds if e != "Patient"] == ["Encounter", "MedicationDispense"] * left
-    assert stock(mu, ZINC.medicine) == stock(laptop, ZINC.medicine) == 100 - 4 * left
+    assert stock(mu, ZINC.medicine) == 100 - 4 * left
+    assert stock(laptop, ZINC.medicine) is None  # it is not admitted, so the shelf is not its own
 
 
 async def test_a_visit_warns_of_what_is_left_to_do_and_of_nothing_else(mu):

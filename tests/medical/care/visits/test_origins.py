@@ -406,6 +406,8 @@ async def test_two_computers_agree_on_the_shelf_after_the_night(opened_at, meet)
     """One hands out, the other corrects that before it is booked, and the first withdraws it."""
     one, other = nodes = await opened_at("One"), await opened_at("Other")
     await meet(*nodes)
+    await one.facility.admit(other.key)
+    await meet(one, other)
     await one.medicines.adopt()
     await one.stock.receive(ZINC, "500", lot="A")
     who = Demographics(patient=one.patients.new_pseudonym(), names=(PatientName(text="Li"),))

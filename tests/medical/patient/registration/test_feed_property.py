@@ -187,7 +187,9 @@ class Story:
             await node.prescriptions.cancel(number, "wrong-medicine")
 
     async def refer(self, node, patient):
-        sent = await node.referrals.send(patient, self.devices[2].place, reason="Anaemia")
+        sent = await node.referrals.send(
+            patient, self.devices[2].place, reason="Anaemia", patient_agrees=True
+        )
         self.referrals.append((patient, sent.receipt.id))
 
     async def close(self, node, _):

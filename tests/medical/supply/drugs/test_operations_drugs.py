@@ -203,6 +203,8 @@ async def test_a_shipment_with_a_pack_missing(opened: Any, ask: Any, carry: Any)
     """The pharmacy names what is not in the box; that stays on its way, and comes later."""
     maker = await opened("Good Pharma", "manufacturer")
     clinic, desk = await opened("Mu clinic"), await opened("Mu desk")
+    await carry(desk, clinic)
+    await clinic.facility.admit(desk.key)
     await carry(maker, clinic, desk)
     await _taken_in(ask, maker, prefix="A")
     serials = ["A0001", "A0002", "A0003"]
@@ -419,6 +421,8 @@ async def test_a_pack_that_is_known_says_what_it_has_to_show(opened: Any, ask: A
 async def test_stock_says_whose_packs_it_cannot_count(opened: Any, ask: Any, carry: Any) -> None:
     """What another till handed out counts in that till's mesh; a new laptop is in none yet."""
     till, laptop = await opened("Mu clinic"), await opened("Mu laptop")
+    await carry(laptop, till)
+    await till.facility.admit(laptop.key)
     await _taken_in(ask, till, prefix="A")
     assert await till.found_mesh()
     patient = (await ask(till, "patient.register", family="Li"))["patient"]

@@ -32,6 +32,8 @@ async def node(opened_at):
 
 async def test_a_colleague_knows_each_lots_box(node, opened_at, meet):
     await meet(node, other := await opened_at("other", "clinic", "shan/mu"))
+    await node.facility.admit(other.key)
+    await meet(node, other)
     assert shelf(other) == {"A": "240 tablets (10 boxes)", "B": "240 tablets (5 boxes)"}
     typed = {"medicine": [NAME] * 3, "quantity": ["1 box", "1盒2片", "7"], "lot": ["A", "B", ""]}
     assert with_totals_in_units(other.desk, other.medicines.row_of, typed)["quantity"] == [

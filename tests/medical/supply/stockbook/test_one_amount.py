@@ -82,6 +82,8 @@ async def test_a_lot_is_to_be_counted_only_while_it_has_less_than_nothing(opened
 async def test_a_count_on_the_other_computer_has_a_return_already(opened_at, meet, days_ago):
     one, other = [await opened_at(name, "clinic", "shan/mu") for name in ("one", "other")]
     await meet(one, other)
+    await one.facility.admit(other.key)
+    await meet(one, other)
     await one.medicines.adopt()
     day = DAY_ZERO + timedelta(one.desk.days.this_day() - days_ago)
     await one.stock.receive(NAME, "100", lot="A", day=day)

@@ -39,6 +39,7 @@ from p2pmed.medical.patient.chart import (
     OpenedChart,
 )
 from p2pmed.medical.patient.search.namesakes import namesakes
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.concurrent_writes import TimeApart, times_apart
 from p2pmed.medical.record.access.shared_rows import read_rows
 from p2pmed.medical.record.links import LINKED, linked_pseudonyms, links_of
@@ -210,8 +211,11 @@ class Clashes:
         """Whether the check says more against one of two entries if it has the other."""
         earlier, later, is_sure = pair
         medicine, other = (later, earlier) if later.record in taken else (earlier, later)
-        item, is_ours = taken.get(medicine.record), self._node.visits._agenda.is_ours
-        if item is None or not all(is_ours(each.entry.author) for each in (earlier, later)):
+        item = taken.get(medicine.record)
+        clinic = clinic_of(self._node.desk)
+        if item is None or not all(
+            clinic.shares_place(each.entry.author) for each in (earlier, later)
+        ):
             return False
         # In doubt, only a medicine without any answer to a warning shows that there was none.
         if not is_sure and (medicine is earlier or item.is_order or "note" in item.resource):

@@ -49,6 +49,7 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.patient.importing import restricting_after
 from p2pmed.medical.patient.timelines import TimelineItem
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.record_batch import RecordBatch, must_be_short
 from p2pmed.medical.record.access.refiled_categories import as_refiled
 from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
@@ -160,12 +161,10 @@ class WholeVisits:
     def __init__(
         self,
         node: VisitsContext,
-        is_ours: Callable[[bytes], bool],
         rejudge: Rejudge,
         restage: Restage,
     ) -> None:
         self._node = node
-        self._is_ours = is_ours
         self._rejudge = rejudge
         self._restage = restage
 
@@ -471,7 +470,8 @@ class WholeVisits:
             each
             for each in current
             if each.kind == REQUEST
-            if each.patient == visit.patient and self._is_ours(each.author)
+            if each.patient == visit.patient
+            and clinic_of(self._node.desk).shares_place(each.author)
             if (entry := self._node.find(each.id)) and entry.kind == PRESCRIBED
             if is_of_it(each)
         ]
@@ -494,7 +494,12 @@ class WholeVisits:
 
     def _all_ours(self, versions: Sequence[bytes]) -> bool:
         entries = map(self._node.find, versions)
-        return all(e is not None and e.kind in WRITTEN and self._is_ours(e.author) for e in entries)
+        return all(
+            e is not None
+            and e.kind in WRITTEN
+            and clinic_of(self._node.desk).shares_place(e.author)
+            for e in entries
+        )
 
     async def record_of(self, visit: bytes) -> OpenedChart:
         """Load and decrypt the medical record of the patient to whom a visit belongs.

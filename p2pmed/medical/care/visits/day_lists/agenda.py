@@ -52,11 +52,11 @@ from p2pmed.medical.care.visits.day_lists.patient_rows import rows_about
 from p2pmed.medical.fhir.display.parts import text_or_empty
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.chart import OVERDUE_WEEKS
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.refiled_categories import finished_ms, written_ms
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.origins import VISIT_ID_PATTERN
-from p2pmed.mesh.membership import member
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
@@ -199,13 +199,6 @@ class Agenda:
         """Read what is new; how many patients are left, if that takes long."""
         return await self._node.views.refresh(DAYS, INBOX, patience_s=PATIENCE_S)
 
-    def is_ours(self, author: bytes) -> bool:
-        """Whether a device is of this place."""
-        state = self._node.state()
-        own, other = member(state, self._node.key), member(state, author)
-        at_home = own is not None and other is not None and own.place == other.place != ""
-        return author == self._node.key or at_home
-
     async def _has_all(self, patient: bytes) -> bool:
         """Refresh a patient's rows; whether they hold every fact that opens now."""
         node = self._node
@@ -238,7 +231,10 @@ class Agenda:
             if item.resource and not (item.retracted or item.superseded or item.refusal):
                 reported = written_ms(node, item.id) or item.recorded_ms
                 read = partial(
-                    facts_of, record=item.id, told=reported, mine=self.is_ours(item.author)
+                    facts_of,
+                    record=item.id,
+                    told=reported,
+                    mine=clinic_of(self._node.desk).shares_place(item.author),
                 )
                 if item.kind == "Encounter":
                     read = partial(read, finished=finished_ms(node, item.id))

@@ -105,6 +105,7 @@ class DayLists:
         limit: Annotated[
             int, Says(help="the maximum number of people to show in each list", limit=SHOWN_MAX)
         ] = SHOWN,
+        all_results: Annotated[bool, Says(hidden=True)] = True,
     ) -> ClinicDay:
         """List today's work: the waiting room, missed follow-ups and new results."""
         unread = await self.agenda.refresh()
@@ -120,6 +121,7 @@ class DayLists:
             several.sort(key=lambda pair: order(pair[1]))
         unseen, count = await self._unseen(limit)
         lists["missed"] = _without_dead(lists["missed"], unseen)
+        unseen, count = self._results_shown(unseen, count, every=all_results)
         is_hidden = cache(is_private)  # most headlines are the same few words
         lists["result"] = [(each.patient, _result_row(each, is_hidden)) for each in unseen]
         shown = {name: several[:limit] for name, several in lists.items()}
@@ -246,6 +248,20 @@ class DayLists:
         came = [each.patient for each in open_ones if each.row.to == place]
         sent += await node.referrals._answered(place, await node.inbox.seen())
         return await node.inbox.unseen((each.patient for each in sent), limit, came)
+
+    def _results_shown(
+        self, unseen: list[Unseen], count: int, *, every: bool
+    ) -> tuple[list[Unseen], int]:
+        """The results to list, and their number. What is listed is audited.
+
+        A page without the list of results still shows critical ones to whoever reads records.
+        """
+        if every:
+            return unseen, count
+        if not self._node.desk.reads_records():
+            return [], 0
+        critical = [e for e in unseen if any(each.gravity == "critical" for each in e.headlines)]
+        return critical, len(critical)
 
     async def _after_no(
         self, unseen: Iterable[Unseen], named: Mapping[bytes, Person]

@@ -39,6 +39,7 @@ from p2pmed.medical.fhir.display.record import flag_texts
 from p2pmed.medical.fhir.display.record_status import belongs_in_summary, is_about_other_person
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.patient.chart import Pregnancy, SourceRecord
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.origins import VISIT_ID_PATTERN, origin_event_in
 from p2pmed.medical.record.records import later_record_versions, record_row
@@ -109,7 +110,8 @@ async def _follow(
 
 
 def _own_records(node: VisitsContext, opened: OpenedChart) -> dict[bytes, Members]:
-    own = {each.id for each in opened.items if node.visits._agenda.is_ours(each.author)}
+    clinic = clinic_of(node.desk)
+    own = {each.id for each in opened.items if clinic.shares_place(each.author)}
     return {record: members for record, members in opened.records if record in own}
 
 
