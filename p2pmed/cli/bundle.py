@@ -20,6 +20,11 @@ def add(commands: Any) -> None:
     add_same_disk(verbs.choices["export"], run=_export)
     inspect = command(verbs, "inspect", _inspect, "/media/stick/mu-2024-05.bundle", add_json_option)
     inspect.add_argument("file", type=Path)
+    inspect.add_argument(
+        "--home",
+        type=Path,
+        help="a data directory of the same network, to open an export without an addressee",
+    )
 
 
 def _export(parsed: argparse.Namespace) -> int:
@@ -30,10 +35,16 @@ def _export(parsed: argparse.Namespace) -> int:
 
 
 def _inspect(parsed: argparse.Namespace) -> int:
-    """What a bundle holds; needs no home and no key."""
+    """What a bundle holds; needs no passphrase."""
     from p2pmed.app.drives.contents import describe_summary, inspect_file
     from p2pmed.app.drives.formatters import contents
+    from p2pmed.identity.device_wraps import network_seed
+    from p2pmed.identity.manifest import open_manifest
+    from p2pmed.storage.home import HomeFile, read_home
 
-    answer = {"file": str(parsed.file), **describe_summary(inspect_file(parsed.file))}
+    seeds = []
+    if parsed.home is not None:
+        seeds.append(network_seed(*open_manifest(read_home(parsed.home, HomeFile.MANIFEST))))
+    answer = {"file": str(parsed.file), **describe_summary(inspect_file(parsed.file, seeds=seeds))}
     print_answer(parsed, answer, lines=contents)
     return 0 if answer["status"] == "complete" else 1

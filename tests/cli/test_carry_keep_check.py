@@ -133,7 +133,9 @@ def test_carry(type_in: Type, homes: Path) -> None:
     wrote = type_in("bundle", "export", "--home", homes / "county", stick)
     assert wrote.status == 0
     assert "blocks of 1 ledger" in wrote.out
-    seen = type_in("bundle", "inspect", stick)
+    assert "any device that is or was in this network can open it" in wrote.out
+    assert "encrypted, and not listed" in type_in("bundle", "inspect", stick).out
+    seen = type_in("bundle", "inspect", stick, "--home", homes / "newcomer")
     assert seen.status == 0
     assert "complete" in seen.out
     assert "ledger " in seen.out

@@ -17,6 +17,7 @@ import pytest
 from p2pmed import open_node
 from p2pmed.app.backup.backup_file import copy_home, restore_home
 from p2pmed.app.drives import early_entries, exchange, notes, signed_file, space
+from p2pmed.app.drives.addressees import own_seeds
 from p2pmed.app.drives.contents import inspect_file
 from p2pmed.app.drives.difference import Want, difference
 from p2pmed.bench.load import records, registration
@@ -30,6 +31,7 @@ from p2pmed.replica.transfer.bundle import AuthorLogFrame, BundleReader
 from p2pmed.storage.new_file import NewFile
 from p2pmed.system.files import temporary_name
 from p2pmed.testing import PASSPHRASE, local_network
+from tests.harness.drive_contents import shown_by
 from tests.node.test_own_part import GTIN, County, enrolled, knows
 
 SMALL = 160_000
@@ -109,13 +111,15 @@ def has_all_facts(village, office):
     return all(bool(village.find(each.id)) != bool(each.envelope.subject) for each in written)
 
 
-def entries(told):
-    return inspect_file(Path(told["file"])).entries
+async def entries_left(drives, drive, node):
+    """How many entries a node's visit leaves in its bundle."""
+    told = await drives.visit(drive, node)
+    return inspect_file(Path(told["file"]), seeds=own_seeds(node)).entries
 
 
 def authors(told, node):
     """Whose entries the bundle has that ``node`` wrote."""
-    frames = BundleReader(node.network).feed(Path(told["file"]).read_bytes())
+    frames = BundleReader(node.network, seeds=own_seeds(node)).feed(Path(told["file"]).read_bytes())
     return {
         each.author
         for each in frames
@@ -132,11 +136,10 @@ async def refer(county, sender, receiver):
     return made
 
 
-def mentions(drive, node):
-    """Whether anything on the drive names that device, or its ledger."""
-    return any(
-        name in file.read_bytes() for file in drive.iterdir() for name in (node.key, node.ledger)
-    )
+def mentions(drive, node, readers):
+    """Whether anything on the drive names that device or its ledger, also once it is decrypted."""
+    shown = (shown_by(file, *readers) for file in drive.iterdir())
+    return any(name in raw for raw in shown for name in (node.key, node.ledger))
 
 
 async def play(county, seed, steps):
@@ -176,7 +179,7 @@ async def play(county, seed, steps):
             break
     assert all(map(is_as_by_line, villages))
     assert not knows(villages[0], villages[1])
-    assert not any(mentions(drive, absent) for drive in [*around, drive])
+    assert not any(mentions(drive, absent, [office, *villages]) for drive in [*around, drive])
 
 
 async def test_rounds_with_mishaps_end_as_a_line_would(county):
@@ -323,8 +326,8 @@ async def test_one_round_serves_new_villages_and_the_next_carries_only_the_diffe
 
     entry = await work(mu, 5)
     drive = drives.new()
-    assert entries(await drives.visit(drive, mu)) == 5 + 1 + 2  # and a copy log with one take
-    assert entries(await drives.visit(drive, office)) == 0
+    assert await entries_left(drives, drive, mu) == 5 + 1 + 2  # and a copy log with one take
+    assert await entries_left(drives, drive, office) == 0
     await drives.visit(drive, mu)
     assert mu.is_anchored(entry)
 
@@ -332,7 +335,7 @@ async def test_one_round_serves_new_villages_and_the_next_carries_only_the_diffe
     await drives.visit(drive := drives.new(), everything, office, everything)
     assert has_all(everything, mu)
     await drives.visit(drive, office, everything)
-    assert entries(await drives.visit(drive, office)) < 10
+    assert await entries_left(drives, drive, office) < 10
 
 
 @pytest.mark.usefixtures("whole_logs")
@@ -416,8 +419,8 @@ async def test_a_bundle_without_a_note_gets_what_it_lacks(county):
     file = Path((await drives.visit(drive := drives.new(), mu))["file"])
     await mu.service("bundles").export(file, force=True)
     file.with_suffix(".note").unlink()
-    assert entries(await drives.visit(drive, office)) < 15
+    assert await entries_left(drives, drive, office) < 15
     await drives.visit(drive, mu)
     assert mu.is_anchored(entry)
     assert mu.find(made.receipt.id)
-    assert not mentions(drive, absent)
+    assert not mentions(drive, absent, [office, mu])

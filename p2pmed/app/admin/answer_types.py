@@ -69,6 +69,10 @@ class DriveExchanged(AttributeDict):
     """Likewise: files of this place's referrals that it lacks, and has asked for."""
     other_networks: list[str]
     """Likewise: the names of bundles that belong to another network."""
+    unencrypted_for: list[str]
+    """Likewise: the places whose program is too old to decrypt. What is left for them is clear."""
+    open_to_network: bool
+    """Only while no county is known here: any device of the network can open the bundle."""
     refusal: dict[str, Any]
     """Only if the county refuses this device: the finding, with ``says`` and ``do``."""
 
@@ -95,6 +99,9 @@ class BundleWritten(AttributeDict):
     """The height of its snapshot of the ledger; 0 without one."""
     begins: bool
     """False if a new device cannot begin with it, since old transactions were pruned here."""
+    opened_by: Literal["addressee", "network", "anybody"]
+    """Who can open it: the devices at ``to`` and at this place; any device that is or was in the
+    network, also a revoked one; or anybody, if the receiver's program is too old to decrypt."""
 
 
 class BundleImported(AttributeDict):
@@ -107,6 +114,8 @@ class BundleImported(AttributeDict):
     """Whether it was read to its end."""
     whole: bool
     """Whether it was read to its end, and nothing of it was refused or waits."""
+    for_others: bool
+    """Whether it is encrypted for other devices only."""
     fault: dict[str, Any] | None
     """Where reading stopped: ``frame``, ``offset`` and ``reason``."""
     author: str | None
@@ -157,7 +166,7 @@ class Holdings(AttributeDict):
     network: str
     """The network's id, in hex."""
     reads: int
-    """The newest format of snapshots that it reads."""
+    """The newest format of bundles that it reads."""
     logs: list[dict[str, Any]]
     """For each log: ``author``, ``incarnation``, and its ``entries`` from ``start`` to ``end``."""
     ledgers: list[dict[str, Any]]

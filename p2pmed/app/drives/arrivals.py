@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.drives import notes, parts
+from p2pmed.app.drives.addressees import network_key
 from p2pmed.app.drives.bundle_import import import_bundle
 from p2pmed.app.drives.contents import network_of
 from p2pmed.app.drives.holdings import Spans, end_of, span_of
@@ -22,6 +23,7 @@ from p2pmed.replica.county_sync.sync_times import SyncTimes
 from p2pmed.replica.events import RunDriveStep
 from p2pmed.replica.network.attachments import AttachmentDriver
 from p2pmed.replica.transfer.bundle import BundleFrame, StateFrame
+from p2pmed.replica.transfer.bundle_encryption import FrameDecryption
 from p2pmed.replica.transfer.bundle_frames import FileFrame
 
 if TYPE_CHECKING:
@@ -40,7 +42,7 @@ class Arrival:
         """Who left it, if that is known."""
         self.questions: DriveQuestions | None = None
         self.spans = Spans()
-        """All that the bundle has, also for others."""
+        """All that this device can open in the bundle, also what is meant for others."""
         self.entries_new = 0
         self.is_whole = self.is_of_other_network = False
         self.skipped = False
@@ -50,6 +52,11 @@ class Arrival:
         self._has_note = self.has_bundle = self._is_partial = self._has_state = False
         self._taken, self._files = Spans(), set[bytes]()
         self._part: parts.OwnPart | None = None
+        self._keys = FrameDecryption()
+
+    def opens_all_for(self, device: bytes) -> bool:
+        """Whether a device can read all of the bundle."""
+        return any(map(self._keys.opens_all_for, (device, network_key(self.node))))
 
     @property
     def is_countys(self) -> bool:
@@ -61,7 +68,7 @@ class Arrival:
         """Whether it is a village's, this device holds all of it, and its note can stand for it."""
         ends = ((series, spans[-1][1]) for series, spans in self.spans.of.items())
         is_read = self.has_bundle and self._has_note and self.is_whole
-        is_villages = not (self.is_own or self.is_countys)
+        is_villages = not (self.is_own or self.is_countys or self._keys.unopened)
         return is_read and is_villages and all(end_of(self.node, e) >= end for e, end in ends)
 
     @property
@@ -72,6 +79,8 @@ class Arrival:
         note, node = self.visitor.note, self.node
         if node.key in note.readers:
             return self.skipped or not note.fits
+        if self._keys.is_for_others and not (self._is_partial or note.is_county):
+            return True  # its writer did not know this device yet
         if notes.is_county(node):
             return self.skipped or not (note.fits or note.is_county)
         return note.is_county or (self._is_partial and not node.desk.scope.has_county)
@@ -117,7 +126,11 @@ class Arrival:
             )
             self._is_partial, self._part = part is not None, part
             reported = await import_bundle(
-                node, self.file, only=lambda frame: self._wants(frame, part), report=report
+                node,
+                self.file,
+                only=lambda frame: self._wants(frame, part),
+                report=report,
+                on_keys=self._note_keys,
             )
             self.entries_new += reported["entries_new"]
             self.is_needed = not reported["waiting_kept"]
@@ -129,7 +142,9 @@ class Arrival:
             if reported["complete"] and not self._has_note:
                 has_parts = await in_thread(self.file.with_suffix(parts.SUFFIX).is_file)
                 author = bytes.fromhex(reported["author"])
-                self.visitor = notes.assumed(node, author, self.spans, has_parts=has_parts)
+                self.visitor = notes.assumed(
+                    node, author, self.spans, has_parts=has_parts, decrypts=self._keys.is_encrypted
+                )
             self.questions = await read_questions(node, self.file)
             left_out = (
                 reported["refusals"]
@@ -138,6 +153,9 @@ class Arrival:
             )
             is_note_damaged = self._has_note and self.visitor is None
             self.is_whole = reported["complete"] and not left_out and not is_note_damaged
+
+    def _note_keys(self, keys: FrameDecryption) -> None:
+        self._keys = keys
 
     async def take_late_files(self) -> None:
         """Import the attachments whose entries came after them, as copies or in another bundle."""

@@ -6,8 +6,8 @@ bundle in is ``app/drives/bundle_import.py``.
 Rules:
 
 * What is exported is what was durable here when the export began: author logs with the evidence
-  of forks, foundings, and certified blocks. All of it proves itself, and none of it is readable
-  without a grant: a courier without keys may carry it.
+  of forks, foundings, and certified blocks. All of it proves itself.
+* Each frame is encrypted for its audience (``audiences.py``); a parcel encrypts the whole file.
 * A bundle is complete or not there: temporary name, flush, read back, rename (``new_file.py``).
 * What a receiver has is left out (``contents.py``).
 * The state of the home ledger goes with it if that is asked for, or if the receiver says that it
@@ -26,19 +26,22 @@ from pathlib import Path
 from typing import Any, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
+from p2pmed.app.drives.audiences import Audiences
 from p2pmed.app.drives.contents import NOTHING, Known
 from p2pmed.app.drives.copies import copies_behind
 from p2pmed.app.drives.holdings import Spans, is_ledger
 from p2pmed.app.drives.state import line_of, order_pieces, state_height, state_pieces, wants_bodies
 from p2pmed.app.drives.stored_files import file_pieces
+from p2pmed.identity.sealing import KEY_BYTES
 from p2pmed.ledger.copies import COPIES_LOG_KEY
 from p2pmed.ledger.stored_blocks import Proof, StoredBlock
 from p2pmed.ledger.transaction import LogKey, open_entry
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 from p2pmed.node.ports import FilesOperatorPort, NodePort
 from p2pmed.replica.transfer.bundle import SNAPSHOT_VERSION, BundleWriter, Counts, bundle_external
+from p2pmed.replica.transfer.bundle_encryption import FrameEncryption
 from p2pmed.storage.new_file import NewFile
-from p2pmed.values import MutableStruct
+from p2pmed.values import MutableStruct, field
 from p2pmed.wire import codec, cose
 
 WRITE_BYTES: Final = 1024 * 1024
@@ -57,6 +60,7 @@ class _Plan(MutableStruct):
     """Ledger, height known there, height here."""
     left_out: int = 0
     """Entries of which only the id is here."""
+    audiences: Audiences = field(default_factory=Audiences)
 
     @property
     def counts(self) -> Counts:
@@ -104,6 +108,8 @@ async def export_bundle(
     size_max: float = math.inf,
     snapshot: bool = False,
     first_only: Container[LogKey] = (),
+    audiences: Audiences | None = None,
+    refuses_older: bool = False,
     seal: Callable[[bytes], bytes] = bytes,
     tail: Callable[[], bytes] = bytes,
     report: Progress = lambda progress: None,
@@ -116,11 +122,15 @@ async def export_bundle(
     With ``spans`` it writes exactly those entries and blocks.
     Of the logs ``first_only`` it writes the first entry; all bytes pass through ``seal``.
     What ``tail`` gives then follows the bundle.
+    Without ``audiences`` no frame is encrypted; ``refuses_older`` is as in ``BundleWriter``.
     Raises ``Conflict`` (it is there already and ``force`` is not given, not allowed),
     ``DiskFull`` or ``StorageError``; nothing of the file is then left. Cancelled, likewise.
     """
     plan = _plan_of(spans) if spans else _plan(node, known, first_only, snapshot=snapshot)
-    counts = plan.counts
+    counts, encryption = plan.counts, None
+    if audiences is not None:
+        plan.audiences, master = audiences, node.desk.entropy.token(KEY_BYTES)
+        encryption = FrameEncryption(master, node.network, audiences.parties)
     writer = BundleWriter(
         lambda payload: cose.sign(
             payload,
@@ -133,12 +143,14 @@ async def export_bundle(
         created_ms=node.inner.world.clock.wall_ms(),
         counts=counts,
         snapshot=plan.state > 0,
+        encryption=encryption,
+        refuses_older=refuses_older,
     )
     sink = _Sink(await in_thread(NewFile(path, force=force).__enter__), report, seal)
     try:
         for piece in _pieces(node, plan, writer):
             await sink.put(piece)
-        count = await _put_files(node, files, size_max, writer, sink)
+        count = await _put_files(node, plan, files, size_max, writer, sink)
         await sink.put(writer.finish())
         await sink.flush()
         await in_thread(lambda: sink.file.write(tail()))
@@ -198,6 +210,7 @@ def missing_files(node: FilesOperatorPort, known: Known = NOTHING) -> Iterator[t
 
 async def _put_files(
     node: FilesOperatorPort,
+    plan: _Plan,
     files: Iterable[tuple[bytes, int]],
     size_max: float,
     writer: BundleWriter,
@@ -207,6 +220,7 @@ async def _put_files(
     for file, size in files:
         if sink.size + space_for(size) > size_max:
             continue
+        writer.audience = plan.audiences.of_file(file)
         async for offset, data in file_pieces(node, file, size):
             await sink.put(writer.file(file, size, offset, data))
         count += 1
@@ -220,11 +234,12 @@ def _pieces(node: NodePort, plan: _Plan, writer: BundleWriter) -> Iterator[bytes
     for log_key, start, end in plan.author_logs:
         yield from _log_pieces(node, plan, writer, log_key, start, end)
     for ledger, low, top in plan.ledgers:
-        yield from _ledger_pieces(node, writer, ledger, low, top)
+        yield from _ledger_pieces(node, plan, writer, ledger, low, top)
 
 
 def _snapshot_pieces(node: NodePort, plan: _Plan, writer: BundleWriter) -> Iterator[bytes]:
     """The state and all that it needs to be proven, in an order in which it can be used at once."""
+    writer.audience = plan.audiences.of_state()
     for log_key, start, _ in plan.author_logs:
         if not start:
             yield from writer.author_log(
@@ -237,14 +252,27 @@ def _snapshot_pieces(node: NodePort, plan: _Plan, writer: BundleWriter) -> Itera
     vouching = dict(line)
     for ledger, low, top in plan.ledgers:
         if ledger in vouching:
-            yield from _ledger_pieces(node, writer, ledger, low, top)
+            yield from _ledger_pieces(node, plan, writer, ledger, low, top)
     plan.ledgers = [each for each in plan.ledgers if each[0] not in vouching]
     vouching[line[-1][0]] = plan.state
+    writer.audience = plan.audiences.of_state()
     for ledger, top in vouching.items():
         yield from order_pieces(node, writer, ledger, top)
 
 
 def _log_pieces(
+    node: NodePort, plan: _Plan, writer: BundleWriter, log_key: LogKey, start: int, end: int
+) -> Iterator[bytes]:
+    series = log_key.to_bytes()
+    for low, high in plan.audiences.ranges(series, start, end):
+        writer.audience = plan.audiences.of_position(series, low)
+        yield from _entry_pieces(node, plan, writer, log_key, low, high)
+    writer.audience = plan.audiences.of_series(series)
+    for raw in node.inner.core.logs.carried_beside(log_key):  # each as a frame of its own
+        yield from writer.author_log(log_key, open_entry(raw, network=node.network).seq, [raw])
+
+
+def _entry_pieces(
     node: NodePort, plan: _Plan, writer: BundleWriter, log_key: LogKey, start: int, end: int
 ) -> Iterator[bytes]:
     logs = node.inner.core.logs
@@ -258,8 +286,6 @@ def _log_pieces(
             )
         plan.left_out += not raws
         start += len(raws) or 1
-    for raw in logs.carried_beside(log_key):  # each as a frame of its own
-        yield from writer.author_log(log_key, open_entry(raw, network=node.network).seq, [raw])
 
 
 def _founding_piece(node: NodePort, writer: BundleWriter, ledger: bytes) -> bytes:
@@ -269,11 +295,14 @@ def _founding_piece(node: NodePort, writer: BundleWriter, ledger: bytes) -> byte
 
 
 def _ledger_pieces(
-    node: NodePort, writer: BundleWriter, ledger: bytes, low: int, top: int
+    node: NodePort, plan: _Plan, writer: BundleWriter, ledger: bytes, low: int, top: int
 ) -> Iterator[bytes]:
     """The founding, and blocks up to the last that a certificate proves."""
     chains = node.inner.core.chains
+    writer.audience = plan.audiences.of_series(ledger)
     yield _founding_piece(node, writer, ledger)
+    if ledger in plan.audiences.public:  # only its founding is
+        writer.audience = plan.audiences.of_position(ledger, low)
     for seal in chains.seals(ledger, low):  # else a stranger could not check who decided later
         yield _proven_piece(writer, ledger, seal)
     unproven: list[tuple[int, bytes]] = []
@@ -284,6 +313,7 @@ def _ledger_pieces(
         unproven.append((height, codec.encode(stored.block)))
         if stored.certificate is None:
             continue
+        writer.audience = plan.audiences.of_position(ledger, height - 1)
         for at, block in unproven[:-1]:
             yield writer.block(ledger, at, block, b"")
         yield _proven_piece(writer, ledger, stored)

@@ -33,6 +33,7 @@ from pathlib import Path
 from typing import Any, BinaryIO, Final, Protocol
 
 from p2pmed.aio.threads import in_thread
+from p2pmed.app.drives.addressees import own_seeds
 from p2pmed.app.drives.contents import READ_BYTES, describe_fault
 from p2pmed.app.drives.early_entries import Early, release
 from p2pmed.app.drives.state import StateReader
@@ -59,6 +60,7 @@ from p2pmed.replica.transfer.bundle import (
     OrderFrame,
     StateFrame,
 )
+from p2pmed.replica.transfer.bundle_encryption import FrameDecryption
 from p2pmed.sentences import say
 from p2pmed.values import MutableStruct, field
 from p2pmed.wire import codec
@@ -106,6 +108,7 @@ async def import_bundle(
     report: Callable[[dict[str, Any]], None] = lambda progress: None,
     unfit: list[bytes] | None = None,
     only: Callable[[BundleFrame], bool] | None = None,
+    on_keys: Callable[[FrameDecryption], None] = lambda keys: None,
 ) -> dict[str, Any]:
     """Take in the bundle at ``path``; what came of it, durable on return.
 
@@ -113,6 +116,7 @@ async def import_bundle(
     where reading stopped. Raises ``ConfigError`` (no such file), ``StorageError`` (our own
     disk). Cancelled: every batch until then is kept. ``unfit`` gets the names of the attachments
     for which there was no room. With ``only``, other frames are passed over.
+    ``on_keys`` is told for whom the file is encrypted.
     """
     importer = _Importer(node, report)
     try:
@@ -130,6 +134,7 @@ async def import_bundle(
         await node.import_state(())
     except OSError as error:
         raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
+    on_keys(reader.decryption)
     if unfit is not None:
         unfit += importer.files.unfit
     is_kept = importer.seen.early.keep(node)
@@ -185,7 +190,7 @@ class _Importer:
         """One pass over the file."""
         self.seen = _Pass()
         self._ledger, self._blocks = b"", []
-        reader = BundleReader(self._node.network)
+        reader = BundleReader(self._node.network, seeds=own_seeds(self._node))
         while reader.fault is None:
             try:
                 chunk = await in_thread(file.read, READ_BYTES)
@@ -423,6 +428,7 @@ class _Importer:
             "file": str(path),
             "status": reader.status.value,
             "complete": reader.status is BundleStatus.COMPLETE,
+            "for_others": reader.decryption.is_for_others,
             "fault": describe_fault(reader.fault),
             "author": header.author.hex() if header else None,
             "created_ms": header.created if header else None,

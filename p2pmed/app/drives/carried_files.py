@@ -9,7 +9,7 @@ Only a sealed record says whose a file is, so the router cannot. ``list_files`` 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -22,6 +22,7 @@ from p2pmed.app.drives import notes, signed_file
 from p2pmed.app.drives.arrivals import REFUSED, Arrival
 from p2pmed.app.drives.bundle_export import space_for
 from p2pmed.app.drives.copies import update_lists
+from p2pmed.app.drives.encrypted_files import decrypt
 from p2pmed.errors import StorageError
 from p2pmed.mesh.membership import member
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
@@ -63,6 +64,8 @@ class DueFiles(Value):
     others: dict[bytes, int]
     lacking: tuple[bytes, ...]
     """The shared patients' files that are not here."""
+    requested: dict[bytes, tuple[bytes, ...]]
+    """By device: the files that it has asked for."""
 
     def counts(self, carried: int) -> dict[str, int]:
         """For the answer: how many stay behind and how many are awaited, if there are any."""
@@ -87,9 +90,8 @@ def _fitting(files: Iterable[tuple[bytes, int]], space: int) -> Iterator[tuple[b
 async def due_files(node: FilesOperatorPort, arrivals: Sequence[Arrival]) -> DueFiles:
     """What this device is to leave on a drive, if there is room."""
     held, is_county = node.desk.files.held, notes.is_county(node)
-    requested = [
-        file for each in arrivals if not each.is_own for file in await _requested_files(node, each)
-    ]
+    by_device = await _requests(node, arrivals)
+    requested = [file for files in by_device.values() for file in files]
     shared, own = list[bytes](), dict[bytes, None]()
     if not is_county:
         shared, own = await shared_files(node), dict.fromkeys(_not_at_county(node))
@@ -98,6 +100,7 @@ async def due_files(node: FilesOperatorPort, arrivals: Sequence[Arrival]) -> Due
         shared=first,
         others={each: held[each] for each in own if each not in first},
         lacking=tuple(each for each in shared if each not in held)[:LACKING_MAX],
+        requested=by_device,
     )
 
 
@@ -152,10 +155,20 @@ def _not_at_county(node: FilesOperatorPort) -> Iterator[bytes]:
             yield file
 
 
+async def _requests(
+    node: FilesOperatorPort, arrivals: Sequence[Arrival]
+) -> dict[bytes, tuple[bytes, ...]]:
+    return {
+        each.visitor.device: await _requested_files(node, each)
+        for each in arrivals
+        if each.visitor and not each.is_own
+    }
+
+
 async def _requested_files(node: FilesOperatorPort, arrival: Arrival) -> tuple[bytes, ...]:
     """The files that a member has asked for; its next exchange replaces a damaged list."""
     with suppress(*REFUSED):
-        if raw := await signed_file.read_file(arrival.file.with_suffix(SUFFIX)):
+        if raw := decrypt(node, await signed_file.read_file(arrival.file.with_suffix(SUFFIX))):
             file = signed_file.opened(node, DOMAIN, raw)
             if file.by is not None and not file.is_revoked:
                 return codec.decode(
@@ -164,11 +177,13 @@ async def _requested_files(node: FilesOperatorPort, arrival: Arrival) -> tuple[b
     return ()
 
 
-async def leave_missing(node: FilesOperatorPort, own: Path, due: DueFiles) -> None:
+async def leave_missing(
+    node: FilesOperatorPort, own: Path, due: DueFiles, encrypt: Callable[[bytes], bytes]
+) -> None:
     """Replace the list beside this device's bundle, ``own``."""
     path = own.with_suffix(SUFFIX)
     await in_thread(partial(path.unlink, missing_ok=True))
     if due.lacking:
-        raw = signed_file.signed(node, DOMAIN, _MissingFilesRow(due.lacking))
+        raw = encrypt(signed_file.signed(node, DOMAIN, _MissingFilesRow(due.lacking)))
         with suppress(StorageError):  # on a full drive, records go first
             await in_thread(partial(write_new_file, path, raw, force=True))

@@ -8,14 +8,14 @@ says up to where the receiver executed ledgers, and whether its program takes a 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.node.ports import FilesOperatorPort
-from p2pmed.replica.transfer.bundle import SNAPSHOT_VERSION, VERSION, BundleFault, BundleReader
+from p2pmed.replica.transfer.bundle import ENCRYPTED_VERSION, VERSION, BundleFault, BundleReader
 from p2pmed.replica.transfer.bundle_summary import BundleSummary, inspect_bundle
 from p2pmed.sentences import say
 from p2pmed.values import Value, field
@@ -36,14 +36,18 @@ class Known(Value):
     """Heights up to which ledgers are executed there."""
     reads: int = VERSION
     """The newest version of bundles that its program reads."""
+    is_outdated: bool = False
+    """Whether its own list says that its program cannot decrypt."""
 
 
 NOTHING: Final = Known()
 
 
-def inspect_file(path: Path, *, network: bytes | None = None) -> BundleSummary:
+def inspect_file(
+    path: Path, *, network: bytes | None = None, seeds: Sequence[bytes] = ()
+) -> BundleSummary:
     """The table of contents of the bundle at ``path``; blocking. Raises ``ConfigError``."""
-    return inspect_bundle(_chunks(path), network=network)
+    return inspect_bundle(_chunks(path), network=network, seeds=seeds)
 
 
 def network_of(path: Path) -> bytes:
@@ -81,6 +85,7 @@ def describe_summary(summary: BundleSummary) -> dict[str, Any]:
         "frames": summary.frames,
         "bytes": summary.size,
         "entries": summary.entries,
+        "encrypted_frames": summary.unopened,
         "logs": [
             {
                 "author": log_key.author.hex(),
@@ -121,7 +126,7 @@ def describe_known(node: FilesOperatorPort, *, attachments: bool = True) -> dict
     }
     return {
         "network": node.network.hex(),
-        "reads": SNAPSHOT_VERSION,
+        "reads": ENCRYPTED_VERSION,
         "logs": [
             {
                 "author": log_key.author.hex(),
@@ -153,9 +158,10 @@ def known_here(node: FilesOperatorPort) -> Known:
     return _known(describe_known(node, attachments=False))
 
 
-def read_known(path: Path, network: bytes) -> Known:
+def read_known(path: Path, network: bytes, seeds: Sequence[bytes] = ()) -> Known:
     """What the receiver of the bundle, or the writer of the list, at ``path`` has; blocking.
 
+    ``seeds`` open an encrypted bundle.
     Raises ``ConfigError`` if it is neither, or of another network.
     """
     try:
@@ -166,7 +172,7 @@ def read_known(path: Path, network: bytes) -> Known:
     if head == b"{":
         listed = _read_list(path, network)
     else:
-        summary = inspect_file(path, network=network)
+        summary = inspect_file(path, network=network, seeds=seeds)
         if summary.header is None:
             reason = summary.fault.reason if summary.fault else "it is empty"
             raise ConfigError(say("{0} tells nothing of what its receiver has: {1}", path, reason))
@@ -205,4 +211,6 @@ def _known(listed: Mapping[str, Any]) -> Known:
     files = frozenset(bytes.fromhex(name) for name in listed.get("attachments", ()))
     rows = {bytes.fromhex(row["ledger"]): row for row in listed["ledgers"]}
     executed = {ledger: int(row.get("executed", 0)) for ledger, row in rows.items()}
-    return Known(author_logs, ledgers, files, executed, int(listed.get("reads", VERSION)))
+    reads = int(listed.get("reads", VERSION))
+    is_outdated = "reads" in listed and reads < ENCRYPTED_VERSION
+    return Known(author_logs, ledgers, files, executed, reads, is_outdated)

@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.app.drives import notes, parts, signed_file
+from p2pmed.app.drives import notes, parts
+from p2pmed.app.drives.addressees import remember_programs
 from p2pmed.app.drives.arrivals import Arrival
 from p2pmed.app.drives.bundle_export import export_bundle
 from p2pmed.app.drives.carried_files import DueFiles, due_files, leave_missing, list_files
@@ -27,6 +28,7 @@ from p2pmed.app.drives.holdings import is_ledger
 from p2pmed.app.drives.notes import Visitor
 from p2pmed.app.drives.questions import ANSWERS, QUESTIONS, answers_file, questions_file
 from p2pmed.app.drives.quota import Quota
+from p2pmed.app.drives.readership import Readership
 from p2pmed.app.drives.space import DriveAllowance, files_of, make_space
 from p2pmed.app.drives.state import is_state_due
 from p2pmed.app.drives.wants import wants_on
@@ -51,6 +53,8 @@ async def leave(
 
     Raises ``DiskFull`` if the drive has no room even for a note, and as ``export_bundle``.
     """
+    remember_programs(node, (each.visitor for each in arrivals if each.visitor))
+    await node.desk.flush()
     is_county, visitors = notes.is_county(node), _visitors(node, arrivals)
     due = await due_files(node, arrivals)
     spent = [each.file for each in arrivals if is_county and each.is_spent]
@@ -92,11 +96,13 @@ async def _write(
         files[own.with_suffix(QUESTIONS)] = raw
     await _list_neighbours_files(node, readers)
     listed = parts.PartList(node, readers, quotas[0], goes_to_county=bool(counties))
-    files[own.with_suffix(parts.SUFFIX)] = await listed.make()
+    readership = Readership(node, visitors, readers)
+    files[own.with_suffix(parts.SUFFIX)] = await listed.make(readership.addressees)
 
     wants = await wants_on(node, arrivals, visitors, readers, listed)
     note = notes.own_note(node, _named(node, visitors, wants))
-    found = await _fill(node, wants, space, files.values())
+    audiences = await readership.audiences(wants, due)
+    found = await _fill(node, wants, space, files.values(), audiences.size)
     note = replace(
         note,
         readers=tuple(each.device for each in readers),
@@ -105,22 +111,23 @@ async def _write(
         anchors_from=tuple(listed.anchors_from.values()),
         fits=found.fits and all(each.fits for each in quotas),
     )
-    files = {own.with_suffix(notes.SUFFIX): signed_file.signed(node, notes.DOMAIN, note), **files}
+    files = {own.with_suffix(notes.SUFFIX): notes.signed_note(node, note), **files}
     for path, raw in files.items():
         await in_thread(partial(write_new_file, path, raw, force=True))
 
-    capacity = share - space.taken_by((*map(len, files.values()), found.size + FRAMING))
+    framed = found.size + FRAMING + audiences.size
+    capacity = share - space.taken_by((*map(len, files.values()), framed))
     carried = due.within(_space_for_files(capacity, note, visitors))
     size = found.size + sum(carried.values())
 
     def written(result: dict[str, Any]) -> None:
         report(result | {"of": max(size, result["done"])})
 
-    contents = _contents(node, wants, found)
+    contents = _contents(node, wants, found) | {"audiences": audiences}
     await export_bundle(node, own, files=carried.items(), force=True, report=written, **contents)
-    await leave_missing(node, own, due)
+    await leave_missing(node, own, due, readership.encrypt_for_all)
     places = sorted({each.place for each in readers})
-    return {"places": places, "fits": note.fits, **due.counts(len(carried))}
+    return {"places": places, "fits": note.fits, **due.counts(len(carried))} | readership.describe()
 
 
 async def _list_neighbours_files(node: FilesOperatorPort, readers: Sequence[Visitor]) -> None:
@@ -154,11 +161,15 @@ def _space_for_files(space: int, own: notes.Note, visitors: Sequence[Visitor]) -
 
 
 async def _fill(
-    node: OperatorPort, wants: Sequence[Want], space: DriveAllowance, files: Iterable[bytes]
+    node: OperatorPort,
+    wants: Sequence[Want],
+    space: DriveAllowance,
+    files: Iterable[bytes],
+    keys_size: int,
 ) -> Difference:
     """The bundle that fits beside these files. It always has the counties' foundings."""
     counties = list(node.inner.core.watches)
-    taken = space.taken_by(map(len, files)) + FRAMING
+    taken = space.taken_by(map(len, files)) + FRAMING + keys_size
     taken += sum(founding_size(node, each) for each in counties)
     found = await difference(node, wants, space.share - taken, space.most - taken)
     for county in counties:
@@ -169,9 +180,9 @@ async def _fill(
 def _visitors(node: OperatorPort, arrivals: Sequence[Arrival]) -> list[Visitor]:
     """The other devices on the drive that are not revoked; each once, by its newest note."""
     found = sorted(filter(None, (e.visitor for e in arrivals)), key=lambda each: each.note.time)
-    newest, trust = {each.device: each for each in found}, node.inner.core.trust
+    newest = {each.device: each for each in found}
     own = newest.pop(node.key, None)
-    others = [each for each in newest.values() if not trust.is_revoked(each.device)]
+    others = [each for each in newest.values() if not _is_revoked(node, each)]
     absent = {device for each in others if each.note.is_county for device in each.note.absent}
     if own and notes.is_county(node):
         seen = dict(zip(own.note.readers, own.note.seen, strict=False))
@@ -179,6 +190,11 @@ def _visitors(node: OperatorPort, arrivals: Sequence[Arrival]) -> list[Visitor]:
         if len(absent) == len(others):  # the drive has not left yet
             absent = set(own.note.absent)
     return [each.marked(is_absent=each.device in absent) for each in others]
+
+
+def _is_revoked(node: OperatorPort, visitor: Visitor) -> bool:
+    """Its revocation may have come with this drive, after its note was read."""
+    return node.inner.core.trust.is_revoked(visitor.device, visitor.chain)
 
 
 def _to_come(arrivals: Sequence[Arrival], visitors: Sequence[Visitor]) -> dict[Path, bool] | None:

@@ -237,6 +237,17 @@ def _left(answer: Mapping[str, Any]) -> list[str]:
         lines.append(
             say("files from other facilities that will come with a later exchange: {0}", count)
         )
+    if older := answer.get("unencrypted_for"):
+        lines.append(
+            say_check(
+                "the news for {0} is not encrypted: update the program there",
+                join_sentences(", ", older),
+            )
+        )
+    if answer.get("open_to_network"):
+        lines.append(
+            say("no county is known here yet, so any computer of this network can open the drive")
+        )
     if not answer["fits"]:
         lines.append(
             say_check(

@@ -16,7 +16,9 @@ import msgspec
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.drives import notes, signed_file
+from p2pmed.app.drives.addressees import is_outdated
 from p2pmed.app.drives.arrivals import REFUSED, Arrival
+from p2pmed.app.drives.encrypted_files import decrypt, encrypt_for
 from p2pmed.app.drives.refusals import is_by_own_county
 from p2pmed.errors import StorageError
 from p2pmed.mesh.membership import MEMBER_TABLE
@@ -62,17 +64,22 @@ async def leave_file_lists(node: OperatorPort, arrivals: Sequence[Arrival]) -> N
             files = (file for table in copies.held_of(authors) for file in table)
             now_ms = node.desk.clock.wall_ms()
             listed = _FileList(now_ms, tuple(authors), tuple(islice(files, FILES_MAX)))
-            raw = signed_file.signed(node, DOMAIN, listed)
+            raw = _file_for(node, visitor.device, listed)
             with suppress(StorageError):  # on a full drive, records go first
                 await in_thread(
                     partial(write_new_file, each.file.with_suffix(SUFFIX), raw, force=True)
                 )
 
 
+def _file_for(node: OperatorPort, device: bytes, listed: _FileList) -> bytes:
+    raw = signed_file.signed(node, DOMAIN, listed)
+    return raw if is_outdated(node, device) else encrypt_for(node, [device], raw)
+
+
 async def take_file_list(node: OperatorPort, own: Path) -> None:
     """Read the list beside this device's bundle, ``own``; the next round replaces a damaged one."""
     with suppress(*REFUSED):
-        if raw := await signed_file.read_file(own.with_suffix(SUFFIX)):
+        if raw := decrypt(node, await signed_file.read_file(own.with_suffix(SUFFIX))):
             file = signed_file.opened(node, DOMAIN, raw)
             if is_by_own_county(node, file):
                 said = codec.decode(file.contents, _FileList, limit=signed_file.BYTES_MAX)

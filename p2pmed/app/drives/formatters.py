@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Final
 
 from p2pmed.errors import counted_noun
 from p2pmed.functions.columns import same_disk_lines, size_text, utc_text
+
+_OPENED_BY: Final = {
+    "addressee": "only the devices of that place and of this one can open it",
+    "network": "any device that is or was in this network can open it; --to PLACE narrows that",
+    "anybody": "it is not encrypted, because the receiver's program is too old: update it",
+}
 
 
 def exported(answer: Mapping[str, Any]) -> list[str]:
@@ -22,6 +28,7 @@ def exported(answer: Mapping[str, Any]) -> list[str]:
         )
         + f" to {answer['file']} ({size_text(answer['bytes'])})"
     ]
+    lines.append(_OPENED_BY[answer["opened_by"]])
     lines += same_disk_lines(answer.get("same_disk", False))
     if answer["state"]:
         lines.append(f"who is new begins with the ledger's state after block {answer['state']}")
@@ -37,6 +44,12 @@ def imported(answer: Mapping[str, Any]) -> list[str]:
     """What was new, what was refused, and what is missing."""
     if answer["status"] == "refused":
         return _fault_lines(answer)
+    if answer["for_others"]:
+        return ["it is encrypted for other devices: ask its author for one that is for this place"]
+    return _taken_lines(answer)
+
+
+def _taken_lines(answer: Mapping[str, Any]) -> list[str]:
     lines = [
         f"took in {counted_noun(answer['entries_new'], 'new entry', 'new entries')} of "
         f"{answer['entries']} read, and "
@@ -112,6 +125,8 @@ def contents(answer: Mapping[str, Any]) -> list[str]:
         + ("" if row["whole"] else ", not all of it")
         for row in answer["states"]
     ]
+    if count := answer["encrypted_frames"]:
+        lines.append(f"  {counted_noun(count, 'frame is', 'frames are')} encrypted, and not listed")
     if answer["status"] == "complete":
         return [*lines, "complete: sealed by its author; entries and blocks are not checked here"]
     return lines + _fault_lines(answer)

@@ -42,6 +42,8 @@ SUFFIX: Final = ".note"
 DOMAIN: Final = "drive note"
 COUNTY_HOLDS: Final = LocalTable(b"drives.county holds.", erased="never")
 """One row: what the county's last note says that it holds of the series that are here."""
+DECRYPTS: Final = b"opens encrypted bundles".ljust(40, b"\0")
+"""Among a note's series: its writer can decrypt. Older programs ignore a name of this length."""
 
 
 class _Held(Wire):
@@ -89,6 +91,10 @@ class Visitor(Value):
     """Whether it left no note, and ``note`` stands for what its bundle shows."""
     is_absent: bool = False
     """Whether it missed the drive's last round, so that its note may be out of date."""
+    decrypts: bool = False
+    """Whether its files show a program that opens encrypted bundles."""
+    chain: tuple[bytes, ...] = ()
+    """The credentials of its note, which show a revocation even if its log is not here."""
 
     @property
     def takes_listings(self) -> bool:
@@ -141,6 +147,11 @@ def own_note(node: OperatorPort, series: Iterable[bytes] | None) -> Note:
     )
 
 
+def signed_note(node: OperatorPort, note: Note) -> bytes:
+    """The bytes of this device's note on a drive."""
+    return signed_file.signed(node, DOMAIN, replace(note, held=(*note.held, _Held(DECRYPTS, 0))))
+
+
 def _positions(node: OperatorPort) -> tuple[ExtractsFrom, ...]:
     """From where ``node`` lacks a county's lists, or only the insurers' entries."""
     core = node.inner.core
@@ -163,10 +174,14 @@ async def read_note(node: OperatorPort, bundle: Path) -> Visitor | None:
         raise CredentialError("a note by a device without a credential")
     note = await in_thread(lambda: codec.decode(file.contents, Note, limit=signed_file.BYTES_MAX))
     held = {e.series: e.count for e in note.held if len(e.series) in (32, 48)}
-    return Visitor(file.signer, file.by.place, note, held, note.place)
+    decrypts = any(each.series == DECRYPTS for each in note.held)
+    visitor = Visitor(file.signer, file.by.place, note, held, note.place)
+    return replace(visitor, decrypts=decrypts, chain=file.chain)
 
 
-def assumed(node: OperatorPort, author: bytes, spans: Spans, *, has_parts: bool) -> Visitor | None:
+def assumed(
+    node: OperatorPort, author: bytes, spans: Spans, *, has_parts: bool, decrypts: bool
+) -> Visitor | None:
     """The author of a whole bundle without a note, as versions up to 0.4.0 leave it.
 
     It keeps to its own part if it can (``has_parts``), and knows a county without its blocks.
@@ -178,7 +193,7 @@ def assumed(node: OperatorPort, author: bytes, spans: Spans, *, has_parts: bool)
     part = by.place if has_parts and COUNTY_ROLES.isdisjoint(by.roles) else ""
     place = part if heights and not any(heights) else ""
     note = Note(0, (), place, is_county="county" in by.roles, readers=(node.key,))
-    return Visitor(author, by.place, note, held, part, is_assumed=True)
+    return Visitor(author, by.place, note, held, part, is_assumed=True, decrypts=decrypts)
 
 
 async def county_holds(node: OperatorPort, visitors: Sequence[Visitor]) -> Holdings:

@@ -4,6 +4,8 @@ Beside its bundle a device leaves a signed list of *parts*. For each place on th
 logs and ledgers that concern it, and has the anchors' proofs and the single entries that it
 lacks (``copies.py``). So one bundle serves all these villages, in any order of visits.
 
+Each part is encrypted for its place. Only recalls and revocations are clear, for any device.
+
 Rule: a bundle without such a list is taken whole. Byte-exact: ``spec/drives.md``.
 """
 
@@ -15,6 +17,8 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.drives import copies, signed_file
+from p2pmed.app.drives.addressees import Addressees, is_outdated
+from p2pmed.app.drives.encrypted_files import decrypt, encrypt_for
 from p2pmed.app.drives.notes import Note, Visitor, part_wanted
 from p2pmed.app.drives.quota import Quota
 from p2pmed.errors import CredentialError
@@ -22,9 +26,10 @@ from p2pmed.gossip.messages import Mark, mark
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
+from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.genesis import FoundingProof, ledger_id
-from p2pmed.ledger.transaction import LogKey
-from p2pmed.mesh.extracts import Extract
+from p2pmed.ledger.transaction import LogKey, open_entry
+from p2pmed.mesh.extracts import EXTRACTED_BYTES_MAX, Extract
 from p2pmed.replica import events
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 from p2pmed.replica.county_sync.anchors.proofs import (
@@ -41,6 +46,7 @@ from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, FilterSe
 from p2pmed.replica.county_sync.whole_logs.shared_logs import Concerns, SharedLogs
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.transfer.bundle import AuthorLogFrame, BlockFrame, BundleFrame, LedgerFrame
+from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Text, Wire
 
@@ -51,6 +57,7 @@ SUFFIX: Final = ".parts"
 DOMAIN: Final = "parts"
 CARRY_AFTER_MS: Final = 14 * DAY_MS
 """By so much a neighbour's news of the county is newer before it gets whole logs to pass on."""
+_ENCRYPTED: Final = b"encrypted".ljust(16, b"\0")
 
 
 class _Part(Wire):
@@ -68,6 +75,29 @@ class _Parts(Wire):
     urgent: tuple[UrgentEntry, ...]
     """Those that count everywhere, such as recalls and outbreak warnings."""
     parts: tuple[_Part, ...]
+
+
+def _hidden(node: OperatorPort, devices: Iterable[bytes], listed: _Parts) -> _Part:
+    """A further list, encrypted, as a part for no place: older programs pass over that."""
+    raw = encrypt_for(node, devices, codec.encode(listed))
+    pieces = (raw[at : at + EXTRACTED_BYTES_MAX] for at in range(0, len(raw), EXTRACTED_BYTES_MAX))
+    return _Part("", (), (), (), tuple(Extract("", _ENCRYPTED, 0, b"", each) for each in pieces))
+
+
+def _is_hidden(part: _Part) -> bool:
+    return bool(part.extracts) and part.extracts[0].incarnation == _ENCRYPTED
+
+
+def _decode(node: OperatorPort, raw: bytes) -> _Parts:
+    """A list, with what this device can decrypt of it; blocking. Raises ``DecodeError``."""
+    listed = codec.decode(raw, _Parts, limit=signed_file.BYTES_MAX)
+    urgent, parts = [*listed.urgent], [each for each in listed.parts if not _is_hidden(each)]
+    for part in filter(_is_hidden, listed.parts):
+        if plain := decrypt(node, b"".join(each.entry for each in part.extracts)):
+            further = codec.decode(plain, _Parts, limit=signed_file.BYTES_MAX)
+            urgent += further.urgent
+            parts += further.parts
+    return replace(listed, urgent=tuple(urgent), parts=tuple(parts))
 
 
 def can_list_for(node: OperatorPort, reader: Visitor) -> bool:
@@ -109,8 +139,11 @@ class PartList:
         self.anchors_from: dict[tuple[bytes, bytes], AnchorRequest] = {}
         """By county and village: where the list's anchors begin."""
 
-    async def make(self) -> bytes:
-        """The bytes of the file. Make it before the bundle, so that this has all that it names."""
+    async def make(self, addressees: Addressees | None = None) -> bytes:
+        """The bytes of the file. Make it before the bundle, so that this has all that it names.
+
+        It is encrypted for ``addressees``; a parcel gives none, since it is encrypted as a whole.
+        """
         node, openings = self._node, self._core.component(SharedLogs)
         wanted = {each.part for each in self._readers if each.part}
         if self._listed:
@@ -122,12 +155,40 @@ class PartList:
         absent = wanted - {each.part for each in self._readers if not each.is_absent}
         places = {*self._filters.places(), *concerns.written_at, *wanted}
         for place in sorted(places, key=lambda each: (each in absent, each)):
-            if readers := [e for e in self._readers if e.part and place_covers(e.part, place)]:
+            if readers := self._readers_of(place):
                 self._parts.append(self._part(concerns, place, readers))
                 await node.desk.give_way()
         counties, for_all = tuple(sorted(self._core.watches)), (mark(e, 1) for e in self._for_all)
         listed = _Parts(counties, tuple(for_all), urgent, tuple(self._parts))
+        if addressees is not None:
+            listed = await self._encrypted(listed, addressees)
         return signed_file.signed(node, DOMAIN, listed)
+
+    def _readers_of(self, place: str) -> list[Visitor]:
+        return [each for each in self._readers if each.part and place_covers(each.part, place)]
+
+    def _has_outdated(self, readers: Iterable[Visitor]) -> bool:
+        return any(is_outdated(self._node, each.device) for each in readers)
+
+    async def _encrypted(self, listed: _Parts, addressees: Addressees) -> _Parts:
+        node, parts = self._node, list[_Part]()
+        for part in listed.parts:
+            readers = self._readers_of(part.place)
+            devices = (device for each in readers for device in addressees.of(each))
+            is_clear = self._has_outdated(readers)
+            parts.append(part if is_clear else _hidden(node, devices, _Parts((), (), (), (part,))))
+            await node.desk.give_way()
+        clear = listed.urgent
+        if not self._has_outdated(self._readers):
+            clear = tuple(filter(self._is_recall_or_revocation, clear))
+        if others := tuple(each for each in listed.urgent if each not in clear):
+            everyone = (*addressees.everyone(), *(each.device for each in self._readers))
+            parts.append(_hidden(node, everyone, _Parts((), (), others, ())))
+        return replace(listed, urgent=clear, parts=tuple(parts))
+
+    def _is_recall_or_revocation(self, urgent: UrgentEntry) -> bool:
+        entry = open_entry(urgent.entry, network=self._node.network)
+        return entry.kind in self._node.desk.types.having(TransactionTrait.PROVINCE_WIDE)
 
     def series_for(self, reader: Visitor) -> list[bytes]:
         """The logs and ledgers of a reader's own part; those that go everywhere come first."""
@@ -328,7 +389,7 @@ async def own_part_in(node: OperatorPort, raw: bytes, note: Note | None) -> OwnP
     is_county = by is not None and not COUNTY_ROLES.isdisjoint(by.roles)
     if by is None or core.trust.is_revoked(signed.signer) or (is_county and signed.is_revoked):
         raise CredentialError("this computer has been blocked from the network")
-    listed = await in_thread(lambda: codec.decode(contents, _Parts, limit=signed_file.BYTES_MAX))
+    listed = await in_thread(_decode, node, contents)
     # Villages share all if there is no county. That is known once a drive has been there and back.
     is_alone = not (listed.counties or core.scope.held)
     if is_alone and (note is None or node.key in note.readers):

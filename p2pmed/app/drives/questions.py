@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.threads import in_thread
+from p2pmed.app.drives.addressees import county_devices
 from p2pmed.app.drives.quota import Quota
 from p2pmed.app.drives.sealed_questions import (
     SEALED,
@@ -24,10 +25,7 @@ from p2pmed.app.drives.sealed_questions import (
 from p2pmed.app.drives.signed_file import BYTES_MAX, read_file
 from p2pmed.errors import DecodeError
 from p2pmed.gossip.messages import Mark, mark
-from p2pmed.identity.roles import Role
 from p2pmed.ledger.author_log import is_side_log
-from p2pmed.mesh.membership import MEMBER_TABLE
-from p2pmed.mesh.seats import validator_keys
 from p2pmed.replica.county_sync.copies.need_mode import LISTINGS_TOPIC, listings_thing
 from p2pmed.replica.county_sync.device_news import DeviceNews
 from p2pmed.replica.county_sync.log_ends import LOG_ENDS
@@ -103,7 +101,7 @@ async def questions_file(
     found = list(quota.take_any([core.kept_answers.question(each, now) async for each in kept]))
     clear = [each for each in found if each.topic in _CLEAR_TOPICS]
     secret = [each for each in found if each.topic not in _CLEAR_TOPICS]
-    readers = _readers(node, counties)
+    readers = county_devices(node, counties)[:READERS_MAX]
     clear += core.component(Questions).log_ends.kept()
     questions = (*clear, *seal_questions(secret, readers, node.network, node.desk.entropy))
     own = (log for log in core.logs.of_author(node.key) if not is_side_log(log.key))
@@ -120,17 +118,6 @@ def _ask_routine_questions(node: OperatorPort, effects: StepEffects) -> None:
     core.component(Questions).ask(effects, core.county_verdicts.thing())
     if core.by_need.is_possible:
         core.component(Questions).ask(effects, listings_thing())
-
-
-def _readers(node: OperatorPort, counties: Iterable[bytes]) -> list[bytes]:
-    """The county's working devices that are known here."""
-    core = node.inner.core
-    validators = (
-        e for epoch in map(core.chains.epoch, core.watches) if epoch for e in validator_keys(epoch)
-    )
-    members = (key for key, row in MEMBER_TABLE.scan(node.state()) if Role.COUNTY in row.roles)
-    known = dict.fromkeys((*counties, *validators, *members))
-    return [each for each in known if not core.trust.is_revoked(each)][:READERS_MAX]
 
 
 async def read_questions(node: OperatorPort, bundle: Path) -> DriveQuestions | None:

@@ -12,13 +12,13 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import Final
 
-from nacl import bindings
 from nacl.exceptions import CryptoError
 
 from p2pmed.app.drives.signed_file import BYTES_MAX
 from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError, Denied
 from p2pmed.identity import sealing
+from p2pmed.identity.device_wraps import unwrap_as_device, wrap_for_device
 from p2pmed.replica.county_sync.questions.signed_answers import (
     HAS_MAX,
     SHORT_ID_BYTES,
@@ -33,18 +33,6 @@ _NONCE: Final = bytes(sealing.NONCE_BYTES)
 """A fixed nonce, which is safe because each key seals only once."""
 
 
-def _wrap(device: bytes, plain: bytes, domain: str, network: bytes) -> bytes:
-    public = bindings.crypto_sign_ed25519_pk_to_curve25519(device)
-    return sealing.wrap(public, plain, domain=domain, context=(network,))
-
-
-def _unwrap(seed: bytes, wrapped: bytes, domain: str, network: bytes) -> bytes:
-    secret = bindings.crypto_sign_ed25519_sk_to_curve25519(
-        bindings.crypto_sign_seed_keypair(seed)[1]
-    )
-    return sealing.unwrap(secret, wrapped, domain=domain, context=(network,))
-
-
 def seal_questions(
     questions: Sequence[Question], devices: Iterable[bytes], network: bytes, entropy: Entropy
 ) -> list[Question]:
@@ -54,7 +42,7 @@ def seal_questions(
     These have the topic ``sealed``, and the first has the wrapped keys.
     """
     key = entropy.token(sealing.KEY_BYTES)
-    wraps = tuple(_wrap(each, key, "questions", network) for each in devices if questions)
+    wraps = tuple(wrap_for_device(each, key, "questions", network) for each in devices if questions)
     raw = sealing.seal(key, _NONCE, codec.encode(tuple(questions)), network) if wraps else b""
     return [
         Question(SEALED, () if at else wraps, 0, b"", raw[at : at + PIECE_BYTES])
@@ -70,7 +58,7 @@ def open_questions(questions: Sequence[Question], seed: bytes, network: bytes) -
     pieces = [each for each in questions if each.topic == SEALED]
     for wrapped in pieces[0].arguments if pieces else ():
         with suppress(Denied):
-            key = _unwrap(seed, wrapped, "questions", network)
+            key = unwrap_as_device(seed, wrapped, "questions", network)
             raw = sealing.open_sealed(key, _NONCE, b"".join(e.has for e in pieces), network)
             return list(codec.decode(raw, tuple[Question, ...], limit=BYTES_MAX))
     return []
@@ -79,7 +67,9 @@ def open_questions(questions: Sequence[Question], seed: bytes, network: bytes) -
 def seal_answers(answers: Sequence[Answer], device: bytes, network: bytes) -> bytes:
     """Encode a file of answers to queries, encrypted so that only ``device`` can read it."""
     with suppress(CryptoError):  # not every signing key converts to X25519
-        return cbor.encode(_wrap(device, codec.encode(tuple(answers)), "answers", network))
+        return cbor.encode(
+            wrap_for_device(device, codec.encode(tuple(answers)), "answers", network)
+        )
     return codec.encode(())
 
 
@@ -91,7 +81,7 @@ def open_answers(raw: bytes, seed: bytes, network: bytes) -> tuple[Answer, ...]:
     if not isinstance(found := cbor.decode(raw, limit=BYTES_MAX), bytes):
         return codec.convert(found, tuple[Answer, ...])
     try:
-        raw = _unwrap(seed, found, "answers", network)
+        raw = unwrap_as_device(seed, found, "answers", network)
     except Denied:
         raise DecodeError("answers that are damaged, or sealed to another device") from None
     return codec.decode(raw, tuple[Answer, ...], limit=BYTES_MAX)

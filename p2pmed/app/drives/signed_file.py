@@ -50,6 +50,7 @@ class Opened(Value):
     is_revoked: bool
     """Also if this node lacks the signer's log."""
     contents: bytes
+    chain: tuple[bytes, ...]
 
 
 def opened(node: NodePort, purpose: str, raw: bytes) -> Opened:
@@ -64,6 +65,5 @@ def opened(node: NodePort, purpose: str, raw: bytes) -> Opened:
         raise DecodeError("a file beside a bundle with a false signature")
     signer, trust = said.signer, node.inner.core.trust
     by = node.inner.core.moved_devices.placed(signer, trust.opener(file.chain, signer))
-    return Opened(
-        signer, by, by is not None and trust.is_revoked(signer, file.chain), file.contents
-    )
+    is_revoked = by is not None and trust.is_revoked(signer, file.chain)
+    return Opened(signer, by, is_revoked, file.contents, file.chain)

@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from p2pmed.app.drives import notes
+from p2pmed.app.drives.addressees import county_devices
 from p2pmed.app.drives.arrivals import Arrival
 from p2pmed.app.drives.difference import Want
 from p2pmed.app.drives.holdings import Holdings, all_held
@@ -34,7 +35,7 @@ async def wants_on(
     listed: PartList,
 ) -> list[Want]:
     """What each reader is to get; at a village also what its county is."""
-    if _is_any_county(node):  # it counts on no other bundle
+    if is_any_county(node):  # it counts on no other bundle
         return [due_to(node, each, listed) for each in readers]
     others = [each for each in arrivals if each.visitor and not each.is_own]
     counties, own = [each for each in visitors if each.note.is_county], _of_own_mesh(node)
@@ -44,22 +45,40 @@ async def wants_on(
         is_only_road = not counties and node.key in reader.note.readers
         passes_on = is_only_road or reader.place == node.inner.core.scope.own_place
         series = [each for each in due.series if passes_on or each in ours]
-        usable = (e for e in others if e.visitor and _can_take(reader, e.visitor))
+        usable = (e for e in others if _can_take(reader, e))
         wants.append(Want(_after(usable, due.held), series, due.up_to, reader.is_absent))
+    return [*wants, await _countys_want(node, others, visitors, own)]
+
+
+async def _countys_want(
+    node: OperatorPort, others: Sequence[Arrival], visitors: Sequence[Visitor], own: Sequence[bytes]
+) -> Want:
+    """What a village writes for its county; ``own`` are the series of its own mesh."""
+    counties = [each for each in visitors if each.note.is_county]
     held = await notes.county_holds(node, visitors)
     has_said = any(node.key in each.note.readers for each in counties)
     series = list(dict.fromkeys((*own, *(all_held(node) if has_said else ()))))
-    return [*wants, Want(_after(others, held, but=ours), series)]
+    devices = county_devices(node)
+    if counties:  # an earlier device of the county may be gone
+        devices = [max(counties, key=lambda each: each.note.time).device]
+    usable = (each for each in others if all(map(each.opens_all_for, devices)))
+    return Want(_after(usable, held, but=set(own)), series)
 
 
-def _is_any_county(node: OperatorPort) -> bool:
+def is_any_county(node: OperatorPort) -> bool:
+    """Whether this is a county's device, also one that only follows a mesh without medicine."""
     return notes.is_county(node) or is_following_county(node.inner.core.scope.roles)
+
+
+def gets_everything(node: OperatorPort, reader: Visitor) -> bool:
+    """Whether a reader holds everything, or the writer's own place."""
+    return not reader.note.place or place_covers(reader.note.place, node.inner.core.scope.own_place)
 
 
 def due_to(node: OperatorPort, reader: Visitor, listed: PartList) -> Want:
     """All that a line would bring the reader."""
     core, series = node.inner.core, listed.series_for(reader)
-    if not reader.note.place or place_covers(reader.note.place, core.scope.own_place):
+    if gets_everything(node, reader):
         every = list(dict.fromkeys((*series, *all_held(node))))
         return Want(reader.held, every, is_absent=reader.is_absent)
     # One that left no note shows by taking a county's first block that it holds everything.
@@ -67,9 +86,11 @@ def due_to(node: OperatorPort, reader: Visitor, listed: PartList) -> Want:
     return Want(reader.held, series, up_to, reader.is_absent)
 
 
-def _can_take(reader: Visitor, writer: Visitor) -> bool:
-    """Whether the reader gets from the writer's bundle all that concerns it."""
-    return not reader.part or reader.device in writer.note.readers
+def _can_take(reader: Visitor, bundle: Arrival) -> bool:
+    """Whether the reader gets from another device's bundle all that concerns it."""
+    if bundle.visitor and reader.device in bundle.visitor.note.readers:
+        return True
+    return not reader.part and bundle.opens_all_for(reader.device)
 
 
 def _after(bundles: Iterable[Arrival], held: Holdings, but: Collection[bytes] = ()) -> Holdings:

@@ -1,4 +1,7 @@
-"""Checking a bundle from its bytes alone: no home and no key is needed.
+"""Checking a bundle from its bytes alone: no home and no passphrase is needed.
+
+The network's manifest opens an export without an addressee. Of frames that are encrypted for named
+devices only the checksums and the seal are checked, and a note says so.
 
 The frames and the seal (``replica/transfer/bundle.py``), and what they carry: every entry's
 spelling, place, link and signature; every founding's signatures, every block's link, content and
@@ -23,6 +26,7 @@ from p2pmed.app.verify.logs import SignatureChecks
 from p2pmed.consensus.interface import Block
 from p2pmed.errors import ConfigError, CredentialError, DecodeError
 from p2pmed.identity.credentials import check_chain, open_credential
+from p2pmed.identity.device_wraps import network_seed
 from p2pmed.identity.manifest import Manifest, open_manifest
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger import lthash
@@ -70,8 +74,10 @@ class _BundleAudit:
         self._findings = findings
         self._manifest: Manifest | None = None
         self._network: bytes | None = None
+        self._seeds: list[bytes] = []
         if manifest is not None:
             self._manifest, self._network = open_manifest(manifest)
+            self._seeds.append(network_seed(self._manifest, self._network))
         self._registry = Registry(built_in_kinds(medicine=True))
         self._logs: dict[LogKey, _Log] = {}
         self._chains: dict[bytes, BlockChecks] = {}
@@ -82,7 +88,7 @@ class _BundleAudit:
         """The network that the header names."""
 
     def run(self, path: Path) -> None:
-        reader = BundleReader(self._network)
+        reader = BundleReader(self._network, seeds=self._seeds)
         with SignatureChecks(self._bad_signature) as checks:
             try:
                 with path.open("rb") as file:
@@ -119,6 +125,10 @@ class _BundleAudit:
             self._findings.notes.append(
                 f"the state of ledger {ledger.hex()[:12]} was not compared: the block that vouches "
                 "for it is in an earlier bundle"
+            )
+        if count := reader.decryption.unopened:
+            self._findings.notes.append(
+                f"encrypted frames whose contents were not checked: {count}; importing checks them"
             )
         if self._manifest is None:
             self._findings.notes.append(

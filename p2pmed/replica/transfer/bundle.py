@@ -21,7 +21,7 @@ Rules:
   not worth trusting.
 * The reader keeps one frame at most, and looks at a length before it waits for the bytes.
 
-Not here: files, the order of what is exported, the outer encryption of a stick, ingest.
+Not here: files, the order of what is exported, who may open a frame, ingest.
 Byte-exact: ``spec/bundle.md``.
 """
 
@@ -36,8 +36,15 @@ from p2pmed.errors import DecodeError, LocalProtocolError
 from p2pmed.ledger.block_order import Ordering
 from p2pmed.ledger.transaction import LogKey, batches
 from p2pmed.quorum.certificate import VerifySignature
+from p2pmed.replica.transfer.bundle_encryption import (
+    Audience,
+    FrameDecryption,
+    FrameEncryption,
+    is_for_encryption,
+)
 from p2pmed.replica.transfer.bundle_frames import (
     CHECKSUM_BYTES,
+    ENCRYPTED_VERSION,
     KINDS,
     MAGIC,
     NUMBER,
@@ -67,6 +74,7 @@ from p2pmed.wire.hashing import HASH_BYTES
 __all__ = [
     "BUNDLE_BYTES_MAX",
     "BUNDLE_FRAMES_MAX",
+    "ENCRYPTED_VERSION",
     "SNAPSHOT_VERSION",
     "VERSION",
     "AuthorLogFrame",
@@ -96,6 +104,9 @@ BUNDLE_BYTES_MAX: Final = 16 * 1024**3
 BUNDLE_FRAMES_MAX: Final = 4 * 1024**2
 """More frames than these bytes need at 4 KiB each."""
 
+_OF_CONTENT: Final = range(FrameKind.LANE, FrameKind.ORDER + 1)
+"""The kinds of frames that may be encrypted."""
+
 SealBytes: TypeAlias = Callable[[bytes], bytes]
 """``seal(payload)``: the writing device's COSE_Sign1 over it, external data as below."""
 
@@ -110,6 +121,8 @@ class BundleWriter:
 
     A full stick costs nothing but the rest: what was written is a good prefix. Raises
     ``LocalProtocolError`` if a frame is too large or the bundle is sealed already.
+    With ``encryption``, each frame is encrypted for the ``audience`` that is set at that time.
+    ``refuses_older`` says that nothing in the file is for programs that cannot decrypt.
     """
 
     def __init__(
@@ -121,8 +134,12 @@ class BundleWriter:
         created_ms: int,
         counts: Counts | None = None,
         snapshot: bool = False,
+        encryption: FrameEncryption | None = None,
+        refuses_older: bool = False,
     ) -> None:
-        self._seal = seal
+        self._seal, self._encryption = seal, encryption
+        self.audience: Audience | None = frozenset()
+        """Who can open the next frames; ``None`` leaves them clear."""
         self._hash = blake2b(digest_size=HASH_BYTES)
         self._sealed = False
         self.frames = 0
@@ -130,13 +147,15 @@ class BundleWriter:
         self.size = 0
         """Bytes made so far."""
         version = SNAPSHOT_VERSION if snapshot else VERSION
+        version = ENCRYPTED_VERSION if refuses_older else version
         self._header = HeaderFrame(MAGIC, version, network, created_ms, author, counts or Counts())
 
     def header(self) -> bytes:
         """The first piece."""
         if self.frames:
             raise LocalProtocolError("a bundle has one header, and it comes first")
-        return self._frame(self._header)
+        keys = self._encryption.addressee_frames() if self._encryption else ()
+        return b"".join(map(self._frame, (self._header, *keys)))
 
     def credential(self, chain: Sequence[bytes]) -> bytes:
         """A credential chain."""
@@ -145,28 +164,28 @@ class BundleWriter:
     def author_log(self, log_key: LogKey, start: int, entries: Iterable[bytes]) -> Iterable[bytes]:
         """Consecutive entries of one log, as one piece per frame."""
         for batch in batches(entries):
-            yield self._frame(AuthorLogFrame(log_key.author, log_key.incarnation, start, batch))
+            yield self._content(AuthorLogFrame(log_key.author, log_key.incarnation, start, batch))
             start += len(batch)
 
     def ledger(self, genesis: bytes) -> bytes:
         """A ledger's founding."""
-        return self._frame(LedgerFrame(genesis))
+        return self._content(LedgerFrame(genesis))
 
     def block(self, ledger: bytes, height: int, block: bytes, certificate: bytes) -> bytes:
         """A block with its certificate."""
-        return self._frame(BlockFrame(ledger, height, block, certificate))
+        return self._content(BlockFrame(ledger, height, block, certificate))
 
     def file(self, file: bytes, size: int, offset: int, data: bytes) -> bytes:
         """A piece of an attachment of ``size`` sealed bytes."""
-        return self._frame(FileFrame(file, size, offset, data))
+        return self._content(FileFrame(file, size, offset, data))
 
     def state(self, frame: StateFrame) -> bytes:
         """A part of a ledger's state; only a bundle with a ``snapshot`` has them."""
-        return self._frame(frame)
+        return self._content(frame)
 
     def orders(self, ledger: bytes, orders: Sequence[Ordering]) -> bytes:
         """What the next blocks of a ledger order; likewise."""
-        return self._frame(OrderFrame(ledger, tuple(orders)))
+        return self._content(OrderFrame(ledger, tuple(orders)))
 
     def finish(self) -> bytes:
         """The last piece: the manifest."""
@@ -175,14 +194,22 @@ class BundleWriter:
         self._sealed = True
         return piece
 
+    def _content(self, frame: BundleFrame) -> bytes:
+        """A frame, encrypted if it has an audience."""
+        if NUMBER[type(frame)] in OF_SNAPSHOTS and self._header.version < SNAPSHOT_VERSION:
+            raise LocalProtocolError("a bundle says in its header that it has a snapshot")
+        if self._encryption is None or self.audience is None:
+            return self._frame(frame)
+        keys = b"".join(map(self._frame, self._encryption.key_frames(self.audience)))
+        plain = bytes([NUMBER[type(frame)]]) + codec.encode(frame)
+        return keys + self._frame(self._encryption.encrypt(self.audience, self.frames, plain))
+
     def _frame(self, frame: BundleFrame) -> bytes:
         if self._sealed:
             raise LocalProtocolError("this bundle is sealed", hint="start another one")
         if not self.frames and not isinstance(frame, HeaderFrame):
             raise LocalProtocolError("a bundle begins with its header")
         kind = NUMBER[type(frame)]
-        if kind in OF_SNAPSHOTS and self._header.version < SNAPSHOT_VERSION:
-            raise LocalProtocolError("a bundle says in its header that it has a snapshot")
         payload = codec.encode(frame)
         if len(payload) > KINDS[kind][1] or self.frames >= BUNDLE_FRAMES_MAX:
             raise LocalProtocolError(
@@ -227,9 +254,17 @@ class BundleReader:
 
     ``network`` is ours; ``None`` accepts any (to inspect). After a fault, further bytes are
     ignored: ``status`` and ``fault`` say what became of the file. Raises nothing.
+    It decrypts the frames for which one of the signing ``seeds`` is an addressee.
     """
 
-    def __init__(self, network: bytes | None, *, verify: VerifySignature = cose.verify) -> None:
+    def __init__(
+        self,
+        network: bytes | None,
+        *,
+        seeds: Sequence[bytes] = (),
+        verify: VerifySignature = cose.verify,
+    ) -> None:
+        self.decryption = FrameDecryption(seeds)
         self._network = network
         self._verify = verify
         self._buffer = bytearray()
@@ -302,7 +337,7 @@ class BundleReader:
         except DecodeError as error:
             self._stop(BundleStatus.DAMAGED, str(error))
             return None
-        if frame is None:
+        if self.fault is not None:
             return None
         self._hash.update(raw)
         self.frames += 1
@@ -312,7 +347,7 @@ class BundleReader:
         return frame
 
     def _decode(self, kind: int, payload: bytes) -> BundleFrame | None:
-        """The frame's value; ``None`` if it ends the reading. Raises ``DecodeError``."""
+        """The frame's value, unless it ends the reading or is not for us. ``DecodeError``."""
         value = cbor.decode(payload)
         if kind == FrameKind.HEADER and (reason := self._refusal(value)):
             self._stop(BundleStatus.REFUSED, reason)
@@ -323,13 +358,26 @@ class BundleReader:
         elif isinstance(frame, ManifestFrame):
             self._check_seal(frame)
             self.status = BundleStatus.COMPLETE
+        elif isinstance(frame, CredentialFrame) and is_for_encryption(frame):
+            return self._decrypt(frame)
+        return frame
+
+    def _decrypt(self, outer: CredentialFrame) -> BundleFrame | None:
+        """The frame inside, if there is one and it is for us. Raises ``DecodeError``."""
+        assert self.header is not None  # _begin lets no other frame come first
+        plain = self.decryption.take(outer, self.frames, self.header.network)
+        if plain is None:
+            return None
+        if not plain or plain[0] not in _OF_CONTENT or not self._knows(plain[0]):
+            raise DecodeError("an encrypted frame of an unknown kind")
+        frame: BundleFrame = codec.convert(cbor.decode(plain[1:]), KINDS[plain[0]][0])
         return frame
 
     def _refusal(self, value: Any) -> str:
         """Why a header is not for us; the start of its array is the same in all versions."""
         if not isinstance(value, list) or len(value) < 3 or value[0] != MAGIC:
             return "not a p2pmed bundle"
-        if value[1] not in (VERSION, SNAPSHOT_VERSION):
+        if value[1] not in (VERSION, SNAPSHOT_VERSION, ENCRYPTED_VERSION):
             return "a bundle of another version; a newer p2pmed may read it"
         if self._network is not None and value[2] != self._network:
             return "a bundle of another network"

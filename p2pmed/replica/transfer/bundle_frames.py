@@ -29,6 +29,8 @@ MAGIC: Final = "p2pmed-bundle"
 VERSION: Final = 1
 SNAPSHOT_VERSION: Final = 3
 """Of a bundle with the frames of a snapshot. There is no 2: a frozen vector has it as unknown."""
+ENCRYPTED_VERSION: Final = 4
+"""Of a bundle that has nothing for programs which cannot decrypt it, so that they refuse it."""
 
 FILE_PIECE_BYTES: Final = 3 * CHUNK_BYTES
 """Of an attachment, in one frame."""
@@ -65,7 +67,7 @@ class HeaderFrame(Wire):
     """First, once: of which network, when (its clock, never trusted), by which device."""
 
     magic: Annotated[str, msgspec.Meta(pattern=rf"\A{MAGIC}\Z")]
-    version: Annotated[int, msgspec.Meta(ge=VERSION, le=SNAPSHOT_VERSION)]
+    version: Annotated[int, msgspec.Meta(ge=VERSION, le=ENCRYPTED_VERSION)]
     network: Bytes32
     created: TimeMs
     author: Bytes32

@@ -6,7 +6,7 @@ credentials prove themselves when they are taken in.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from p2pmed.ledger.copies import COPIES_LOG_KEY
@@ -70,6 +70,8 @@ class BundleSummary(MutableStruct):
     entries: int = 0
     credentials: int = 0
     foundings: int = 0
+    unopened: int = 0
+    """Frames that are encrypted for other devices."""
     files: dict[bytes, int] = field(default_factory=dict)
     """Bytes of attachments, tails included, by their names."""
     author_logs: dict[LogKey, LogSpan] = field(default_factory=dict)
@@ -78,10 +80,14 @@ class BundleSummary(MutableStruct):
 
 
 def inspect_bundle(
-    chunks: Iterable[bytes], *, network: bytes | None = None, verify: VerifySignature = cose.verify
+    chunks: Iterable[bytes],
+    *,
+    network: bytes | None = None,
+    seeds: Sequence[bytes] = (),
+    verify: VerifySignature = cose.verify,
 ) -> BundleSummary:
     """Read a whole bundle for its table of contents; ``network=None`` accepts any."""
-    reader = BundleReader(network, verify=verify)
+    reader = BundleReader(network, seeds=seeds, verify=verify)
     summary = BundleSummary()
     for chunk in chunks:
         for frame in reader.feed(chunk):
@@ -91,6 +97,7 @@ def inspect_bundle(
     summary.status = reader.finish()
     summary.fault, summary.header = reader.fault, reader.header
     summary.frames, summary.size = reader.frames, reader.offset
+    summary.unopened = reader.decryption.unopened
     return summary
 
 
