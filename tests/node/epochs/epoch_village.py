@@ -46,8 +46,8 @@ def _kept(home: LocalLedger, event: ConsensusEvent) -> ConsensusEvent | None:
     if len(left) == len(votes):
         return event
     if len(left) > 1:
-        return Receive(event.seat, encode_message(msgspec.structs.replace(message, votes=left)))
-    return Receive(event.seat, encode_message(left[0])) if left else None
+        return Receive(event.sender, encode_message(msgspec.structs.replace(message, votes=left)))
+    return Receive(event.sender, encode_message(left[0])) if left else None
 
 
 @contextmanager
