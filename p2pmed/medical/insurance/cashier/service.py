@@ -11,7 +11,7 @@ from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Day
 from p2pmed.functions.columns import money_text
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.function import Says, act, counts_as_operation
+from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import BILL_ROLES
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
@@ -57,7 +57,6 @@ from p2pmed.medical.insurance.cashier.counter import SoldGoods
 from p2pmed.medical.insurance.cashier.debts import RECENT_DAYS, Debts
 from p2pmed.medical.insurance.cashier.drawer import Drawer
 from p2pmed.medical.insurance.cashier.follow_ups import kind_of
-from p2pmed.medical.insurance.cashier.medicines_bill import MedicinesBill, medicines_bill
 from p2pmed.medical.insurance.cashier.offline_payments import PaymentsApart
 from p2pmed.medical.insurance.cashier.part_payments import (
     PAID_BEFORE,
@@ -580,16 +579,6 @@ class Cashier:
         answer = await self._issue_for(bills, bill, [*own, *sale], over=over)
         return replace(answer, to_do=(*differs, *unpriced[:1], *answer.to_do))
 
-    @counts_as_operation("due")
-    def bill(self, claim: bytes) -> Bill:
-        """Build the bill for a patient's share of a claim, without decrypting her record.
-
-        Unlike ``due`` it is synchronous, and so leaves out the charges outside the claim.
-        """
-        found = bill_in(self._share(self._judged(claim), None, Method.CASH, ""), claim)
-        self._audit([found])
-        return found
-
     # --- the counter -----------------------------------------------------------------------
 
     @act(
@@ -868,20 +857,6 @@ class Cashier:
         """Internal: a receipt in a few words. Raises ``Denied`` if it does not open here."""
         found = self.receipt(receipt)
         return f"{found.full_number}: {money_text(found.total, found.currency)}"
-
-    def visit_bill(
-        self, patient: bytes, record: bytes, encounter: str, given: Sequence[tuple[str, str, int]]
-    ) -> MedicinesBill:
-        """Build a visit's bill from its receipts and the medicines that the caller lists.
-
-        Each medicine is given as name, GTIN and count.
-        It reads no record. ``bill_of`` has the visit's real charges.
-        """
-        names = self._receipts.names_of(patient, record, encounter)
-        is_claimed = self._scheme.drafts.is_claimed(patient, record)
-        bill = medicines_bill(self._node, self._receipts, names, given, is_claimed=is_claimed)
-        self._audit(bill.receipts)
-        return bill
 
     def visit_receipts(self, patient: bytes, record: bytes, encounter: str) -> list[PatientReceipt]:
         """The receipts of a visit that open here, unless all their money was given back."""

@@ -475,7 +475,8 @@ async def test_an_insured_patient_pays_a_visit_once(opened: Any, meet: Any) -> N
         assert "claim for this visit first" in await desk.sheet()
         await desk.press('id="pay"', price0="1", currency="CNY", rest="waived")
         claim = (await node.scheme.claim(patient)).receipt.id
-        assert (node.cashier.bill(claim).before, node.cashier.bill(claim).total) == (100, 200)
+        due = await node.cashier.due(claim)
+        assert (due.before, due.total) == (100, 200)
         assert "The insurer pays 12.00 CNY Still to pay 2.00 CNY" in await desk.sheet()
         await desk.press('id="pay"')
         assert ("Paid 3.00 CNY" in desk.papers()[0], 'id="pay"' in desk.page) == (True, False)

@@ -23,7 +23,7 @@ async def test_a_share_is_paid_in_parts_and_checked_anywhere(
     insurer, clinic, hospital = village.nodes
     [patient] = await village.family()
     claim, cashier = await village.claim(clinic, patient, "xray=2"), clinic.cashier
-    assert [(e.name, e.listed, e.insurer, e.paid) for e in cashier.bill(claim).lines] == [
+    assert [(e.name, e.listed, e.insurer, e.paid) for e in (await cashier.due(claim)).lines] == [
         ("Consultation", 1500, 1200, 300),
         ("X-ray", 1000, 2000, 0),
     ]
@@ -60,7 +60,8 @@ async def test_a_share_is_paid_in_parts_and_checked_anywhere(
 
     await clinic.scheme.withdraw(claim)
     again = (await clinic.scheme.claim(patient)).receipt.id
-    assert (cashier.bill(again).before, cashier.bill(again).total) == (200, 100)
+    due = await cashier.due(again)
+    assert (due.before, due.total) == (200, 100)
     assert [bill.claim for _, bill in cashier.open_bills()] == [again]
     with pytest.raises(Conflict, match="a newer insurance claim"):
         await cashier.pay(claim)
@@ -83,7 +84,7 @@ async def test_an_entry_that_is_closed_later_closes_its_claim_and_receipt(
     closed = await clinic.closing.close(patient, test)
     await village.meet()
     assert [each.name for each in clinic.cashier.receipt(paid.id).lines] == ["", ""]
-    assert [each.name for each in clinic.cashier.bill(claim).lines] == ["", ""]
+    assert [each.name for each in (await clinic.cashier.due(claim)).lines] == ["", ""]
     assert hospital.scheme.cover(patient).claims[0].lines == ()
     assert [len(node.scheme.show(claim).lines) for node in (clinic, insurer)] == [2, 2]
     await clinic.closing.open(patient, closed.receipt.id)
@@ -121,7 +122,6 @@ async def test_bills_and_receipts_are_audited_without_the_pseudonym(opened: Any,
     claim, cashier = await village.claim(clinic, patient, "xray=2"), clinic.cashier
     paid = (await cashier.pay(claim, amount="1.00")).issued
     calls = (
-        lambda: cashier.bill(claim),
         lambda: cashier.verify(paid.code),
         lambda: cashier.receipt(paid.id),
         cashier.receipts,
@@ -183,7 +183,7 @@ async def test_the_rest_of_a_claimed_visit_and_a_visit_that_is_moved(
     await cashier.take(patient, prices=("zinc 20 mg tablet:28", "Consultation fee:10"))
     claim = (await clinic.scheme.claim(patient)).receipt.id
     due = await ask(clinic, "cashier.bill", claim=claim.hex())
-    assert (due["total"], due["before"], cashier.bill(claim).total) == (-700, 3_800, -700)
+    assert (due["total"], due["before"]) == (-700, 3_800)
     await cashier.pay(claim)
 
     visit = (await cashier.bill_of(patient)).visit

@@ -45,7 +45,7 @@ async def test_money_moves_once(opened: Any, meet: Any, monkeypatch: pytest.Monk
         await cashier.cancel(taken.receipt.id, "typing-error")
     for each in (back, taken):
         await cashier.cancel(each.receipt.id, "typing-error")
-    assert cashier.bill(claim).total == 300
+    assert (await cashier.due(claim)).total == 300
 
     await village.meet()
     await village.insurer.scheme.settle()
