@@ -19,7 +19,7 @@ import shutil
 import sqlite3
 import time
 from collections.abc import Iterable, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
 from itertools import groupby, islice, takewhile
 from math import inf
@@ -28,6 +28,8 @@ from typing import Any, Final
 
 import msgspec
 
+from p2pmed.app.backup import backed_up_attachments
+from p2pmed.app.backup.adopted_homes import add_adopted, adopted_in, extract_adopted
 from p2pmed.app.backup.backup_file import (
     copy_home,
     empty_backup,
@@ -48,12 +50,14 @@ from p2pmed.county.store_pieces import (
     write_index,
 )
 from p2pmed.county.store_shelf import MARKS, StoreShelf, files_in, marks_in
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, DiskFull
 from p2pmed.identity.credentials import open_credential
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.ledger.history import RUN
 from p2pmed.node.home.config import read_config, with_setting
+from p2pmed.node.home.last_backup import MADE
 from p2pmed.node.home.setup import read_chain
+from p2pmed.node.joining.adoption import adopted_homes
 from p2pmed.sentences import error_sentence, say
 from p2pmed.storage.files import replace_file
 from p2pmed.storage.home import DATABASE, HomeFile, read_disk, read_home, write_home
@@ -83,8 +87,10 @@ _PUBLIC: Final = (Space.ENTRY_ID, Space.BLOCK, Space.STATE, Space.VERDICT, Space
 """Spaces from which no erasure takes anything."""
 _HOLDS: Final = {Space.ENTRY: Holds.ENTRIES} | dict.fromkeys(_PUBLIC, Holds.PUBLIC)
 _COLUMNS: Final = "CAST(space AS INT), CAST(key AS BLOB), CAST(value AS BLOB), CAST(sum AS INT)"
-_TABLES: Final = {"home_file": 2, "kv": 4, "bulk": 4}
+_TABLES: Final = {"home_file": 2, "kv": 4, "bulk": 4, backed_up_attachments.TABLE: 3}
 """How many columns each has."""
+_ADOPTED: Final = "adopted"
+"""In place of a table: an adopted home's name and one of its rows follow."""
 _IS_PUBLIC: Final = f"space IN ({', '.join(str(int(each)) for each in _PUBLIC)})"
 _BY_ENTRY: Final = f"""SELECT {_COLUMNS},
     CASE space WHEN {Space.SUBJECT:d} THEN x'' ELSE substr(key, -32, -999) END AS family,
@@ -113,9 +119,12 @@ class ServerBackups:
             made = planned._replace(damaged=not is_complete(copied))
             name = f"{self._server}/backups/{made.made_ms}-{made.erasures}{made.ending}"
             with self._catalogue() as known:
-                rows = partial(_rows, file)
+                rows = partial(_all_rows, file, _extract_adopted(file))
                 pieces = known.upload(self._pieces, rows, planned.erasures, self._in_all())
         write_index(self._store.keys, name, pieces)
+        for home in (each for each in adopted_homes(self.home) if each.name in copied["adopted"]):
+            with suppress(DiskFull):  # the backup is there; the findings will name an older one
+                replace_file(home / MADE, made.made.encode())
         return made._replace(name=name)
 
     def _in_all(self) -> set[str]:
@@ -167,6 +176,24 @@ class ServerBackups:
                 self._store.delete(name)
 
 
+def _extract_adopted(file: Path) -> dict[str, Path]:
+    """Put the backups of the adopted homes in a backup beside it; their files by name."""
+    with closing(open_backup(file)) as backup:
+        names = enumerate(adopted_in(backup))
+        found = {name: file.with_name(f"adopted-{number}") for number, name in names}
+        for name, path in found.items():
+            extract_adopted(backup, name, path)
+    return found
+
+
+def _all_rows(file: Path, adopted: dict[str, Path]) -> Iterator[tuple[Holds, bytes]]:
+    """An adopted home goes row by row too, so that a day uploads only what it wrote there."""
+    yield from _rows(file)
+    for name, path in adopted.items():
+        for holds, row in _rows(path):
+            yield holds, msgspec.msgpack.encode((_ADOPTED, name, row))
+
+
 def _rows(file: Path) -> Iterator[tuple[Holds, bytes]]:
     """The rows of a backup file, each with the name of its table.
 
@@ -183,6 +210,10 @@ def _rows(file: Path) -> Iterator[tuple[Holds, bytes]]:
         for table in (f"kv WHERE NOT {_IS_PUBLIC}", "bulk"):
             for row in backup.execute(f"SELECT {_COLUMNS} FROM {table} ORDER BY space, key"):
                 yield _HOLDS.get(row[0], Holds.ERASABLE), encode((table.split()[0], *row))
+        table = backed_up_attachments.TABLE
+        if backup.execute("SELECT 1 FROM sqlite_schema WHERE name = ?", (table,)).fetchone():
+            for row in backup.execute(f"SELECT * FROM {table} ORDER BY name, place"):
+                yield Holds.ERASABLE, encode((table, *row))
 
 
 def _together(row: tuple[Any, ...]) -> tuple[object, ...]:
@@ -202,6 +233,50 @@ def _scratch(folder: Path) -> Iterator[Path]:
         shutil.rmtree(folder, ignore_errors=True)
 
 
+class _DownloadedBackup:
+    """A backup's file that is put together from rows, with one for each adopted home."""
+
+    def __init__(self, path: Path, stack: ExitStack) -> None:
+        self._path, self._stack = path, stack
+        self._own = self._begin(path)
+        self._adopted: dict[str, tuple[Path, sqlite3.Connection]] = {}
+
+    def _begin(self, path: Path) -> sqlite3.Connection:
+        connection = self._stack.enter_context(closing(empty_backup(path)))
+        connection.execute("BEGIN")
+        return connection
+
+    def _of_adopted(self, name: str) -> sqlite3.Connection:
+        if name not in self._adopted:
+            path = self._path.with_name(f"adopted-{len(self._adopted)}")
+            self._stack.callback(path.unlink, missing_ok=True)
+            self._adopted[name] = path, self._begin(path)
+        return self._adopted[name][1]
+
+    def add(self, raw: bytes, piece: str) -> None:
+        """Take one row of a piece. Raises ``Unreadable``."""
+        target, (table, *row) = self._own, msgspec.msgpack.decode(raw)
+        if table == _ADOPTED:
+            target, (table, *row) = self._of_adopted(row[0]), msgspec.msgpack.decode(row[1])
+        if table not in _TABLES:
+            raise Unreadable(say("{0} in the store is lost or damaged", piece))
+        if table == backed_up_attachments.TABLE:
+            backed_up_attachments.make_table(target)
+        width = _TABLES[table]
+        target.executemany(
+            f"REPLACE INTO {table} VALUES (?{', ?' * (width - 1)})",
+            (row[at : at + width] for at in range(0, len(row), width)),
+        )
+
+    def finish(self) -> None:
+        """Put the adopted homes' backups into the county's, and commit."""
+        for name, (path, connection) in self._adopted.items():
+            connection.execute("COMMIT")
+            connection.close()
+            add_adopted(self._own, name, path)
+        self._own.execute("COMMIT")
+
+
 def _download(
     store: Store, backup: Backup, path: Path, cache: Path, known: Catalogue | None = None
 ) -> int:
@@ -217,8 +292,8 @@ def _download(
         return 0
     lost = 0
     try:
-        with closing(empty_backup(path)) as target:
-            target.execute("BEGIN")
+        with ExitStack() as stack:
+            target = _DownloadedBackup(path, stack)
             for piece in pieces:
                 try:
                     rows = read_piece(store, piece, cache)
@@ -227,17 +302,11 @@ def _download(
                         raise
                     lost += piece.rows
                     continue
-                for table, *row in map(msgspec.msgpack.decode, piece.remaining(rows)):
-                    if table not in _TABLES:
-                        raise Unreadable(say("{0} in the store is lost or damaged", piece.name))
-                    width = _TABLES[table]
-                    target.executemany(
-                        f"REPLACE INTO {table} VALUES (?{', ?' * (width - 1)})",
-                        (row[at : at + width] for at in range(0, len(row), width)),
-                    )
+                for row in piece.remaining(rows):
+                    target.add(row, piece.name)
                 if known is not None:
                     known.note(piece, rows)
-            target.execute("COMMIT")
+            target.finish()
     except sqlite3.Error as error:
         raise storage_error(error, "restoring the database") from error
     return lost

@@ -21,7 +21,8 @@ import shutil
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import AsyncExitStack, contextmanager, suppress
-from functools import partial
+from functools import partial, reduce
+from operator import xor
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -41,11 +42,13 @@ from p2pmed.county.store_shelf import StoreShelf
 from p2pmed.errors import P2pmedError
 from p2pmed.mesh.files import FILE_TABLE
 from p2pmed.node.home.last_backup import backed_up
+from p2pmed.node.joining.adoption import adopted_homes
 from p2pmed.replica.attachments import events
 from p2pmed.replica.logs.erasure_hooks import erasure_mark
 from p2pmed.replica.maintenance.damage import wanted_rows
 from p2pmed.replica.maintenance.findings import failure
 from p2pmed.sentences import say
+from p2pmed.storage.home import DATABASE, read_disk
 from p2pmed.system.files import FILE_MODE
 from p2pmed.world import Space
 
@@ -131,6 +134,13 @@ async def _repeat(node: Node, code: str, undone: str, work: Callable[[], Awaitab
         await asyncio.sleep(wait_s)
 
 
+def _stored_mark(home: Path) -> int:
+    """A home's erasure mark; 0 if it cannot be read, and so is in no backup either."""
+    with suppress(P2pmedError), read_disk(home / DATABASE) as disk:
+        return erasure_mark(disk)
+    return 0
+
+
 class Keeper:
     """The tasks of a seat with a store. Each returns the seconds until it is due again."""
 
@@ -145,14 +155,22 @@ class Keeper:
         self._compare_at = self._read_at = 0.0
         self._newest: Backup | None = None
         """Known to be in the store, with none beside it that must go."""
-        self._erasures = erasure_mark(self._desk.disk)
+        self._adopted_marks = {each.name: _stored_mark(each) for each in adopted_homes(home)}
+        """The last known erasure mark of each adopted home, which need not be running."""
+        self._erasures = self._erasure_mark()
         """The mark at the start, or that of the newest backup."""
         shutil.rmtree(home / SCRATCH, ignore_errors=True)  # after a kill it has loose keys
+
+    def _erasure_mark(self) -> int:
+        """One mark for all homes in a backup."""
+        for name, adopted in self._node.inner.adoptions.nodes.items():
+            self._adopted_marks[name] = erasure_mark(adopted.desk.disk)
+        return reduce(xor, self._adopted_marks.values(), erasure_mark(self._desk.disk))
 
     def note_erasure(self) -> None:
         """Leave word for ``doctor`` if something was erased since the last backup."""
         with suppress(P2pmedError, OSError):
-            if erasure_mark(self._desk.disk) != self._erasures:
+            if self._erasure_mark() != self._erasures:
                 (self._home / OWED).touch(FILE_MODE)
 
     async def move(self) -> float:
@@ -190,7 +208,7 @@ class Keeper:
     async def back_up(self) -> float:
         """Back up each day, after each erasure, and if the newest backup no longer opens."""
         disk, began = self._desk.disk, time.monotonic()
-        is_known = self._newest is not None and is_fresh(self._newest, erasure_mark(disk))
+        is_known = self._newest is not None and is_fresh(self._newest, self._erasure_mark())
         if is_known and began < self._read_at and wanted_rows(disk) == self._damaged:
             return LOOK_S
         await in_thread(probe, self.shelf.store, self._home)
@@ -202,8 +220,9 @@ class Keeper:
 
     async def _renew(self) -> None:
         await self._salvage()
-        erasures = erasure_mark(self._desk.disk)
-        await self._desk.flush()
+        erasures = self._erasure_mark()
+        for each in (self._node, *self._node.inner.adoptions.nodes.values()):
+            await each.desk.flush()
         left = await in_thread(renew, self._backups, erasures)
         self._newest, self._erasures = left[-1], erasures
         if all(each.erasures == erasures for each in left):

@@ -25,6 +25,7 @@ pytest.importorskip("obstore", reason="obstore: pip install 'p2pmed[s3]'")
 from counties import ask, eventually, ids_of, packs
 from poor_lines import poor_line
 
+import p2pmed
 from p2pmed.app.backup import rotation
 from p2pmed.app.backup.backup_file import copy_home
 from p2pmed.cli import main
@@ -40,6 +41,7 @@ from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.record.erasure_rules import ShredReason
 from p2pmed.node.node import open_node
+from p2pmed.replica.logs import erasure_hooks
 from p2pmed.storage.schema import checksum, table_of
 from p2pmed.storage.shelf import held_in
 from p2pmed.testing.homes import PASSPHRASE, local_network
@@ -890,3 +892,41 @@ def test_a_buckets_name_is_no_cause(status, said):
     if not status:
         with pytest.raises(StoreError, match=said):
             store.folders("seats")
+
+
+async def test_an_adopted_village_comes_back_with_its_county(run, access, tmp_path, monkeypatch):
+    """With its file, which the next backup does not upload again; its erasures count too."""
+    monkeypatch.setenv("P2PMED_CHEAP_KEYSTORE", "1")
+    file, depot, content = tmp_path / "shan.toml", tmp_path / "depot", secrets.token_bytes(300_000)
+    config = p2pmed.Config(host="127.0.0.1", port=0, discovery=False)
+    async with local_network() as network:
+        home = network.home("county", place="shan")
+        (home / "p2pmed.toml").write_text(SETTINGS)
+        file.write_bytes(access.text())
+        assert "error" not in await run("store", "connect", "--home", home, file, "--same-disk")
+        store, seat = Store(read_access(file)), seats.seat_of(home)
+        async with (
+            p2pmed.join(depot, p2pmed.invite(depot), config=config) as mesh,
+            open_node(home, passphrase=PASSPHRASE) as county,
+        ):
+            await county.found_mesh()
+            await county.mesh.adopt(p2pmed.invite(depot, role="county"))
+            office = county.mesh.adopted["depot"]
+            mesh.dial(f"127.0.0.1:{office.port}")
+            await eventually(lambda: office.ledger, "the mesh's ledger")
+            name = await office.files.put(content)
+            office.desk.disk.stage(Space.LOCAL, erasure_hooks.MARK, b"erasure")
+            await eventually(
+                lambda: {each.erasures > 0 for each in seats.backups_of(store, seat)} == {True},
+                "only backups from after the erasure",
+            )
+        before = sum(store.sizes(f"{seat}/pieces").values())
+        mark = seats.backups_of(store, seat)[-1].erasures
+        await asyncio.to_thread(rotation.add, seats.ServerBackups(store, home), mark)
+        assert sum(store.sizes(f"{seat}/pieces").values()) - before < len(content)
+        shutil.rmtree(home)
+    restored = await run("store", "restore", file, home.name, tmp_path / "again")
+    assert restored["adopted"] == ["depot"]
+    async with open_node(tmp_path / "again", passphrase=PASSPHRASE) as county:
+        await eventually(lambda: "depot" in county.mesh.adopted, "the adopted home")
+        assert await county.mesh.adopted["depot"].files.get(name) == content

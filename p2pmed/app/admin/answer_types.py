@@ -29,6 +29,8 @@ class BackupMade(AttributeDict):
     """Those that could not be read."""
     root_left_out: bool
     """Whether it lacks the home's root key, which goes in only under a passphrase."""
+    security_log: str
+    """The path of the home's security log, which no backup has; empty if there is none."""
     load_again: list[str]
     """The code systems and programs' subscriptions that must be set up again after a restore."""
     damaged_rows: int

@@ -364,6 +364,8 @@ def _left_out_lines(answer: Mapping[str, Any]) -> Iterator[str]:
             "place",
             Path(answer["home"], "root"),
         )
+    if log := answer.get("security_log"):
+        yield say("without the security log: copy {0} if you must keep it", log)
     if again := answer.get("load_again"):
         yield say("without these, which you set up again after a restore: {0}", ", ".join(again))
 

@@ -45,8 +45,8 @@ from p2pmed.world import ROWS_A_PAGE, Space
 TABLE: Final = "home_attachment"
 PIECE_BYTES: Final = 1024 * 1024
 _MAKE: Final = (
-    f"CREATE TABLE {TABLE} (name BLOB NOT NULL, place INTEGER NOT NULL, content BLOB NOT NULL,"
-    " PRIMARY KEY (name, place))"
+    f"CREATE TABLE IF NOT EXISTS {TABLE} (name BLOB NOT NULL, place INTEGER NOT NULL,"
+    " content BLOB NOT NULL, PRIMARY KEY (name, place))"
 )
 _ADD: Final = f"INSERT INTO {TABLE} VALUES (?, ?, ?)"  # noqa: S608 (our constant)
 
@@ -107,10 +107,15 @@ def _own_devices(home: Path, rows: DatabaseReader) -> Callable[[bytes], bool]:
     return is_own
 
 
+def make_table(target: sqlite3.Connection) -> None:
+    """Give a backup the table of attachments, which it has only if there are some."""
+    target.execute(_MAKE)
+
+
 def add_files(home: Path, chosen: Choice, target: sqlite3.Connection) -> None:
     """Put the ``chosen`` into the backup ``target``, within a transaction."""
     if chosen.here:
-        target.execute(_MAKE)
+        make_table(target)
     for name in chosen.here:
         with (home / FOLDER / name.hex()).open("rb") as file:
             pieces = iter(partial(file.read, PIECE_BYTES), b"")

@@ -67,6 +67,7 @@ from p2pmed.app.backup.inviting_keys import (
     unpack_inviting_keys,
 )
 from p2pmed.app.backup.shared_files import SharedFiles
+from p2pmed.app.staff import security_log
 from p2pmed.app.staff.endings import carry_over
 from p2pmed.app.staff.staff_roles import FILE as ROLES
 from p2pmed.app.staff.staff_roles import roles_at
@@ -211,7 +212,7 @@ def copy_home(
     its own and writers do not wait. Raises ``ConfigError`` (not enrolled, there already),
     ``DiskFull`` or ``StorageError``; nothing of the file is then left.
 
-    A copy ``for_store`` has no attachments and no adopted homes, and does not count as the last
+    A copy ``for_store`` has only its adopted homes' attachments, and does not count as the last
     backup yet. ``stopped`` says that nobody has the database open.
     """
     refuse_existing(path, force=force)
@@ -290,6 +291,7 @@ class _Writer:
             "adopted": [each.name for each in self.homes[1:]],
             "adopted_left_out": self._not_copied,
             "root_left_out": is_root_left_out(home),
+            "security_log": str(home / security_log.FILE) if _has_security_log(home) else "",
             "load_again": msgspec.json.decode(library).get("again", []),
             "files_folder": str(self._shared.folder) if self._shared and self._has_files else "",
         }
@@ -313,7 +315,7 @@ class _Writer:
         )
 
     def _add(self, chosen: Choice, temporary: Path, target: sqlite3.Connection) -> None:
-        for adopted in () if self._for_store else adopted_homes(self._home):
+        for adopted in adopted_homes(self._home):
             self._add_adopted(adopted, temporary.with_name(f"{temporary.name}-adopted"), target)
         if self._shared is None:
             add_files(self._home, chosen, target)
@@ -399,6 +401,10 @@ def _library(home: Path) -> str:
     if not has_medicine(home):
         return "{}"
     return str(load(f"{LOADED_WORKS}:pack_works")(home))
+
+
+def _has_security_log(home: Path) -> bool:
+    return (home / security_log.FILE).is_file()
 
 
 def _small_files(home: Path) -> dict[str, bytes]:

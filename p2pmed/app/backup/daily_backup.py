@@ -333,6 +333,16 @@ def drives_for(home: Path) -> list[Path]:
     return [each for each in found if not share_a_disk(each, home)]
 
 
+def _refuse_unknown(name: str, mounts: Sequence[Path]) -> None:
+    """Raises ``ConfigError`` if a name was given, and none of these drives has it."""
+    if not name or any(is_called(each, name) for each in mounts):
+        return
+    hint = say("a plain folder will not do: plug a USB drive in, open it once, and try again")
+    if mounts:
+        hint = say("name one of these: {0}", join_sentences(", ", map(label, mounts)))
+    raise ConfigError(say("{0} is no USB drive that is plugged in", name), hint=hint, field="drive")
+
+
 def choose_drive(home: Path, name: str) -> Path:
     """The plugged-in drive of this name or path, or the only one. Raises ``ConfigError``."""
     every = drives_for(home)
@@ -345,6 +355,7 @@ def choose_drive(home: Path, name: str) -> Path:
                 say("the drive {0} cannot be written", label(each)),
                 hint="unlock its switch and plug it in again, or take another",
             )
+    _refuse_unknown(name, mounts)
     if not mounts:
         raise ConfigError(
             "no USB drive is plugged in", hint="plug one in, open it once, and try again"
