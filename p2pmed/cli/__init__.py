@@ -44,6 +44,8 @@ FAMILIES: Final = {
         "holds",
         "revoke",
         "replace",
+        "late",
+        "accept",
         "submit",
         "peers",
         "dial",

@@ -91,7 +91,8 @@ class _Answered(Wire):
 STATED: Final = Table("stated_point", StatedPoint, b"fS")
 """Key: the leaver (32) + whether it is for a theft (1) + the laptop that states it (32)."""
 _POINTS: Final = Table("point_of_leaving", _Point, b"fL")
-"""Key: the leaver (32), and the admission (32) once it is back."""
+"""Key: the leaver (32), and the admission (32) once it is back, or ``_ACCEPTED``."""
+_ACCEPTED: Final = b"accepted"
 _JOURNAL: Final = Table("clinic_change", _Journalled, b"fZ")
 """Key: author (32) + incarnation (16) + seq (8)."""
 CHANGES: Final = Table("leaver_change", LeaverChange, b"fC")
@@ -113,6 +114,11 @@ def is_beyond_point(view: Readable, entry: Entry) -> bool:
 def points(view: Readable, device: bytes = b"") -> Iterator[tuple[bytes, dict[bytes, int]]]:
     """Each point of leaving, of one device or all: the device, and its logs' ends."""
     return (((device + key)[:32], dict(row.ends)) for key, row in _POINTS.scan(view, device))
+
+
+def set_accepted_point(view: View, device: bytes, ends: LogEnds) -> None:
+    """Put a revoked device's point where its late entries begin, before those are executed."""
+    _POINTS.put(view, _Point(ends, 0), device, _ACCEPTED)
 
 
 def _is_beyond(point: _Point, incarnation: bytes, seq: int) -> bool:

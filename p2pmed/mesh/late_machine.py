@@ -108,7 +108,8 @@ class LateMachine:
         self._postpones = county and postponed_steps.postpones(medical.registry)
         self._awaits_joint = not county and postponed_steps.postpones_joint(medical.registry)
         self._takes = not county and copies.has_copies(medical.registry)
-        self._revives = county and medical.registry.find(lost_work.WITNESS, 1) is not None
+        reviving = lost_work.WITNESS if county else lost_work.ACCEPT
+        self._revives = medical.registry.find(reviving, 1) is not None
 
     @property
     def is_countys(self) -> bool:
@@ -347,7 +348,7 @@ class LateMachine:
             postponed_steps.postpone(view, entry, after, context)
         elif (verdict := self._execute_waiting(entry, view, context)) is not None:
             outcomes.keep_outcome(view, entry, verdict)
-        if verdict is None or verdict.applied:
+        if verdict is None or lost_work.is_brought_back(view, entry, verdict):
             lost_work.note_revived(view, entry, refusal, context.time_ms)
         return True
 

@@ -7,6 +7,9 @@ it than the village. A laptop that stays therefore says how far it had that log,
 and the entries that were refused for want of them. Implements ``spec/merging.md``, section 5.
 
 Both types stand in copy logs, and stay at the county. ``credential.stolen`` tells the village.
+
+What came only on the laptop's own late drive has no witness. Its revoker may accept it
+(``log.accept``). Every ledger then revives it, and its changes wait as after a put-out.
 """
 
 from __future__ import annotations
@@ -30,6 +33,7 @@ from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh import outcomes
 from p2pmed.mesh.colleagues import stays_after
 from p2pmed.mesh.copies import SINCE, check_in_copy_log
+from p2pmed.mesh.departures import LOGS_MAX, set_accepted_point
 from p2pmed.mesh.discrepancies import withdraw_discrepancy
 from p2pmed.mesh.membership import as_enrolled, member, revocation_facts
 from p2pmed.mesh.postponed_steps import is_postponed
@@ -40,6 +44,7 @@ from p2pmed.wire.hashing import labelled_digest
 WITNESS: Final = "log.witness"
 LOST: Final = "credential.lost"
 STOLEN: Final = "credential.stolen"
+ACCEPT: Final = "log.accept"
 STEPS_MAX: Final = 1_024
 CLOCK_ERROR_MS: Final = 3_600_000
 """By so much an entry that was refused before a revival may be dated after it."""
@@ -79,6 +84,22 @@ class TheftNotice(Wire):
     since_ms: TimeMs
 
 
+class AcceptedRange(Wire):
+    """The entries of one log from ``start``, where it ended with the revocation, up to ``end``."""
+
+    incarnation: Bytes16
+    start: NonNegativeInt
+    end: NonNegativeInt
+
+
+class LogAccept(Wire):
+    """``log.accept``: a revoked device's entries count, though they came after the revocation."""
+
+    device: Bytes32
+    logs: Annotated[tuple[AcceptedRange, ...], msgspec.Meta(min_length=1, max_length=LOGS_MAX)]
+    """All of the device's logs, also those without late entries."""
+
+
 class _Loss(NewestWinsRow):
     since_ms: TimeMs
 
@@ -99,6 +120,8 @@ _WITNESSES: Final = Table("log_witness", LogWitness, b"lW")
 """Key: device (32) + incarnation (16) + witness (32)."""
 _LOSSES: Final = Table("lost_device", _Loss, b"lL")
 """Key: device (32)."""
+_ACCEPTED: Final = Table("accepted_log", AcceptedRange, b"lA")
+"""Key: device (32) + incarnation (16)."""
 _REVIVED: Final = Table("revived", _Revived, b"lR")
 """Key: a revived entry's id (32), or its subject (16)."""
 _LISTED: Final = Table("revived_at_place", _Listed, b"lP")
@@ -113,8 +136,25 @@ def stolen_since(state: Readable, device: bytes) -> int | None:
     return None if row is None else row.since_ms
 
 
+def is_accepted(state: Readable, entry: Entry) -> bool:
+    """Whether an entry came after its device's revocation, and its revoker has accepted it."""
+    row = _ACCEPTED.get(state, entry.log_key.to_bytes())
+    return row is not None and row.start <= entry.seq < row.end
+
+
+def is_revived(state: Readable, entry_id: bytes) -> bool:
+    """Whether an entry counts in this ledger only because it was revived."""
+    return _REVIVED.get(state, entry_id) is not None
+
+
 def witnessed_end(state: Readable, log_key: LogKey) -> int:
-    """Below which seq a revoked device's log counts by the word of laptops that stay."""
+    """Below which seq a revoked device's log counts, by laptops that stay or by its revoker."""
+    accepted = _ACCEPTED.get(state, log_key.to_bytes())
+    end = max(accepted.end if accepted else 0, _end_by_witnesses(state, log_key))
+    return end and min(end, ordered_log_tip(state, log_key)[0])
+
+
+def _end_by_witnesses(state: Readable, log_key: LogKey) -> int:
     since, lost = stolen_since(state, log_key.author), member(state, log_key.author)
     if since is None or lost is None or not (lost.revoked and outcomes.is_powerless(lost)):
         return 0
@@ -125,12 +165,13 @@ def witnessed_end(state: Readable, log_key: LogKey) -> int:
         for step in row.steps
         if not since or step.time_ms < since
     )
-    return min(max(ends, default=0), ordered_log_tip(state, log_key)[0])
+    return max(ends, default=0)
 
 
 def logs_to_revive(state: Readable) -> Iterator[tuple[LogKey, int, int]]:
     """Each log whose witnessed end lies beyond its end in this ledger, with both ends."""
-    for log_key in dict.fromkeys(LogKey.from_bytes(key) for key, _ in _WITNESSES.scan(state)):
+    rows = (*_WITNESSES.scan(state), *_ACCEPTED.scan(state))
+    for log_key in dict.fromkeys(LogKey.from_bytes(key) for key, _ in rows):
         start, end = outcomes.log_end(state, log_key) or 0, witnessed_end(state, log_key)
         if start < end:
             yield log_key, start, end
@@ -159,10 +200,22 @@ def is_revivable(state: Readable, entry: Entry, refusal: Verdict) -> bool:
     """Whether a refused entry is witnessed, or was refused for want of a revived one."""
     if refusal.code == Rejection.AUTHOR_REVOKED:
         return entry.seq > 0 and entry.seq < witnessed_end(state, entry.log_key)
+    if _waits_after_acceptance(state, entry, refusal):
+        return False  # it was revived, and an administrator decides
     names = filter(None, (entry.envelope.subject, *entry.envelope.refs))
     rows = filter(None, (_REVIVED.get(state, name) for name in names))
     is_older = any(entry.envelope.wall < row.time_ms + CLOCK_ERROR_MS for row in rows)
     return is_older and not refusal.other  # who came second stays second
+
+
+def is_brought_back(state: Readable, entry: Entry, verdict: Verdict) -> bool:
+    """Whether an entry's new verdict ends its refusal."""
+    return verdict.applied or _waits_after_acceptance(state, entry, verdict)
+
+
+def _waits_after_acceptance(state: Readable, entry: Entry, verdict: Verdict) -> bool:
+    """Whether an accepted entry is a change, which an administrator must still agree to."""
+    return verdict.code == Rejection.AWAITS_ADMINISTRATOR and is_accepted(state, entry)
 
 
 def note_revived(view: View, entry: Entry, refusal: Verdict, time_ms: int) -> None:
@@ -246,4 +299,37 @@ def _stolen(act: Act[TheftNotice], view: View) -> None:
     put_newest(_LOSSES, view, row, act.body.device)
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (_witness, _lost, _stolen)
+def _check_accept(act: Act[LogAccept], view: View) -> Checked:
+    if any(each.start > each.end for each in act.body.logs):
+        return Rejection.MALFORMED
+    lost = member(view, act.body.device)
+    if lost is not None and not (lost.revoked and outcomes.is_powerless(lost)):
+        return Rejection.REFERENCE_MISMATCH
+    return _check_revoker(act, view)
+
+
+@transaction(
+    ACCEPT,
+    LogAccept,
+    _check_accept,
+    ordered=False,
+    since=14,
+    title="acceptance of a lost computer's late entries",
+)
+def _accept(act: Act[LogAccept], view: View) -> None:
+    """A later one extends an earlier one. Refused `issuer_not_above` unless its author may revoke
+    the device and is another one, `reference_mismatch` unless the device is revoked and no more
+    than a clinic, pharmacy, practitioner or device, and `malformed` if a range runs backwards.
+    """
+    device = act.body.device
+    for each in act.body.logs:
+        before = _ACCEPTED.get(view, device, each.incarnation) or each
+        row = AcceptedRange(
+            each.incarnation, min(before.start, each.start), max(before.end, each.end)
+        )
+        _ACCEPTED.put(view, row, device, each.incarnation)
+    starts = tuple((row.incarnation, row.start) for _, row in _ACCEPTED.scan(view, device))
+    set_accepted_point(view, device, starts[:LOGS_MAX])
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (_witness, _lost, _stolen, _accept)

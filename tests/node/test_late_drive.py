@@ -6,13 +6,17 @@ import asyncio
 
 import pytest
 
+from p2pmed.app.admin.late_work import late_work_lines
 from p2pmed.app.drives import exchange
+from p2pmed.errors import Conflict
+from p2pmed.medical.record.timeline import TimelineMark
 from p2pmed.medical.supply.stockbook.formatters import stocked
 from p2pmed.mesh.health import DeviceHealth
 from p2pmed.mesh.membership import is_distrusted
 from p2pmed.mesh.programs import ProgramRuns
 from p2pmed.node.admin import own_ledger
 from p2pmed.node.home.recovery_words import show_recovery_words
+from p2pmed.testing import until
 from p2pmed.testing.homes import PASSPHRASE
 from tests.node import test_own_part
 from tests.node.test_county_model import ask
@@ -90,3 +94,61 @@ async def test_a_lost_0_7_laptop_may_have_taken_deductions(county, version, warn
     await spare.stock.item("gloves", "Gloves")
     await spare.stock.count("gloves", "5", lot="Y")
     assert not spare.stock.show().may_lack_deductions
+
+
+@pytest.mark.parametrize("county", ["drive"], indirect=True)
+async def test_the_revoker_sees_late_work_and_accepts_it(county, monkeypatch, tmp_path):
+    """New facts count at the county and in the village; a change waits for the village."""
+    monkeypatch.setattr(own_ledger, "LOOK_S", 0.05)
+    monkeypatch.setattr(own_ledger, "CATCH_UP_S", 1)
+    [mu], office = await county.villages("mu"), county.office
+    words = await asyncio.to_thread(show_recovery_words, mu.sessions.folder, PASSPHRASE)
+    await mu.stock.item("gloves", "Gloves")
+    wang, broken = await enrolled(mu), mu.ledger
+    earlier = await allergy(mu, wang.patient)
+    await earlier.final(timeout=30)
+    await county.comes([mu], [], lambda: office.is_anchored(earlier.entry))
+    qian = await enrolled(mu)
+    record = await allergy(mu, qian.patient)
+    await mu.stock.receive("gloves", "100", lot="Z", expiry="2090-06")
+    change = (await mu.stock.count("gloves", "97", lot="Z")).receipt
+    await change.final(timeout=30)
+    await exchange.exchange(mu, tmp_path)
+    await county.stacks["shan/mu"].aclose()
+    await ask(office, "general.revoke", device="mu", reason="key_compromised", wait_s=30)
+    new = await new_laptop(county, "shan/mu", words)
+    await county.comes([new], [new], lambda: new.ledger not in (None, broken))
+    await office.devices.replace(mu.key, new.key)
+    with pytest.raises(Conflict):
+        await office.devices.accept(mu.key)
+
+    await exchange.exchange(office, tmp_path)
+    await county.comes([new], [new], lambda: new.find(change.id))
+    assert "late_work" in findings(office)
+    assert "late_work" not in findings(new)
+    late = [each.kind for each in office.devices.late(mu.key).entries]
+    assert {"patient.register", "record.add", "stock.move", "stock.count"} <= {*late}
+    assert len(late_work_lines(await ask(office, "general.late", device=mu.key.hex()))) > len(late)
+    assert qian.patient not in new.patients.known()
+    with pytest.raises(Conflict):
+        await new.devices.accept(mu.key)
+    with pytest.raises(Conflict):
+        await office.devices.accept(mu.key, before=wang.receipt.entry.envelope.wall)
+
+    await office.devices.accept(mu.key)
+    await until(lambda: office.receipt(record.id).verdict.applied, "the revival", seconds=30)
+    await county.comes([new], [new], lambda: new.receipt(record.id).verdict.applied)
+    await county.comes([new], [new], lambda: not new.receipt(change.id).verdict.applied)
+    assert qian.patient in new.patients.known()
+    chart = await new.charts.show(qian.patient)
+    assert [each.records for each in chart.must_not_have.lines] == [(record.id,)]
+    assert all(TimelineMark.CONTESTED in e.marks for e in await new.timelines.of(qian.patient))
+    assert [each.quantity for each in new.stock.show().lying] == [100]
+    for node in (office, new):
+        assert not {"late_work", "came_too_late", "county_refused"} & findings(node).keys()
+        assert node.receipt(change.id).verdict.code == "awaits_administrator"
+    assert [each.change for each in (await new.facility.show()).changes] == [change.id]
+
+    await new.facility.agree(change.id)
+    assert [each.quantity for each in new.stock.show().lying] == [97]
+    await county.comes([new], [], lambda: office.receipt(change.id).verdict.applied)

@@ -11,6 +11,13 @@ from p2pmed.app.admin.holdings import (
     holdings_of,
     revoked_lines,
 )
+from p2pmed.app.admin.late_work import (
+    LateWork,
+    WrittenBefore,
+    acceptance,
+    late_work_lines,
+    late_work_of,
+)
 from p2pmed.app.admin.losses import StolenSince, note_loss
 from p2pmed.errors import Conflict, Invalid, InvalidArgument, NotFound
 from p2pmed.functions.answers import Written, plain
@@ -251,6 +258,23 @@ class Devices:
             )
         self._check_successor(old, new, must_be_known=True)
         return await self._succeed(old, new)
+
+    @act(ADMIN_ROLES, alone=True, example="'Mu clinic'", words=late_work_lines)
+    def late(self, device: RevokedDevice) -> LateWork:
+        """List a revoked device's entries that arrived too late to count."""
+        return late_work_of(self._node, device)
+
+    @act(ADMIN_ROLES, alone=True, example="'Mu clinic'", does="Sign", confirm="late")
+    async def accept(self, device: RevokedDevice, *, before: WrittenBefore = None) -> Receipt:
+        """Let a revoked laptop's late entries count, as far as they have arrived here.
+
+        Its patients are listed again, and its records stay marked. What changes or ends earlier
+        work waits for the clinic's administrator. This cannot be undone.
+        """
+        await self._node.catch_up()
+        body = acceptance(self._node, device, before)
+        self._node.desk.must_know([body])
+        return await self._node.submit(body)
 
 
 def _name_of(who: Member | None, device: bytes) -> str:

@@ -38,6 +38,7 @@ _BY_CODE: Final = {
     "peer_too_old": say("a computer there has a program that is too old to connect"),
     "program_too_old": say("its program is too old to connect"),
     "county_refused": say("the county refused some of its records"),
+    "late_work": say("a lost computer's records arrived late, and wait to be accepted"),
     "came_too_late": say("a lost computer's records arrived too late, and were not accepted"),
     "bundle_waits": say("it is waiting for records from an earlier USB drive"),
     "revoked": say("it knows that it has been blocked"),

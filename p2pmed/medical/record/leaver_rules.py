@@ -32,10 +32,28 @@ from p2pmed.medical.record.leaver_titles import TITLES
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.mesh.colleagues import is_at_facility
 from p2pmed.mesh.expulsions import EXPULSIONS
+from p2pmed.mesh.lost_work import is_accepted, is_revived
 from p2pmed.values import replace
 
 
 def _is_clinics(act: Act[Any], view: Readable) -> bool:
+    """Whether a change concerns more than its author's own."""
+    return _is_shared(act, view) or _changes_earlier_work(act, view)
+
+
+def _changes_earlier_work(act: Act[Any], view: Readable) -> bool:
+    """Whether it came on a late drive, and is not about a patient who came with that drive.
+
+    The lost laptop may have been its clinic's only one: its successor has all the rest now.
+    """
+    if not is_accepted(view, act.entry):
+        return False
+    patient = act.entry.envelope.subject
+    row = patient_row(view, patient) if patient else None
+    return row is None or not is_revived(view, row.entry)
+
+
+def _is_shared(act: Act[Any], view: Readable) -> bool:
     """Whether the author has had colleagues, and its subject is not a patient of its own alone."""
     keys = facility_keys(view, act.member.place) if act.member.place else []
     given = filter(None, (KEY_HOLDER_TABLE.get(view, row.entry) for row in reversed(keys)))

@@ -6,17 +6,24 @@ This includes those that arrived after their device was revoked.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.columns import minute_text
+from p2pmed.identity.revocation import may_revoke
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.traits import TransactionTrait
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.membership import revocation_of
-from p2pmed.mesh.outcomes import entries_after_end
+from p2pmed.mesh.membership import (
+    all_revocations,
+    as_enrolled,
+    member,
+    revocation_facts,
+    revocation_of,
+)
+from p2pmed.mesh.outcomes import entries_after_end, is_powerless
 from p2pmed.replica.county_sync.device_news import DeviceNews
 from p2pmed.replica.maintenance.findings import NodeFinding
 from p2pmed.sentences import join_sentences, say, say_with_id
@@ -132,10 +139,54 @@ def _late_entries(node: NodePort) -> Iterator[Entry]:
         if revocation is None or device == node.key:
             continue
         if node.desk.clock.wall_ms() - revocation.envelope.wall < REPORTED_MS:
-            work = {kind.name for kind in core.registry if core.registry.is_work(kind.name)}
-            kinds = work | core.registry.ending
-            late = entries_after_end(state, core.logs, device, kinds)
-            yield from (each for each in late if _is_ignored(node, each))
+            yield from late_entries_of(node, device)
+
+
+def late_entries_of(node: NodePort, device: bytes) -> Iterator[Entry]:
+    """What people wrote on one revoked device, and what came too late to count."""
+    core = node.inner.core
+    work = {kind.name for kind in core.registry if core.registry.is_work(kind.name)}
+    late = entries_after_end(node.desk.state(), core.logs, device, work | core.registry.ending)
+    return (each for each in late if _is_ignored(node, each))
+
+
+def may_accept(node: NodePort, device: bytes) -> bool:
+    """Whether this device could accept the late entries of a revoked one."""
+    state = node.desk.state()
+    lost, own = member(state, device), member(state, node.key)
+    if lost is None or own is None or device == node.key or not is_powerless(lost):
+        return False
+    enrolled = revocation_facts(device, as_enrolled(state, device, lost))
+    return may_revoke(revocation_facts(node.key, own), enrolled)
+
+
+def _acceptable_findings(node: NodePort) -> Iterator[NodeFinding]:
+    """Yield a warning for each device that this place has revoked, and whose work came since."""
+    desk, since_ms = node.desk, node.desk.clock.wall_ms() - REPORTED_MS
+    revocations = ((device, node.find(name)) for device, name in all_revocations(desk.state()))
+    revoked = (
+        device
+        for device, entry in revocations
+        if entry and entry.envelope.wall > since_ms
+        if desk.describe(entry.author).place == desk.scope.own_place
+    )
+    for device in dict.fromkeys(revoked):
+        if may_accept(node, device) and (what := _counted(node, late_entries_of(node, device))):
+            name = desk.describe(device).name
+            says = say("entries of {0} arrived after its revocation: {1}", name, what)
+            do = say(
+                "unless a thief wrote them, accept them: `p2pmed late {0}` lists them, and "
+                "`p2pmed accept {0}` lets them count",
+                device.hex()[:8],
+            )
+            yield NodeFinding("county", "late_work", "warn", says, do)
+
+
+def _counted(node: NodePort, entries: Iterable[Entry]) -> str:
+    """How many there are of each type; empty if there are none."""
+    counts = sorted(Counter(entry.kind for entry in entries).items())
+    texts = [say("{0} ({1})", node.desk.titled(kind), count) for kind, count in counts]
+    return join_sentences(", ", texts) if texts else ""
 
 
 def _is_ignored(node: NodePort, entry: Entry) -> bool:
@@ -147,16 +198,15 @@ def _is_ignored(node: NodePort, entry: Entry) -> bool:
 def late_findings(node: NodePort) -> Iterator[NodeFinding]:
     """Yield a warning if a lost device's entries were ignored for arriving after its revocation.
 
-    One finding covers all such entries of this facility.
+    One finding covers all such entries of this facility. Its revoker has one for each device.
     """
-    if counts := Counter(entry.kind for entry in _late_entries(node)):
-        counted = sorted(counts.items())
-        what = join_sentences(", ", (say("{0} ({1})", node.desk.titled(e), n) for e, n in counted))
+    yield from _acceptable_findings(node)
+    if what := _counted(node, _late_entries(node)):
         says = say(
             "a lost computer's entries came after its revocation, and do not count: {0}", what
         )
         do = say(
-            "register its new patients again and ask about their allergies, count the stock, and "
-            "repeat the rest; records of earlier patients are on their charts"
+            "unless a thief wrote them, ask the county’s office to accept them; otherwise register "
+            "its new patients again, count the stock, and repeat the rest"
         )
         yield NodeFinding("county", "came_too_late", "warn", says, do)

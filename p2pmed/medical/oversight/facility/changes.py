@@ -17,7 +17,7 @@ from p2pmed.medical.patient.timelines import describe_items, with_changes
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.consent import AccessGrant, AccessRevoke, grant_row
-from p2pmed.medical.record.facilities import facility_of_key, holders_named
+from p2pmed.medical.record.facilities import facility_of_key, holders_named, holds_key
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.supply.stockbook import (
     StockCount,
@@ -26,7 +26,7 @@ from p2pmed.medical.supply.stockbook import (
     stock_quantity_text,
 )
 from p2pmed.mesh.departures import CHANGES, STATED, ChangeState, may_agree
-from p2pmed.mesh.membership import MEMBER_TABLE
+from p2pmed.mesh.membership import MEMBER_TABLE, member
 from p2pmed.sentences import join_sentences, say, say_as
 from p2pmed.values import replace
 
@@ -41,8 +41,9 @@ def open_changes(node: FacilitiesContext) -> tuple[WaitingChange, ...]:
     """The undecided changes by this clinic's leavers, each laptop's in its order."""
     desk, state = node.desk, node.state()
     rows = sorted(CHANGES.scan(state), key=lambda pair: pair[1].journalled)
-    if not rows or not (clinic := clinic_of(desk)).has_key:
+    if not rows or not _may_decide(node):
         return ()
+    clinic = clinic_of(desk)
     return tuple(
         WaitingChange(
             change=name,
@@ -56,6 +57,12 @@ def open_changes(node: FacilitiesContext) -> tuple[WaitingChange, ...]:
         if row.state in (ChangeState.WAITS, ChangeState.STANDS)
         if clinic.shares_place(row.journalled[:32])
     )
+
+
+def _may_decide(node: FacilitiesContext) -> bool:
+    """A clinic of one laptop has no key, and gets changes from its predecessor's late drive."""
+    own = member(node.state(), node.key)
+    return clinic_of(node.desk).has_key or (own is not None and holds_key(node.state(), own))
 
 
 def decision(node: FacilitiesContext, change: WaitingChange, *, agrees: bool) -> Draft:

@@ -86,7 +86,9 @@ def _look_up_revived(lookup: CountyLookup, log_key: LogKey, start: int) -> None:
             return
         if ledgers.home and is_postponed(ledgers.home.chain.state, entry.id):
             return
-        lookup.result(entry.id, cbor.encode([verdict.code, verdict.other]))
+        is_waiting = verdict.code == Rejection.AWAITS_ADMINISTRATOR  # the village decides that
+        said = cbor.encode([verdict.code, verdict.other])
+        lookup.result(entry.id, _COUNTS if is_waiting else said)
         lookup.result(log_key.to_bytes(), number.to_bytes(8))
 
 
