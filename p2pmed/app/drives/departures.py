@@ -123,7 +123,8 @@ async def _write(
     def written(result: dict[str, Any]) -> None:
         report(result | {"of": max(size, result["done"])})
 
-    contents = _contents(node, wants, found) | {"audiences": audiences}
+    contents = _contents(node, wants, found)
+    contents["audiences"] = audiences
     await export_bundle(node, own, files=carried.items(), force=True, report=written, **contents)
     await leave_missing(node, own, due, readership.encrypt_for_all)
     places = sorted({each.place for each in readers})
