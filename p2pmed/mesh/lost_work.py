@@ -16,12 +16,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import pairwise
+from operator import attrgetter
 from typing import Annotated, Any, Final
 
 import msgspec
 
 from p2pmed.identity.revocation import may_revoke
-from p2pmed.kinds.concerns import CONCERNS_LOCAL
+from p2pmed.kinds.concerns import CONCERNS_LOCAL, Concerns, EntryReach
 from p2pmed.kinds.declarations import Family, transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
@@ -314,6 +315,7 @@ def _check_accept(act: Act[LogAccept], view: View) -> Checked:
     _check_accept,
     ordered=False,
     since=14,
+    concerns=Concerns(reach=EntryReach.INVOLVED, to=attrgetter("device")),
     title="acceptance of a lost computer's late entries",
 )
 def _accept(act: Act[LogAccept], view: View) -> None:

@@ -42,7 +42,7 @@ NEVER: Final = {
     "session.* staff.* erase.* closure.* clock.* card.revoke token.revoke general.revoke": (
         "would end the test's nodes, people or patient"
     ),
-    "general.replace": "needs a revoked device, and takes no text",
+    "general.replace general.late general.accept": "needs a revoked device, and takes no text",
     "chart.asked gaps.answer gaps.withdraw": "needs a gap, and takes no text",
     "link.apart": "needs a replacement laptop, and takes no text",
     "patient.revoke patient.policy patient.passphrase patient.open patient.grant": (

@@ -20,7 +20,8 @@ CredentialAdmit.device CredentialLost.device DeviceLastSeen.device DeviceSucceed
 DeviceSucceed.successor EmergencyKey.public EvidenceSettle.device FacilityAdmit.device
 FacilityExpel.device FacilityKeep.leaving FacilityKeep.lost FacilityKeep.staying FacilityKey.public
 FacilityPoint.device FacilityWraps.public FraudNote.to Head.author Holder.person Holding.sign_key
-Listed.keys ListedKit.key ListedKit.person LogHeld.device LogOpen.box_key LogWitness.device
+Listed.keys ListedKit.key ListedKit.person LogAccept.device LogHeld.device LogOpen.box_key
+LogWitness.device
 Matter.insurer Matter.office Matter.speaker MeshBallot.approve MeshChange.add MeshChange.remove
 MeshKeys.lost PanelSeat.arbiters PatientCustody.patient_key PatientKeyRow.author
 PatientKeyRow.patient_key PatientKeyRow.sign_key PatientRegister.patient_key

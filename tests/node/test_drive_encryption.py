@@ -98,6 +98,7 @@ async def test_no_file_has_a_marker_of_a_mesh_without_medicine(purges):
         assert b"MARKER row 1" in shown_by(drive / "all.bundle", office)
 
 
+@pytest.mark.promise("threats.md", "a carrier, a neighbour or a revoked device")
 async def test_a_neighbour_opens_only_what_concerns_it_and_a_revoked_one_nothing(county):
     drives, office = county.drives, county.office
     mu, li, lo = villages = [await county.open("clinic", f"shan/{e}") for e in ("mu", "li", "lo")]

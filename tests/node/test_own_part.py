@@ -299,7 +299,8 @@ async def test_a_damaged_list_of_parts_is_named_and_brings_nothing(county):
     told = await exchange.exchange(county.office, county.drive)
     parts = Path(told["file"]).with_suffix(".parts")
     raw = parts.read_bytes()
-    parts.write_bytes(raw.replace(b"shan/mu", b"shan/lo"))
+    middle = len(raw) // 2
+    parts.write_bytes(raw[:middle] + bytes([raw[middle] ^ 1]) + raw[middle + 1 :])
     told = await exchange.exchange(mu, county.drive)
     assert [row["whole"] for row in told["imported"]] == [False]
     assert mu.find(recall.receipt.id) is None

@@ -13,6 +13,7 @@ from p2pmed.app.drives.encrypted_files import encrypt_for
 from p2pmed.app.drives.notes import Visitor
 from p2pmed.app.drives.state import is_state_due
 from p2pmed.app.drives.wants import gets_everything, is_any_county
+from p2pmed.identity.keys import unknown_device
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import FilesOperatorPort
@@ -78,4 +79,4 @@ class Readership:
         return found
 
     def _name(self, device: bytes, place: str) -> str:
-        return place or self._node.desk.describe(device).name or device.hex()[:8]
+        return place or self._node.desk.describe(device).name or unknown_device(device)
